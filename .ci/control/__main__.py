@@ -61,7 +61,7 @@ def main() -> int:
         # Compose would try to pull a missing image.
         subprocess.run(["docker", "image", "inspect", os.environ["IMAGE"]], stdout=subprocess.DEVNULL, check=True)
     rows = [row for row in TABLE if not args.families or row.family in args.families]
-    planned = [run for row in rows for hosts in args.hosts if hosts in row.hosts.split() for run in runs(row, hosts)]
+    planned = [run for row in rows for hosts in args.hosts if row.runs_on(hosts) for run in runs(row, hosts)]
     lanes: queue.Queue[int] = queue.Queue()
     for lane in range(args.jobs):
         lanes.put(lane)

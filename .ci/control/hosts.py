@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from table import Run
+from table import Run, real
 
 HERE = Path(__file__).resolve().parent
 # The same as in store.toml.
@@ -25,7 +25,9 @@ def prepared(run: Run, folder: Path, lane: int) -> Iterator[tuple[list[str], dic
     store = str(shutil.copy(HERE / "store.py", source))
     variables = {"VARIANT": run.variant, "SHARED": str(shared)}
     nodes = ["--nodes", str(run.nodes)]
-    if run.hosts == "program":
+    if run.hosts != real(run.hosts):
+        nodes.append("--virtual-time")
+    if real(run.hosts) == "program":
         yield ["--program", store, *nodes], {**variables, "ROLE": "program"}
         return
     if run.hosts == "statefulset":
@@ -45,7 +47,7 @@ def prepared(run: Run, folder: Path, lane: int) -> Iterator[tuple[list[str], dic
     elif run.hosts == "pods":
         flags += ["--cluster", "kubernetes", "--context", os.environ["KUBE_CONTEXT"], "--image", os.environ["IMAGE"]]
     elif run.hosts != "containers":
-        flags += ["--cluster", run.hosts]
+        flags += ["--cluster", real(run.hosts)]
     yield flags, {}
 
 

@@ -2,11 +2,15 @@
 
 from dataclasses import dataclass
 
-HOSTS = ["program", "local", "netns", "containers", "ssh", "pods", "statefulset"]
+HOSTS = ["program", "local", "netns", "containers", "ssh", "pods", "statefulset", "virtual-program", "virtual-netns"]
 SERVERS = "local netns containers ssh pods"
 LINKED = "netns containers ssh pods"
 # Only a store with etcd's API gets these, and each proof is an answer of the store itself.
 WITHOUT_ROW = {"admin"}
+
+
+def real(hosts: str) -> str:
+    return hosts.removeprefix("virtual-")
 
 
 @dataclass(frozen=True)
@@ -29,6 +33,10 @@ class Row:
     def family(self) -> str:
         return self.fault.split("-")[0]
 
+    def runs_on(self, hosts: str) -> bool:
+        """Virtual time must give the verdicts of real time. It has no duplicates of packets."""
+        return real(hosts) in self.hosts.split() and (hosts == real(hosts) or self.family != "packet")
+
 
 UNNOTICED = "no server of this run could answer"
 TABLE = [
@@ -46,7 +54,8 @@ TABLE = [
     Row("cpu-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers"),
     Row("memory-one", 1, f"program {SERVERS}", "detached", "none of its own", "program containers", "kill-one", "growing"),
     Row("memory-one", 1, "program netns", "frugal", "the memory that it had", "", "pause-one", "growing"),
-    Row("clock-forward", 1, "local netns", "inert", "tells a time"),
+    # No server escapes the clock of a virtual host.
+    Row("clock-forward", 1, "local netns", "inert", "tells a time", "virtual-netns"),
     Row("clock-monotonic", 1, "program", "", "", "program"),
     Row("member-replace", 3, SERVERS, "inert", "`leave` failed"),
     Row("upgrade-rolling", 1, SERVERS, "inert", "the same version"),
@@ -70,9 +79,9 @@ def runs(row: Row, hosts: str) -> list[Run]:
         Run(row, hosts, row.family, row.fault, row.nodes, "anomaly"),
         Run(row, hosts, row.sound, row.fault, row.nodes, "valid"),
     ]
-    if hosts not in row.no_twin.split():
+    if not {hosts, real(hosts)} & set(row.no_twin.split()):
         # With a second node, the clients could have used that one.
         found.append(Run(row, hosts, row.twin, row.fault, 1 if row.reason == UNNOTICED else row.nodes, "unknown"))
-    if hosts == row.hosts.split()[0]:
+    if real(hosts) == row.hosts.split()[0]:
         found.append(Run(row, hosts, row.family, row.harmless, row.nodes, "valid"))
     return found

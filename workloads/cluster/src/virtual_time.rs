@@ -6,6 +6,7 @@ use serde::de::DeserializeOwned;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use supervisor::Request;
+pub use supervisor::Untrapped;
 
 static IS_CHOSEN: AtomicBool = AtomicBool::new(false);
 

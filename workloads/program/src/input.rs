@@ -1,5 +1,6 @@
 //! Writes messages to the standard input of a node's process.
 
+use cluster::virtual_time::Untrapped;
 use nix::libc::{FIONREAD, c_int};
 use std::collections::VecDeque;
 use std::fs::File;
@@ -103,7 +104,7 @@ impl Input {
     fn flush(&self, waiting: &mut Waiting) -> io::Result<()> {
         while !waiting.bytes.is_empty() {
             let (first, _) = waiting.bytes.as_slices();
-            let written = (&self.pipe).write(first)?;
+            let written = Untrapped(&self.pipe).write(first)?;
             let lines = || first[..written].iter().filter(|byte| **byte == b'\n').count();
             waiting.messages =
                 if written == waiting.bytes.len() { 0 } else { waiting.messages.saturating_sub(lines()) };

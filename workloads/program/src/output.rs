@@ -2,6 +2,7 @@
 
 use crate::complaint::ComplaintKind;
 use crate::network::Network;
+use cluster::virtual_time::Untrapped;
 use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, Read};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -108,7 +109,7 @@ impl Output {
     /// The only error is an empty pipe.
     fn read_with(&self, state: &mut LineReader, take: Take<'_>) -> io::Result<bool> {
         let LineReader { buffer, line, is_too_long, has_ended, .. } = state;
-        let length = match (&self.pipe).read(buffer) {
+        let length = match Untrapped(&self.pipe).read(buffer) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Err(error),
             // A pipe that fails has ended too.
             read => read.unwrap_or(0),

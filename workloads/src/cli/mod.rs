@@ -129,7 +129,7 @@ enum Command {
     Worker,
     /// Execute a run below the supervisor of virtual time.
     #[command(hide = true)]
-    Supervise { folder: PathBuf, seed: u64, stop_at_ns: Option<u64> },
+    Supervise { folder: PathBuf, seed: u64, disk_model: crate::request::DiskModel, stop_at_ns: Option<u64> },
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
@@ -181,8 +181,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             served.map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
         }
         Some(Command::Machine) => containers::machine(),
-        Some(Command::Supervise { folder, seed, stop_at_ns }) => {
-            virtual_time::supervise(&folder, seed, stop_at_ns)
+        Some(Command::Supervise { folder, seed, disk_model, stop_at_ns }) => {
+            virtual_time::supervise(&folder, seed, disk_model, stop_at_ns)
         }
         Some(Command::Worker) => workers::serve().map(|()| 0),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),

@@ -290,6 +290,30 @@ impl Results {
         self.run.cluster == VIRTUAL
     }
 
+    /// Whether both have an anomaly of the same kind.
+    pub(crate) fn shares_anomaly(&self, other: &Results) -> bool {
+        self.anomalies().any(|(.., own)| other.anomalies().any(|(.., anomaly)| anomaly.kind == own.kind))
+    }
+
+    /// Makes the verdict `unknown`, because the harness may have caused the anomalies. `why` follows the clearest one.
+    pub(crate) fn withdraw_anomalies(&mut self, why: &str) {
+        let Some((.., anomaly)) = self.clearest_anomaly() else { return };
+        let sentence = format!("unconfirmed {}: {why}", anomaly.kind);
+        let of_workloads = self.workloads.iter_mut().flat_map(|workload| {
+            workload.verdict = workload.verdict.min(Conclusion::Unknown);
+            &mut workload.checks
+        });
+        for check in of_workloads.chain(&mut self.checks) {
+            check.verdict = check.verdict.min(Conclusion::Unknown);
+            check.reasons.extend(
+                check.anomalies.drain(..).map(|anomaly| format!("unconfirmed: {}", anomaly.sentence)),
+            );
+        }
+        self.verdict = Conclusion::Unknown;
+        self.reasons.insert(0, sentence.clone());
+        self.doubts.insert(0, Doubt::new(DoubtKind::HarnessError, sentence));
+    }
+
     /// Of the anomalies like the first one, that with the smallest witness.
     pub(crate) fn clearest_anomaly(&self) -> Option<(&str, &Check, &Anomaly)> {
         let (workload, _, first) = self.anomalies().next()?;

@@ -6,7 +6,7 @@ use super::results::{Conclusion, Results};
 use super::served::during_faults;
 use super::text::{paint, reasons, verdict_line};
 use super::{figures, losses};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Maximum number of lines of a result, with the empty ones.
@@ -168,7 +168,7 @@ fn faults(results: &Results) -> Option<String> {
     results.faults.iter().for_each(|fault| *families.entry(&fault.f).or_default() += 1);
     let counts: Vec<String> = families.iter().map(|(family, count)| format!("{count} {family}")).collect();
     let proof = match results.faults.iter().filter(|fault| !fault.is_proved()).count() {
-        0 => "all with proof".to_owned(),
+        0 => format!("all with proof{}", crash_points(results).unwrap_or_default()),
         unproved if results.faults.iter().all(|fault| !fault.proof.is_null()) => {
             format!("{unproved} missed the store")
         }
@@ -177,6 +177,16 @@ fn faults(results: &Results) -> Option<String> {
     let served = during_faults(results).share();
     let served = served.map(|share| format!("; {:.0} % of the load was served meanwhile", share * 100.0));
     (!counts.is_empty()).then(|| format!("{}, {proof}{}", counts.join(", "), served.unwrap_or_default()))
+}
+
+/// The system calls at which servers were killed.
+fn crash_points(results: &Results) -> Option<String> {
+    let of_nodes =
+        results.faults.iter().filter_map(|fault| fault.proof.as_object()).flat_map(|nodes| nodes.values());
+    let calls: BTreeSet<&str> =
+        of_nodes.filter_map(|proof| Some(proof["instead_of"].as_str()?.split_once('(')?.0)).collect();
+    (!calls.is_empty())
+        .then(|| format!(" (killed instead of {})", calls.into_iter().collect::<Vec<_>>().join(", ")))
 }
 
 /// The percentiles of several workloads cannot be joined.

@@ -106,11 +106,30 @@ pub struct Clock {
     /// Keep the seed's operations and faults, but draw another order of threads and other random bytes [default: 0].
     #[arg(long, value_name = "N")]
     pub schedule: Option<u64>,
+    /// What a power loss on virtual time may lose: what ext4 may, or all that POSIX allows [default: ext4].
+    #[arg(long, value_enum, value_name = "MODEL")]
+    pub disk_model: Option<DiskModel>,
     /// Stop a replay on virtual time, and leave the nodes for a debugger: at `anomaly`, at call:N or answer:N of the operation
     /// #N, or at a time.
     #[arg(long, value_name = "EVENT", requires = "replay")]
     #[serde(with = "text")]
     pub(crate) stop_at: Option<StopAt>,
+}
+
+/// The rules by which a virtual disk keeps or loses changes that were not synced.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum DiskModel {
+    #[default]
+    Ext4,
+    Posix,
+}
+
+impl DiskModel {
+    pub(crate) fn name(self) -> String {
+        self.to_possible_value().expect("no model is hidden").get_name().to_owned()
+    }
 }
 
 impl Cluster {

@@ -43,7 +43,7 @@ pub(crate) use command::{Flag, flags_of};
 pub use counts::{Concurrency, Nodes};
 pub(crate) use flags::RunArgs;
 pub(crate) use given::Given;
-pub use hosts::{Clock, Cluster, Hosts, Network, Remote};
+pub use hosts::{Clock, Cluster, DiskModel, Hosts, Network, Remote};
 pub use latency::Latencies;
 pub use load::{Faults, Load};
 pub use maelstrom::Maelstrom;

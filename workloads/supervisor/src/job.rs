@@ -18,6 +18,16 @@ pub struct Job {
     pub trace: PathBuf,
     /// The time since the start at which the servers are left stopped and untraced, for a debugger.
     pub stop_at: Option<Duration>,
+    pub disk_model: DiskModel,
+}
+
+/// What a sync makes durable, and what a power loss may keep of the rest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DiskModel {
+    #[default]
+    Ext4,
+    /// The weakest that POSIX allows.
+    Posix,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -30,8 +40,11 @@ pub struct Outcome {
     pub hash: u64,
     /// A feature of the kernel that a process was refused right before it failed.
     pub fatal_refusal: Option<String>,
-    /// Files that kept unsynced data through a power loss, because they were mapped into memory for writing.
-    pub mapped: BTreeSet<PathBuf>,
+    /// All features that any process was refused, but for the command itself.
+    #[serde(default)]
+    pub refusals: BTreeSet<String>,
+    #[serde(default)]
+    pub power_losses: u64,
     pub stopped: Vec<Stopped>,
 }
 

@@ -5,12 +5,22 @@
 #![cfg(target_os = "linux")]
 #![cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "only the machine answers requests"))]
 
+#[cfg(target_arch = "x86_64")]
+mod crash_point;
+#[cfg(target_arch = "x86_64")]
+mod failpoint;
 mod job;
 #[cfg(target_arch = "x86_64")]
+mod kernel;
+#[cfg(target_arch = "x86_64")]
 mod machine;
+mod plant;
 mod request;
 mod trace;
+mod untrapped;
 
+#[doc(hidden)]
+pub use job::DiskModel;
 #[doc(hidden)]
 pub use job::EPOCH;
 #[doc(hidden)]
@@ -40,11 +50,14 @@ pub use request::Rule;
 #[doc(hidden)]
 pub use request::is_supervised;
 use std::io;
+use std::path::Path;
 use std::process::Command;
 #[doc(hidden)]
 pub use trace::Event;
 #[doc(hidden)]
 pub use trace::first_difference;
+#[doc(hidden)]
+pub use untrapped::Untrapped;
 
 /// Runs `command` until it ends. The caller must have a single thread, and be root in pid and network namespaces of its own,
 /// which end with it.
@@ -59,5 +72,20 @@ pub fn supervise(job: &Job, command: Command) -> io::Result<Outcome> {
     {
         drop((job, command));
         Err(io::Error::other(format!("it needs an x86-64 processor, not {}", std::env::consts::ARCH)))
+    }
+}
+
+/// A command that attaches to running processes on real time, and kills the one that makes the call of the failpoint. It writes
+/// that call to the file `report`. It has attached when it has been spawned, and SIGTERM detaches it. `None` on other processors
+/// than x86-64.
+#[doc(hidden)]
+pub fn crash_point(failpoint: &Failpoint, pids: &[u32], report: &Path) -> Option<Command> {
+    let pids: Vec<i32> = pids.iter().map(|pid| pid.cast_signed()).collect();
+    #[cfg(target_arch = "x86_64")]
+    return Some(crash_point::command(failpoint.clone(), pids, report.to_owned()));
+    #[cfg(not(target_arch = "x86_64"))]
+    {
+        drop((failpoint, pids, report));
+        None
     }
 }

@@ -105,11 +105,11 @@ pub enum DiskState {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Failpoint {
     pub host: Host,
-    /// Names of calls that write, send, sync or rename.
+    /// Names of calls that change a disk, or send.
     pub calls: Vec<String>,
-    /// As `/proc/PID/fd` names them; empty for all.
+    /// Files and folders, as `/proc/PID/fd` names them; empty for all.
     pub files: Vec<PathBuf>,
-    /// Number of the affected call in each thread, from 1; `None` for every call.
+    /// Number of the affected call among those of all its threads, from 1; `None` for every call.
     pub when: Option<u32>,
     pub action: Action,
 }

@@ -101,8 +101,60 @@ fn power_loss_takes_only_unsynced_writes() {
     folder.expect(POWER_LOSS, "", 1, "note: exact: a second run");
     let synced = &format!("{POWER_LOSS} --env SYNC=1");
     folder.expect(synced, "", 0, "valid");
-    let maps = "import mmap; f = open(os.environ['ASSAY_DATA_DIR'] + '/m', 'w+'); f.truncate(9); mmap.mmap(f.fileno(), 9)";
-    folder.expect(synced, maps, 3, "/m into memory");
+    // The node starts from a copy of its log, and never syncs the name of that copy.
+    let copies = "import shutil; os.chdir(os.environ['ASSAY_DATA_DIR']); real = os.fsync
+open('log', 'w').write(open('copy').read() if os.path.exists('copy') else '')
+os.fsync = lambda log: (os.rename(shutil.copy('log', 'new'), 'copy'), real(open('copy')))";
+    folder.expect(
+        &format!("{synced} --disk-model posix"),
+        copies,
+        1,
+        "with --disk-model ext4, this run is `valid`",
+    );
+}
+
+#[test]
+fn anomaly_after_a_refusal_counts_only_if_real_time_shows_it() {
+    let Some(folder) = Folder::new() else { return };
+    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 2s --rate 40 --seed 1";
+    // `tee` moves no bytes here, and fails only on virtual time.
+    let tries = "import ctypes; is_refused = ctypes.CDLL(None).syscall(276, 0, 1, 0, 0) < 0";
+    let forgets = "json.loads = lambda text, loads=json.loads: loads(text) if '{' in text else -1";
+    folder.expect(run, tries, 0, "not tested: the store with all features of Linux");
+    folder.expect(run, &format!("{tries}\nif is_refused: {forgets}"), 3, "has refused a node `tee`");
+    folder.expect(run, &format!("{tries}\n{forgets}"), 1, "shows on real time too");
+}
+
+#[test]
+fn crash_point_counts_the_calls_of_all_threads_in_both_times() {
+    let Some(folder) = Folder::new() else { return };
+    let thread_each = "import threading; real = os.fsync
+def sync(file):
+    thread = threading.Thread(target=lambda: (os.ftruncate(file.fileno(), os.fstat(file.fileno()).st_size), real(file)))
+    thread.start(); thread.join()
+os.fsync = sync";
+    let has_strace = cluster::Ability::Syscalls.lack_of_hosts(cluster::Kind::Local).is_none();
+    if !has_strace {
+        crate::skip("crash points on real time need strace");
+    }
+    for clock in ["--virtual-time "].into_iter().chain(has_strace.then_some("")) {
+        let run = "--program ./node.py -w g-set --nodes 1 --env SYNC=1 --time-limit 6s --rate 30 --seed 1 --rough 600ms";
+        for (point, call) in [("sync", "fsync"), ("truncate", "ftruncate")] {
+            let out = format!("{point}{}", clock.trim());
+            folder.expect(
+                &format!("{clock}{run} --faults syscall-kill-at-{point} --out {out}"),
+                thread_each,
+                0,
+                "valid",
+            );
+            let results: Value = serde_json::from_str(&folder.read(&format!("{out}/results.json"))).unwrap();
+            let is_late_hit = |fault: &Value| {
+                fault["value"]["when"].as_u64() > Some(1)
+                    && fault["proof"].to_string().contains(&format!("\"{call}("))
+            };
+            assert!(results["faults"].as_array().unwrap().iter().any(is_late_hit), "{}", results["faults"]);
+        }
+    }
 }
 
 #[test]
@@ -130,7 +182,12 @@ fn program_that_cannot_run_gets_the_cause_and_no_anomaly() {
     let run = &format!("{POWER_LOSS} --must-recover");
     folder.expect(run, "while True: pass", 3, "on n1 has computed for 5 s without a system call");
     folder.expect(run, "os.mkfifo('fifo'); open('fifo')", 3, "does not handle");
-    folder.expect(run, "import socket; socket.socket(socket.AF_INET6)", 3, "has no IPv6");
+    folder.expect(
+        run,
+        "import ctypes; assert ctypes.CDLL(None).syscall(425, 1, 0) > 0",
+        3,
+        "has no io_uring",
+    );
 }
 
 #[test]

@@ -47,8 +47,8 @@ pub fn prepare(spec: &mut Spec, faults: impl IntoIterator<Item = Fault>) {
         let needs_images = matches!(
             fault,
             Fault::Syscall(Call::FailedRename | Call::KillAtRename)
-                | Fault::PowerLossAt(CrashPoint::Rename | CrashPoint::Unlink)
-                | Fault::KillAtCall(KillPoint::Unlink)
+                | Fault::PowerLossAt(CrashPoint::Rename | CrashPoint::Unlink | CrashPoint::Create)
+                | Fault::KillAtCall(KillPoint::Unlink | KillPoint::Create)
         );
         // etcd renames a file when it is told to defragment.
         if needs_images && matches!(spec.system, System::Assay { .. }) {

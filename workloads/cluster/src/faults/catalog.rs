@@ -142,7 +142,7 @@ faults! {
     Delete(target: Target) = delete::Delete,
     /// Disturbs single messages.
     Message(trouble: MessageTrouble) = message::Message,
-    /// Kills a process at a message, or at the removal of a file.
+    /// Kills a process at the system calls that [`Call`] lacks.
     KillAtCall(point: KillPoint) = crash_point::KillAtCall,
     /// Cuts the power of a node at a system call.
     PowerLossAt(point: CrashPoint) = crash_point::PowerLossAt,
@@ -157,6 +157,15 @@ impl Fault {
     /// Whether the fault is one of those that `all` selects for etcd. New kinds of faults are not.
     pub(crate) fn is_classic(self) -> bool {
         self <= Fault::Admin(Task::Compact)
+    }
+
+    /// Whether `all` and the bare name of its family leave it out, so that released seeds keep their faults.
+    pub(super) fn needs_star(self) -> bool {
+        matches!(
+            self,
+            Fault::KillAtCall(KillPoint::Truncate | KillPoint::Create)
+                | Fault::PowerLossAt(CrashPoint::Truncate | CrashPoint::Create)
+        )
     }
 
     /// Whether no other fault may be active at the same time.

@@ -9,6 +9,9 @@ use crate::testbed::Testbed;
 use std::path::PathBuf;
 use tokio::sync::Mutex;
 
+/// Number of files that are compared. The latest one may have a date in the future.
+const LATEST_FILES: usize = 8;
+
 /// One entry for each member; none if no fault of the plan hits data.
 #[derive(Debug)]
 pub(super) struct DataFolders(Mutex<Vec<Folder>>);
@@ -64,8 +67,8 @@ impl DataFolders {
             }
             let Some(now) = list(testbed, node).await else { continue };
             let before = files.get_or_insert_with(|| now.clone());
-            // Both lists begin with the latest file.
-            match now.into_iter().next().filter(|file| !before.contains(file)) {
+            // Both lists begin with the latest files.
+            match now.into_iter().take(LATEST_FILES).find(|file| !before.contains(file)) {
                 Some(file) => *folder = Folder::Written(file.path),
                 None => *elsewhere = testbed.on_files(node, OnFiles::FindOutside).await.unwrap_or_default(),
             }

@@ -23,7 +23,10 @@ impl FaultSet {
         let mut faults = BTreeSet::new();
         for name in text.split(',').map(str::trim).filter(|name| !name.is_empty() && *name != "none") {
             let family = name.strip_suffix("-*").unwrap_or(name);
-            let matches = |fault: &Fault| matches!(name, "all" | "*") || family == fault.family().name();
+            let matches = |fault: &Fault| {
+                (matches!(name, "all" | "*") || family == fault.family().name())
+                    && (name.ends_with('*') || !fault.needs_star())
+            };
             let mut found: Vec<Fault> = special(name)
                 .unwrap_or_else(|| Fault::all().chain(own.iter().copied()).filter(matches).collect());
             if found.is_empty() {

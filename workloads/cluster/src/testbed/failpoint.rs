@@ -1,9 +1,8 @@
-//! Failpoints for unmodified programs: strace delays system calls, makes them fail, or kills the process at one of
-//! them.
+//! Failpoints for unmodified programs: a tracer delays system calls, makes them fail, or kills the process at one of them.
 //!
-//! strace attaches to the process and stops it at every system call, so the program is slower while a failpoint is
-//! armed. Only calls on the selected files are affected. Source: strace(1), "Tampering". On virtual time, the supervisor
-//! takes the place of strace.
+//! The tracer attaches to the process and stops it at every system call, so the program is slower while a failpoint is armed.
+//! Delays and errors are those of strace. Source: strace(1), "Tampering". Kills have a tracer of their own, except on other
+//! processors than x86-64. On virtual time, the supervisor does all three.
 
 use super::Testbed;
 use crate::linux::disk::files;
@@ -24,19 +23,16 @@ use tokio::time::timeout;
 /// Time limit for strace to attach or detach on a busy machine.
 const STRACE_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(crate) const SYNCS: &str = "fdatasync,fsync";
-pub(crate) const WRITES: &str = "write,pwrite64,writev,pwritev";
-/// Whether the architecture has the calls without `at`. strace rejects unknown ones.
-const HAS_OLD_CALLS: bool = cfg!(any(target_arch = "x86_64", target_arch = "x86", target_arch = "arm"));
-pub(crate) const RENAMES: &str = if HAS_OLD_CALLS {
-    "rename,renameat,renameat2"
-} else if cfg!(target_arch = "aarch64") {
-    "renameat,renameat2"
-} else {
-    "renameat2"
-};
-pub(crate) const UNLINKS: &str = if HAS_OLD_CALLS { "unlink,unlinkat" } else { "unlinkat" };
-pub(crate) const SENDS: &str = "write,writev,sendto,sendmsg";
+pub(crate) const SYNCS: &str = "fdatasync,fsync,msync,syncfs";
+pub(crate) const WRITES: &str = "write,pwrite64,writev,pwritev,pwritev2,sendfile,splice,copy_file_range";
+pub(crate) const TRUNCATIONS: &str = "truncate,ftruncate,fallocate";
+/// An `open` counts if it creates or empties its file.
+pub(crate) const CREATIONS: &str = "open,openat,creat,mkdir,mkdirat,link,linkat,symlink,symlinkat";
+pub(crate) const RENAMES: &str = "rename,renameat,renameat2";
+pub(crate) const UNLINKS: &str = "unlink,unlinkat,rmdir";
+pub(crate) const SENDS: &str = "write,writev,sendto,sendmsg,sendmmsg,sendfile,splice";
+/// Whether kills have their own tracer.
+const HAS_CRASH_POINTS: bool = cfg!(target_arch = "x86_64");
 /// Maximum number of files that strace watches besides the open ones. Those that changed last are taken.
 const CLOSED_FILES_MAX: usize = 200;
 
@@ -46,7 +42,7 @@ pub(crate) enum Scope {
     Any,
     /// The open logs. If there are none, the same as `Data`.
     Logs,
-    /// The files that exist in the data folder.
+    /// The files in the data folder. strace sees only those that exist already.
     Data,
     /// The open sockets, or standard output if that carries the node's messages.
     Connections,
@@ -70,21 +66,21 @@ pub struct Failpoint {
     pub calls: &'static str,
     /// The effect on them.
     pub tampering: Tampering,
-    /// Number of the affected call in each thread, from 1; `None` for every call.
+    /// Number of the affected call, from 1; `None` for every call. strace counts each thread apart.
     pub when: Option<u32>,
     /// Whether only calls on the process's log files are affected.
     pub on_log: bool,
 }
 
 impl Failpoint {
-    fn request(&self, node: NodeIndex, files: Vec<PathBuf>) -> Request {
+    fn for_supervisor(&self, node: NodeIndex, files: &[PathBuf]) -> supervisor::Failpoint {
         let action = match self.tampering {
             Tampering::Delay(delay) => Action::Delay(delay),
             Tampering::Error(_) => Action::Fail,
             Tampering::Kill => Action::Kill,
         };
         let calls = self.calls.split(',').map(str::to_owned).collect();
-        Request::Arm(supervisor::Failpoint { host: address(node), calls, files, when: self.when, action })
+        supervisor::Failpoint { host: address(node), calls, files: files.to_vec(), when: self.when, action }
     }
 
     /// The arguments for strace.
@@ -96,7 +92,9 @@ impl Failpoint {
             Tampering::Kill => "error=EINTR:signal=KILL".to_owned(),
         };
         let when = self.when.map(|number| format!(":when={number}")).unwrap_or_default();
-        [format!("trace={}", self.calls), format!("inject={}:{tampering}{when}", self.calls)]
+        // With the mark, strace ignores a call that the processor lacks.
+        let calls = format!("?{}", self.calls.replace(',', ",?"));
+        [format!("trace={calls}"), format!("inject={calls}:{tampering}{when}")]
     }
 }
 
@@ -105,6 +103,11 @@ enum Tracer {
     Strace {
         process: Box<Child>,
         trace: PathBuf,
+    },
+    /// It writes the call at which it has killed to `report`.
+    CrashPoint {
+        process: Box<Child>,
+        report: PathBuf,
     },
     /// With the number of the failpoint.
     Supervisor(usize),
@@ -125,7 +128,7 @@ pub struct Armed {
     tracer: Tracer,
     /// The files on which calls are affected; empty for all files.
     pub files: Vec<PathBuf>,
-    /// The process to which strace is attached.
+    /// The process to which the tracer is attached.
     pub pid: u32,
     /// The same with its descendants.
     pub(crate) pids: Vec<u32>,
@@ -135,7 +138,7 @@ impl Testbed {
     /// Activates a failpoint in a node's process.
     ///
     /// # Errors
-    /// If the process does not run, has no matching file open, or strace cannot attach to it.
+    /// If the process does not run, has no matching file open, or the tracer cannot attach to it.
     pub(crate) async fn arm(&self, index: NodeIndex, failpoint: &Failpoint) -> Result<Armed, ClusterError> {
         self.arm_on(index, failpoint, if failpoint.on_log { Scope::Logs } else { Scope::Any }).await
     }
@@ -147,25 +150,43 @@ impl Testbed {
         scope: Scope,
     ) -> Result<Armed, ClusterError> {
         let node = self.node(index);
-        let doing = || ClusterError::io(format!("attaching strace to {}", node.name));
+        let doing = || ClusterError::io(format!("attaching a tracer to {}", node.name));
         let ProcessState::Running { pid } = self.state(index).await else {
             return Err(doing()(std::io::Error::other("it does not run")));
         };
         let pids = self.pids(index).await;
-        let mut files = self.files_in(scope, index, &pids);
+        let is_virtual = self.hosts().has_virtual_time();
+        let is_crash_point = failpoint.tampering == Tampering::Kill && HAS_CRASH_POINTS;
+        let mut files = if scope == Scope::Data && is_crash_point {
+            vec![self.real_data_folder(index)]
+        } else {
+            self.files_in(scope, index, &pids)
+        };
         files.shared_sort();
         files.dedup();
         if scope != Scope::Any && files.is_empty() {
             let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };
             return Err(doing()(std::io::Error::other(format!("it has no {what}"))));
         }
-        if self.hosts().has_virtual_time() {
-            let tracer = Tracer::Supervisor(ask(&failpoint.request(index, files.clone()))?);
+        let supervised = failpoint.for_supervisor(index, &files);
+        if is_virtual {
+            let tracer = Tracer::Supervisor(ask(&Request::Arm(supervised))?);
             return Ok(Armed { tracer, files, pid, pids });
         }
         let trace = node.log.with_extension(format!("strace-{pid}"));
         // Removes the trace of an earlier failpoint in this process, which has already been evaluated.
         let _ = fs::remove_file(&trace);
+        if let Some(command) = supervisor::crash_point(&supervised, &pids, &trace).filter(|_| is_crash_point)
+        {
+            let process =
+                Command::from(command).process_group(0).kill_on_drop(true).spawn().map_err(doing())?;
+            return Ok(Armed {
+                tracer: Tracer::CrashPoint { process: Box::new(process), report: trace },
+                files,
+                pid,
+                pids,
+            });
+        }
         let mut command = Command::new("strace");
         command.args(["-f", "-y", "-o"]).arg(&trace);
         for pid in &pids {
@@ -207,11 +228,15 @@ impl Testbed {
         Ok(Armed { tracer: Tracer::Strace { process: Box::new(strace), trace }, files, pid, pids })
     }
 
-    /// The names are those of /proc, with which strace compares them: without links and dots.
+    /// Tracers compare the names of /proc, which have no links and dots.
+    fn real_data_folder(&self, index: NodeIndex) -> PathBuf {
+        let data = &self.node(index).data;
+        data.canonicalize().unwrap_or_else(|_| data.clone())
+    }
+
     fn files_in(&self, scope: Scope, index: NodeIndex, pids: &[u32]) -> Vec<PathBuf> {
         let open = pids.iter().flat_map(|pid| open_for_writing(*pid));
-        let data = &self.node(index).data;
-        let data = &data.canonicalize().unwrap_or_else(|_| data.clone());
+        let data = &self.real_data_folder(index);
         match scope {
             Scope::Any => Vec::new(),
             Scope::Logs => {
@@ -238,6 +263,9 @@ impl Armed {
     pub fn effects(&self) -> Vec<String> {
         let text = match &self.tracer {
             Tracer::Strace { trace, .. } => fs::read_to_string(trace).unwrap_or_default(),
+            Tracer::CrashPoint { report, .. } => {
+                return fs::read_to_string(report).unwrap_or_default().lines().map(str::to_owned).collect();
+            }
             Tracer::Supervisor(number) => return ask(&Request::Hits(*number)).unwrap_or_default(),
         };
         let told = |line: &&str| {
@@ -258,27 +286,27 @@ impl Armed {
     /// Detaches from the process.
     ///
     /// # Errors
-    /// If strace does not end.
+    /// If the tracer does not end.
     pub async fn disarm(mut self) -> Result<(), ClusterError> {
         self.detach().await
     }
 
     /// The same, for a caller that then reads the complete trace.
     pub(crate) async fn detach(&mut self) -> Result<(), ClusterError> {
-        let doing = || ClusterError::io("ending strace");
-        let strace = match &mut self.tracer {
-            Tracer::Strace { process, .. } => process,
+        let doing = || ClusterError::io("ending a tracer");
+        let tracer = match &mut self.tracer {
+            Tracer::Strace { process, .. } | Tracer::CrashPoint { process, .. } => process,
             Tracer::Supervisor(number) => return ask(&Request::Disarm(*number)),
         };
-        if let Some(pid) = strace.id() {
+        if let Some(pid) = tracer.id() {
             let pid = nix::unistd::Pid::from_raw(i32::try_from(pid).expect("the kernel's process ids fit"));
-            // An error means that strace has already ended with the process.
+            // An error means that the tracer has already ended with the process.
             let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
         }
-        match timeout(STRACE_TIMEOUT, strace.wait()).await {
+        match timeout(STRACE_TIMEOUT, tracer.wait()).await {
             Ok(ended) => ended.map(drop).map_err(doing()),
             // strace can hang if it is interrupted while the threads of a process end.
-            Err(_) => strace.kill().await.map_err(doing()),
+            Err(_) => tracer.kill().await.map_err(doing()),
         }
     }
 }
@@ -310,9 +338,9 @@ mod tests {
         let failpoint = |tampering, when| {
             Failpoint { calls: "fdatasync,fsync", tampering, when, on_log: true }.expressions()[1].clone()
         };
-        let want = "inject=fdatasync,fsync:delay_enter=80000";
+        let want = "inject=?fdatasync,?fsync:delay_enter=80000";
         assert_eq!(failpoint(Tampering::Delay(Duration::from_millis(80)), None), want);
-        assert_eq!(failpoint(Tampering::Error("EIO"), Some(3)), "inject=fdatasync,fsync:error=EIO:when=3");
+        assert_eq!(failpoint(Tampering::Error("EIO"), Some(3)), "inject=?fdatasync,?fsync:error=EIO:when=3");
         assert!(failpoint(Tampering::Kill, Some(1)).ends_with("signal=KILL:when=1"));
     }
 

@@ -4,6 +4,7 @@
 //! calm runs -> rounds side by side, until a finding or the time limit -> replay and shrink each finding
 //! ```
 
+mod budget;
 mod doubt;
 mod growth;
 mod handover;
@@ -22,6 +23,7 @@ use crate::run::runner::Stop;
 use crate::run::setup::rounds::Space;
 use crate::run::trial::{self, Order, Pool, Width};
 use crate::run::virtual_time::plan_folder;
+use budget::Budget;
 use doubt::NoVerdict;
 use named::Named;
 use outcome::Finding;
@@ -35,8 +37,6 @@ use survey::{Survey, has_doubt};
 const EASE_MAX: u32 = 3;
 /// The search gives up after this number of rounds in a row without a verdict.
 const UNKNOWN_MAX: u32 = 5;
-/// The last rounds are shortened to fit the time limit, down to this.
-const LENGTH_MIN: Duration = Duration::from_secs(4);
 const REPLAYS: u32 = 8;
 
 pub(crate) struct Search {
@@ -81,8 +81,8 @@ impl Search {
         .run();
         outcome.named = Named::of(&self.space);
         match surveyed {
-            Ok(()) if outcome.findings.is_empty() || self.keeps_going => self.rounds(outcome, start),
-            Ok(()) => {}
+            Ok(pace) if outcome.findings.is_empty() || self.keeps_going => self.rounds(outcome, start, pace),
+            Ok(_) => {}
             Err(Failure::Unknown(why)) => outcome.doubt(why),
             Err(usage @ Failure::Usage(_)) => return Err(usage),
         }
@@ -106,26 +106,26 @@ impl Search {
         Ok(())
     }
 
-    fn rounds(&self, outcome: &mut Outcome, start: Instant) {
+    /// `pace` is the real time of a calm run for each second of its load.
+    fn rounds(&self, outcome: &mut Outcome, start: Instant, pace: f64) {
         let mut pool = Pool::new(self.width, &self.stop);
-        // A slow start must leave most of the time to the rounds.
-        let time_limit = self.time_limit.max(start.elapsed() + self.time_limit * 3 / 4);
-        let mut new = (1..).map_while(|number| {
-            let left = Duration::from_secs(time_limit.saturating_sub(start.elapsed()).as_secs());
-            (left >= LENGTH_MIN || number == 1).then_some(Round {
-                number,
-                ease: 0,
-                met_no_fault: false,
-                longest: left.max(LENGTH_MIN),
-            })
-        });
+        let mut budget = Budget::new(start, self.time_limit, self.request.clock.virtual_time.then_some(pace));
+        let mut numbers = 1..;
         let mut again = Vec::new();
         let mut unknown_in_a_row = 0;
         let mut status = StatusLine::default();
-        while let Some((Order { request, out, tag: round, .. }, trial)) =
-            pool.next(|| Some(self.order(again.pop().or_else(|| new.next())?, outcome)))
-        {
+        while let Some((Order { request, out, tag: round, .. }, trial)) = pool.next(|| {
+            let round = again.pop().filter(|_| budget.allows_retry()).or_else(|| {
+                let longest = budget.longest_round(numbers.start == 1)?;
+                Some(Round { number: numbers.next()?, ease: 0, met_no_fault: false, longest })
+            })?;
+            let order = self.order(round, outcome);
+            Some(Order { limit: budget.limit(order.limit, round.number == 1), ..order })
+        }) {
             outcome.duration_s = start.elapsed().as_secs_f64();
+            let is_cut_off = budget.has_cut_off_rounds()
+                && trial.as_ref().ok().is_none_or(|trial| has_doubt(&trial.results, DoubtKind::Interrupted));
+            trial.iter().for_each(|trial| budget.note(trial.took, request.time_limit()));
             let met_no_fault = trial.as_ref().is_ok_and(|trial| {
                 trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
             });
@@ -143,7 +143,7 @@ impl Search {
                     unknown_in_a_row = 0;
                     outcome.add_round(&results, &out)
                 }
-                Err(_) if self.stop.is_stopped() => false,
+                Err(_) if self.stop.is_stopped() || is_cut_off => false,
                 Err(NoVerdict { kind, sentence, may_repeat }) => {
                     let is_last = !may_repeat || round.ease == EASE_MAX;
                     again.extend((!is_last).then_some(Round {

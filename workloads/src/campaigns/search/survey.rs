@@ -9,7 +9,7 @@ use crate::report::{Conclusion, DoubtKind, Results, figures};
 use crate::request::{Nodes, Request};
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::{Choice, Space, VALUE_BYTES, calm, set_load};
-use crate::run::trial::{self, Order, Pool, Width};
+use crate::run::trial::{self, Order, Pool, Trial, Width};
 use checker::sort::SharedSort;
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
@@ -41,17 +41,17 @@ enum Variant {
 }
 
 impl Survey<'_> {
-    /// Adds the findings of these runs to the outcome.
+    /// Adds the findings of these runs to the outcome. Returns the real seconds that they took for each second of load.
     ///
     /// # Errors
     /// If the store does not serve without faults.
-    pub(super) fn run(&mut self) -> Result<(), Failure> {
+    pub(super) fn run(&mut self) -> Result<f64, Failure> {
         let start = Instant::now();
-        let length = self.plain_runs()?;
+        let (length, took) = self.plain_runs()?;
         if self.outcome.findings.is_empty() {
             self.variants(length, start.elapsed() * 2 + VARIANT_EXTRA);
         }
-        Ok(())
+        Ok(took.div_duration_f64(length))
     }
 
     fn order<T>(&self, name: &str, workload: usize, length: Duration, tag: T) -> Order<T> {
@@ -67,14 +67,16 @@ impl Survey<'_> {
         Order { request, out: self.out.join(format!("calm-{name}")), limit, tag }
     }
 
-    /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed.
-    fn plain_runs(&mut self) -> Result<Duration, Failure> {
+    /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed, and the real
+    /// time of such a run.
+    fn plain_runs(&mut self) -> Result<(Duration, Duration), Failure> {
         let guesses = self.space.guesses_workloads;
         let mut pool = Pool::new(self.width, self.stop);
         let mut failure = None;
         for length in LENGTHS {
             let mut waiting = 0..if guesses { self.space.workloads.len() } else { 1 };
             let mut served = Vec::new();
+            let mut longest = Duration::ZERO;
             while let Some((order, trial)) = pool.next(|| {
                 waiting.next().map(|at| {
                     self.order(
@@ -85,8 +87,9 @@ impl Survey<'_> {
                     )
                 })
             }) {
-                let results = trial?.results;
+                let Trial { results, took } = trial?;
                 if is_served(&results, guesses) {
+                    longest = longest.max(took);
                     served.push((order, results));
                     continue;
                 }
@@ -109,7 +112,7 @@ impl Survey<'_> {
             }
             if !served.is_empty() || self.stop.is_stopped() {
                 failure.iter().for_each(|(folder, _)| trial::remove(folder));
-                return self.accept(served).map(|()| length);
+                return self.accept(served).map(|()| (length, longest));
             }
         }
         let (_, text) = failure.expect("each run is served or a failure");

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// The flags of `run` that the help shows, each with its text here.
-const SHOWN: [(&str, &str); 15] = [
+const SHOWN: [(&str, &str); 16] = [
     ("program", "Search a program that speaks Maelstrom's protocol"),
     ("system_file", "Search the store that this file describes; `assay init` writes one"),
     ("store", "Search assay, etcd, or a ready store of `assay list`"),
@@ -31,6 +31,7 @@ const SHOWN: [(&str, &str); 15] = [
     ("on", "Spread the rounds over workers: local:N, ssh:A,B,C or kubernetes:N"),
     ("seed", "Seed of all random choices [default: a new one]"),
     ("virtual_time", "Search on a virtual clock, so that findings repeat exactly"),
+    ("disk_model", "What a power loss on virtual time may lose [default: ext4]"),
     ("out", "Folder for the results [default: store/search/TIME]"),
     ("format", "Output format"),
     ("verbose", "Print everything that was and was not tested"),

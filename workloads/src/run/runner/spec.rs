@@ -4,6 +4,7 @@ use crate::cluster::Delays;
 use crate::cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
 use crate::generator::Rate;
 use crate::report::{Results, Tolerance};
+use crate::request::DiskModel;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -56,6 +57,7 @@ pub(crate) struct RunSpec {
     pub seed: u64,
     /// On virtual time, which order of threads the seed gets; `None` on real time.
     pub schedule: Option<u64>,
+    pub disk_model: DiskModel,
     /// Output folder of the run. It exists and is empty.
     pub out: PathBuf,
     /// Command that repeats the run, and its arguments.

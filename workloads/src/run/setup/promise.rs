@@ -13,7 +13,7 @@ const SPECIAL_CASES: [(&str, &str); 7] = [
     (
         "kill-one",
         "kill-leader,kill-loop,syscall-kill-at-write,syscall-kill-at-sync,syscall-kill-at-rename,syscall-kill-at-send,\
-         syscall-kill-at-unlink",
+         syscall-kill-at-unlink,syscall-kill-at-truncate,syscall-kill-at-create",
     ),
     ("pause-minority", "pause-one"),
     ("pause-one", "pause-leader"),
@@ -22,7 +22,7 @@ const SPECIAL_CASES: [(&str, &str); 7] = [
     (
         "disk-power-loss",
         "disk-power-loss-at-write,disk-power-loss-at-sync,disk-power-loss-at-rename,disk-power-loss-at-send,\
-         disk-power-loss-at-unlink",
+         disk-power-loss-at-unlink,disk-power-loss-at-truncate,disk-power-loss-at-create",
     ),
 ];
 

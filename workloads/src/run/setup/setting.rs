@@ -93,6 +93,7 @@ impl Setting {
             impatient: request.load.impatient,
             seed,
             schedule: request.clock.virtual_time.then_some(request.clock.schedule.unwrap_or(0)),
+            disk_model: request.clock.disk_model.unwrap_or_default(),
             out,
             command: self.command(&repeated, seed),
             args: pinned.command(),

@@ -4,15 +4,17 @@
 //! assay run --virtual-time -> assay supervise, in namespaces -> assay run --replay -> nodes, adapters and scripts
 //! ```
 
+mod disks;
 mod environment;
 mod execution;
 mod proof;
 mod record;
+mod refusals;
 mod stop_at;
 mod supervise;
 
 use crate::failure::Failure;
-use crate::report::{Conclusion, Doubt, DoubtKind, Results};
+use crate::report::{Conclusion, Results};
 use crate::run::runner::{self, RunSpec, Stop, Store};
 use execution::Execution;
 pub(crate) use record::plan_folder;
@@ -30,16 +32,16 @@ pub(crate) async fn run(
     let plan = runner::plan_file(spec, &runner::plans(store, spec).map_err(Failure::Usage)?);
     let execution = Execution { spec, plan: &plan, folder: &spec.out, stop };
     let (mut results, record) = execution.complete().await?;
-    if let Some(file) = record.outcome.mapped.first() {
-        let sentence = format!(
-            "the store maps {} into memory, so on virtual time a power loss takes nothing from it; \
-             run as root without --virtual-time",
-            execution.with_real_paths(&file.to_string_lossy())
-        );
-        results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, sentence));
+    // A smaller version of a finding. Only the result of the shrinking is examined.
+    let is_candidate = spec.is_round && replayed.is_some();
+    if !is_candidate {
+        refusals::review(spec, &record.outcome.refusals, replayed, &mut results, stop).await;
+    }
+    if results.verdict == Conclusion::Anomaly && record.outcome.power_losses > 0 {
+        let note = disks::needed_model(&execution, &results, is_candidate).await;
+        results.notes.splice(..0, note);
     }
     if !stop.is_stopped() {
-        let is_candidate = spec.is_round && replayed.is_some();
         let proof = match replayed.filter(|earlier| record::has_plan(earlier, &plan)) {
             Some(earlier) => Some(proof::compare(&spec.out, &results, earlier, "the replayed run")),
             None if results.verdict == Conclusion::Anomaly && !is_candidate => {

@@ -5,6 +5,7 @@ use super::record::{FOLDER, MOUNT, Record, TRACE, VERSION};
 use crate::cluster::netns;
 use crate::cluster::virtual_time::{HUB, node_at};
 use crate::failure::Failure;
+use crate::request::DiskModel;
 use nix::mount::{MsFlags, mount};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
@@ -13,7 +14,12 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, fs, io};
 
-pub(crate) fn supervise(folder: &Path, seed: u64, stop_at_ns: Option<u64>) -> Result<u8, Failure> {
+pub(crate) fn supervise(
+    folder: &Path,
+    seed: u64,
+    disk_model: DiskModel,
+    stop_at_ns: Option<u64>,
+) -> Result<u8, Failure> {
     // The end of this process takes the namespaces with it, and so every traced or stopped process.
     set_pdeathsig(Signal::SIGKILL).map_err(io::Error::from)?;
     netns::enter().map_err(|why| {
@@ -30,7 +36,11 @@ pub(crate) fn supervise(folder: &Path, seed: u64, stop_at_ns: Option<u64>) -> Re
     let mut command = Command::new(env::current_exe()?);
     command.args(["run", "--out", MOUNT, "--replay"]).arg(run.join(FOLDER)).env_clear().envs(&variables);
     let stop_at = stop_at_ns.map(Duration::from_nanos);
-    let job = supervisor::Job { seed, host: HUB, trace: run.join(TRACE), stop_at };
+    let disk_model = match disk_model {
+        DiskModel::Ext4 => supervisor::DiskModel::Ext4,
+        DiskModel::Posix => supervisor::DiskModel::Posix,
+    };
+    let job = supervisor::Job { seed, host: HUB, trace: run.join(TRACE), stop_at, disk_model };
     let record = Record {
         v: VERSION,
         outcome: supervisor::supervise(&job, command).map_err(failed)?,

@@ -1,26 +1,23 @@
 //! The virtual clock, in memory that every process shares with the supervisor. Times are in ns since the start.
 #![expect(unsafe_code, reason = "machine code, and shared memory")]
 
-use super::sys;
 use crate::EPOCH;
+use crate::kernel::sys;
+use crate::kernel::time::SECOND;
 use nix::libc;
 use std::io;
 use std::mem::offset_of;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64};
 
-pub const MICROSECOND: i64 = 1000;
-pub const MILLISECOND: i64 = 1000 * MICROSECOND;
-pub const SECOND: i64 = 1000 * MILLISECOND;
-pub const NEVER: i64 = i64::MAX;
 /// Cost of a reading, so that no two are equal.
 pub const READ: i64 = 50;
 
 const PAGE: usize = 4096;
 /// The address of the vDSO in every process: below the libraries, and in the range that sanitizers leave to the program.
 pub const VDSO: u64 = 0x7e90_0000_0000;
-/// The address of a zero byte.
-pub const EMPTY_STRING: u64 = VDSO + PAGE as u64 - 1;
+/// The address of 16 zero bytes: an empty string, or a timeout of 0.
+pub const ZEROS: u64 = VDSO + PAGE as u64 - 16;
 /// Readings between two stops. A loop that only watches the clock must let other threads run.
 const FREE_READS: i64 = 1000;
 /// Programs subtract durations from the monotonic clock, so it does not start at zero.
@@ -56,6 +53,10 @@ unsafe extern "C" {
     safe static ASSAY_VDSO: [u8; PAGE];
 }
 
+pub fn is_time_of_day(clock: i32) -> bool {
+    TIMES_OF_DAY.unbounded_shr(clock.cast_unsigned()) & 1 == 1
+}
+
 pub struct Clock {
     /// The id of the memory, for `shmat`.
     pub segment: u64,
@@ -78,6 +79,7 @@ impl Clock {
     }
 
     pub fn advance(&self, by: i64) {
+        assert!(by >= 0, "virtual time would go back by {} ns", -by);
         self.shared.now.store(self.now() + by, Relaxed);
     }
 
@@ -90,7 +92,7 @@ impl Clock {
 
     /// The running process's reading of a clock at time 0. Clocks of CPU time run like the monotonic one.
     pub fn origin(&self, clock: i32) -> i64 {
-        if TIMES_OF_DAY.unbounded_shr(clock.cast_unsigned()) & 1 == 0 {
+        if !is_time_of_day(clock) {
             return self.shared.uptime.load(Relaxed);
         }
         self.shared.has_read_time_of_day.store(true, Relaxed);

@@ -1,11 +1,11 @@
 //! UDP has no timers, so it stays the kernel's. The supervisor takes over only the datagrams on a link with a rule.
 
-use super::clock::NEVER;
-use super::descriptor::Descriptor;
-use super::sockets::read_address;
-use super::state::{Call, Datagram, InetSocket, Machine};
+use super::addresses::read_address;
+use super::state::{Call, Datagram, Machine};
 use super::streams::{buffers, length};
-use super::sys::fail;
+use crate::kernel::descriptor::Descriptor;
+use crate::kernel::sys::fail;
+use crate::kernel::time::NEVER;
 use nix::libc;
 use std::io;
 
@@ -15,14 +15,14 @@ const PAYLOAD_MAX: u64 = 65_507;
 impl Machine {
     /// Whether the call sends a datagram that is lost or comes later.
     pub fn takes_datagram(&mut self, call: &Call, file: &Descriptor) -> io::Result<bool> {
-        let Some(&mut InetSocket { is_tcp: false, remote, .. }) = self.inet(file) else { return Ok(false) };
-        let [address] = match call.number {
-            libc::SYS_sendto => [call.args[4]],
+        let Some(socket) = self.inet(file).filter(|socket| !socket.is_tcp) else { return Ok(false) };
+        let address = match call.number {
+            libc::SYS_sendto => [call.args[4], call.args[5]],
             libc::SYS_sendmsg => call.memory().read_words(call.args[1])?,
-            _ => [0],
+            _ => [0, 0],
         };
-        let Some(to) = read_address(call, address).ok().or(remote) else { return Ok(false) };
-        let route = self.route(file, to)?;
+        let Some(to) = read_address(call, socket, address).ok().or(socket.remote) else { return Ok(false) };
+        let (route, [_, to]) = self.route(file, to)?;
         if !self.network.links.has_rule(route) {
             return Ok(false);
         }
@@ -51,15 +51,16 @@ impl Machine {
 
     fn deliver(&mut self, datagram: &Datagram) -> io::Result<usize> {
         let Datagram { pid, descriptor, inode, to, payload } = datagram;
-        match self.descriptor(*pid, *descriptor) {
-            Ok(file) if file.stat.st_ino == *inode => {
-                file.socket().send_to_with_flags(payload, &(*to).into(), libc::MSG_DONTWAIT)
-            }
+        let sender = self.descriptor(*pid, *descriptor).ok().filter(|file| file.stat.st_ino == *inode);
+        let socket = &self.network.ports.sockets[inode];
+        match sender {
+            Some(file) => file.socket().send_to_with_flags(
+                payload,
+                &socket.in_own_family(*to).into(),
+                libc::MSG_DONTWAIT,
+            ),
             // The sender has closed its socket.
-            Ok(_) | Err(_) => {
-                let InetSocket { host, local, .. } = self.sockets[inode];
-                std::net::UdpSocket::bind((host, local.port()))?.send_to(payload, to)
-            }
+            None => std::net::UdpSocket::bind((socket.host, socket.local.port()))?.send_to(payload, to),
         }
     }
 }

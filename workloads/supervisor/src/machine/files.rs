@@ -1,38 +1,35 @@
-//! System calls that change files. They keep the undo log of the file's disk, and set virtual times of modification.
+//! System calls that change the content of files, or make it durable. They keep the undo log of the file's disk.
 
-use super::clock::{MICROSECOND, MILLISECOND};
-use super::descriptor::Descriptor;
-use super::disk::{Change, Disk};
+use super::disk::{Disk, Integrity, PAGE, WHOLE};
 use super::state::{Call, Machine, On, Step};
-use super::streams::{buffers, length};
-use super::sys::{fail, fatal};
-use crate::EPOCH;
+use crate::kernel::descriptor::Descriptor;
+use crate::kernel::sys::{fail, fatal};
+use crate::kernel::time::{MICROSECOND, MILLISECOND};
+use crate::plant::is_planted;
 use nix::fcntl::OFlag;
 use nix::libc;
 use rand::RngExt;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Seek};
 use std::ops::Range;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::path::Path;
 
 const SYNC_TIME: Range<i64> = 200 * MICROSECOND..2 * MILLISECOND;
-const LOGGING: &str = "saving the synced content of a file";
+pub const LOGGING: &str = "keeping the synced state of a file";
+/// The most that one call transfers. Source: write(2).
+const WRITE_BYTES_MAX: u64 = 0x7fff_f000;
 
-/// The path in the argument `index`, with links resolved but for its last part. With `is_at`, the argument before is its folder.
-fn resolve(call: &Call, index: usize, is_at: bool) -> io::Result<PathBuf> {
-    let folder = match is_at.then(|| call.int(index - 1)) {
-        None | Some(libc::AT_FDCWD) => format!("/proc/{}/cwd", call.tid),
-        Some(descriptor) => format!("/proc/{}/fd/{descriptor}", call.tid),
-    };
-    let path = Path::new(&folder).join(call.memory().read_path(call.args[index])?);
-    let resolved = path.parent().and_then(|parent| Some(parent.canonicalize().ok()?.join(path.file_name()?)));
-    Ok(resolved.unwrap_or(path))
+/// A write to a regular file.
+pub struct Write {
+    /// `None` for the position of the descriptor.
+    pub offset: Option<u64>,
+    pub length: u64,
+    /// Those of `pwritev2`.
+    pub flags: i32,
 }
 
 impl Machine {
-    fn disk_at(&mut self, path: &Path) -> Option<&mut Disk> {
+    pub fn disk_at(&mut self, path: &Path) -> Option<&mut Disk> {
         self.disks.values_mut().find(|disk| path.starts_with(&disk.root))
     }
 
@@ -40,120 +37,98 @@ impl Machine {
         if self.disks.is_empty() { None } else { self.disk_at(&file.path().ok()?) }
     }
 
-    pub fn stamp_modified(&mut self) {
-        if let Some(file) = self.modified.take() {
-            // Files of other users, and those of /proc, keep their times.
-            let _ = file.set_modified(UNIX_EPOCH + EPOCH + Duration::from_nanos(self.clock.now() as u64));
-        }
-    }
-
-    /// Executes a call, and journals its changes of names if it succeeds.
-    fn journal(
-        &mut self,
-        call: &Call,
-        path: &Path,
-        changes: impl IntoIterator<Item = Change>,
-    ) -> io::Result<u64> {
-        let result = self.execute(call)?;
-        if let Some(disk) = self.disk_at(path) {
-            disk.journal.extend(changes);
-        }
-        Ok(result)
-    }
-
-    pub fn open(&mut self, call: &mut Call) -> io::Result<Step> {
-        let is_at = call.number == libc::SYS_openat;
-        let index = usize::from(is_at);
-        let flags =
-            if call.number == libc::SYS_creat { libc::O_CREAT | libc::O_TRUNC } else { call.int(index + 1) };
-        if flags & (libc::O_CREAT | libc::O_TRUNC) == 0 {
-            return self.open_existing(call, &call.memory().read_path(call.args[index])?, flags);
-        }
-        let path = resolve(call, index, is_at)?;
-        let is_new = fs::symlink_metadata(&path).is_err();
-        if !is_new && (flags & libc::O_TRUNC == 0 || !path.is_file()) {
+    pub fn write_file(&mut self, call: &Call, file: &Descriptor, write: &Write) -> io::Result<Step> {
+        if write.length == 0 {
             return Ok(Step::Pass);
         }
-        let path = path.canonicalize().unwrap_or(path);
-        if let Some(disk) = self.disk_at(&path) {
-            disk.admit(false)?;
-            if !is_new {
-                disk.save(&path, 0..u64::MAX).map_err(fatal(LOGGING))?;
-            }
+        self.file_times.note_change(&file.stat, self.clock.now());
+        let Some(disk) = self.disk_of(file) else { return Ok(Step::Pass) };
+        let flags = file.flags()?;
+        if !file.is_writable()? {
+            return Ok(Step::Pass);
         }
-        let descriptor = self.journal(call, &path, is_new.then(|| Change::Created(path.clone())))?;
-        let file = self.descriptor(call.pid, descriptor)?;
-        if let Some(disk) = self.disk_at(&path).filter(|_| is_new) {
-            // The inode may have belonged to a removed file.
-            disk.mapped.remove(&file.stat.st_ino);
+        let size = file.stat.st_size as u64;
+        let start = match write.offset {
+            _ if flags.contains(OFlag::O_APPEND) || write.flags & libc::RWF_APPEND != 0 => size,
+            Some(offset) => offset,
+            None => (&file.file).stream_position()?,
+        };
+        let end = start.saturating_add(write.length.min(WRITE_BYTES_MAX));
+        if i64::try_from(end).is_err() {
+            return Ok(Step::Pass);
         }
-        self.modified = Some(file.file);
-        self.stamp_modified();
-        Ok(Step::Pass)
-    }
-
-    pub fn write_file(&mut self, call: &Call, file: Descriptor) -> io::Result<Step> {
-        if let Some(disk) = self.disk_of(&file) {
-            let flags = file.flags()?;
-            let start = match call.number {
-                _ if flags.contains(OFlag::O_APPEND) => file.stat.st_size as u64,
-                libc::SYS_pwrite64 | libc::SYS_pwritev => call.args[3],
-                _ => (&file.file).stream_position()?,
-            };
-            let end = start.saturating_add(length(&buffers(call)?));
-            disk.admit(end > file.stat.st_size as u64)?;
-            if flags.contains(OFlag::O_DSYNC) {
-                disk.flush(file.stat.st_ino);
-                disk.commit();
-            } else {
-                disk.save(&file.link(), start..end).map_err(fatal(LOGGING))?;
-            }
+        disk.admit(end > size)?;
+        let content = disk.content(file.stat.st_ino, &file.link());
+        content.and_then(|content| content.before_write(start..end)).map_err(fatal(LOGGING))?;
+        let integrity = if flags.contains(OFlag::O_SYNC) || write.flags & libc::RWF_SYNC != 0 {
+            Integrity::File
+        } else if flags.contains(OFlag::O_DSYNC) || write.flags & libc::RWF_DSYNC != 0 {
+            Integrity::Data
+        } else {
+            return Ok(Step::Pass);
+        };
+        self.note_sync(call);
+        if let written @ 1.. = self.execute(call)?
+            && let Some(disk) = self.disk_of(file)
+        {
+            disk.sync_file(file.stat.st_ino, start..start + written, integrity).map_err(fatal(LOGGING))?;
         }
-        self.modified = Some(file.file);
         Ok(Step::Pass)
     }
 
     pub fn resize(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = match call.number {
-            libc::SYS_truncate => match resolve(call, 0, false)? {
+            libc::SYS_truncate => match call.resolve(0, false)? {
                 path if path.is_file() => Descriptor::new(File::open(path)?)?,
                 _ => return Ok(Step::Pass),
             },
             _ => self.descriptor(call.pid, call.args[0])?,
         };
-        if let Some(disk) = self.disk_of(&file).filter(|_| file.is(libc::S_IFREG)) {
-            let changed = match (call.number, call.int(1) & !libc::FALLOC_FL_KEEP_SIZE) {
-                (libc::SYS_fallocate, 0) => 0..0,
-                (libc::SYS_fallocate, libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE) => {
-                    call.args[2]..call.args[2].saturating_add(call.args[3])
-                }
-                (libc::SYS_fallocate, _) => call.args[2]..u64::MAX,
-                _ => call.args[1]..u64::MAX,
-            };
-            disk.admit(changed.is_empty())?;
-            disk.save(&file.link(), changed).map_err(fatal(LOGGING))?;
+        if !file.is(libc::S_IFREG) {
+            return Ok(Step::Pass);
         }
-        self.modified = Some(file.file);
-        Ok(Step::Pass)
+        let [_, length, offset, count, ..] = call.args;
+        let erased = match (call.number, call.int(1) & !libc::FALLOC_FL_KEEP_SIZE) {
+            (libc::SYS_fallocate, 0) => 0..0,
+            (libc::SYS_fallocate, libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE) => {
+                offset..offset.saturating_add(count)
+            }
+            (libc::SYS_fallocate, _) => {
+                return self.refuse(call, "`fallocate` that shifts data", libc::EOPNOTSUPP);
+            }
+            _ => length..u64::MAX,
+        };
+        self.erase(call, &file, erased).map(|_| Step::Pass)
+    }
+
+    /// Executes a call that may change the length of a file, and erases these bytes.
+    pub fn erase(&mut self, call: &Call, file: &Descriptor, bytes: Range<u64>) -> io::Result<u64> {
+        let inode = file.stat.st_ino;
+        if let Some(disk) = self.disk_of(file) {
+            disk.admit(bytes.is_empty())?;
+            let content = disk.content(inode, &file.link());
+            content.and_then(|content| content.before_erasure(bytes)).map_err(fatal(LOGGING))?;
+        }
+        let result = self.execute(call)?;
+        self.file_times.note_change(&file.stat, self.clock.now());
+        if let Some(disk) = self.disk_of(file) {
+            disk.note_resize(inode, file.stat.st_size as u64, file.file.metadata()?.len());
+        }
+        Ok(result)
     }
 
     /// A sync covers the writes before its start, and then takes a while. The real disk is not synced.
     pub fn sync(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.progress == 0 {
-            if matches!(call.number, libc::SYS_fsync | libc::SYS_fdatasync) {
-                let file = self.descriptor(call.pid, call.args[0])?;
-                if !file.is(libc::S_IFREG) && !file.is(libc::S_IFDIR) {
-                    return fail(libc::EINVAL);
+            match call.number {
+                libc::SYS_msync if call.int(2) & libc::MS_SYNC == 0 => return Ok(Step::Pass),
+                libc::SYS_msync => self.sync_mappings(call)?,
+                libc::SYS_sync => {
+                    self.disks.get_mut(&call.host).map_or(Ok(()), Disk::sync_all).map_err(fatal(LOGGING))?
                 }
-                if let Some(disk) = self.disk_of(&file) {
-                    disk.admit(false)?;
-                    disk.flush(file.stat.st_ino);
-                    disk.commit();
-                }
-            } else if let Some(disk) = self.disks.get_mut(&call.host) {
-                disk.admit(false)?;
-                disk.sync_all();
+                _ => self.sync_descriptor(call)?,
             }
+            self.note_sync(call);
             call.progress = self.clock.now() + self.schedule.random_range(SYNC_TIME);
         }
         if call.progress <= self.clock.now() {
@@ -163,63 +138,85 @@ impl Machine {
         }
     }
 
+    fn note_sync(&mut self, call: &Call) {
+        let is_server = self.is_server(call.pid);
+        self.disks.get_mut(&call.host).into_iter().for_each(|disk| disk.has_synced |= is_server);
+    }
+
+    fn sync_descriptor(&mut self, call: &Call) -> io::Result<()> {
+        let file = self.descriptor(call.pid, call.args[0])?;
+        if file.flags()?.contains(OFlag::O_PATH) {
+            return fail(libc::EBADF);
+        }
+        if call.number != libc::SYS_syncfs && !file.is(libc::S_IFREG) && !file.is(libc::S_IFDIR) {
+            return fail(libc::EINVAL);
+        }
+        let Some(disk) = self.disk_of(&file) else { return Ok(()) };
+        disk.admit(false)?;
+        let synced = match call.number {
+            libc::SYS_syncfs => disk.sync_all(),
+            _ if file.is(libc::S_IFDIR) => disk.sync_folder(&file.path()?),
+            libc::SYS_fsync => disk.sync_file(file.stat.st_ino, WHOLE, Integrity::File),
+            _ => disk.sync_file(file.stat.st_ino, WHOLE, Integrity::Data),
+        };
+        synced.map_err(fatal(LOGGING))
+    }
+
+    fn sync_mappings(&mut self, call: &Call) -> io::Result<()> {
+        if call.int(2) & !(libc::MS_SYNC | libc::MS_INVALIDATE) != 0 || !call.args[0].is_multiple_of(PAGE) {
+            return fail(libc::EINVAL);
+        }
+        for (file, bytes) in self.mapped_files(call) {
+            self.file_times.note_change(&file.stat, self.clock.now());
+            if let Some(disk) = self.disk_of(&file) {
+                disk.admit(false)?;
+                disk.sync_file(file.stat.st_ino, bytes, Integrity::Data).map_err(fatal(LOGGING))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The regular files that the address and length of a call map shared, with their bytes.
+    fn mapped_files(&self, call: &Call) -> Vec<(Descriptor, Range<u64>)> {
+        let [start, length, ..] = call.args;
+        let end = start.saturating_add(length).div_ceil(PAGE).saturating_mul(PAGE);
+        let mappings =
+            call.memory().shared_mappings(start..end).into_iter().filter(|mapping| mapping.path.is_file());
+        mappings
+            .filter_map(|mapping| {
+                Some((Descriptor::new(File::open(mapping.path).ok()?).ok()?, mapping.bytes))
+            })
+            .collect()
+    }
+
     pub fn map(&mut self, call: &mut Call) -> io::Result<Step> {
-        if call.int(2) & libc::PROT_WRITE != 0 && call.int(3) & libc::MAP_ANONYMOUS == 0 {
+        if call.int(3) & libc::MAP_ANONYMOUS == 0 {
             let file = self.descriptor(call.pid, call.args[4])?;
             if let Some(disk) = self.disk_of(&file) {
-                disk.flush(file.stat.st_ino);
-                disk.mapped.insert(file.stat.st_ino, file.path()?);
+                disk.has_mappings = true;
+                if call.int(2) & libc::PROT_WRITE != 0 {
+                    self.before_mapping(&file)?;
+                }
             }
         }
         Ok(Step::Pass)
     }
 
-    pub fn create(&mut self, call: &mut Call) -> io::Result<Step> {
-        let path = match call.number {
-            libc::SYS_mkdir => resolve(call, 0, false),
-            libc::SYS_mkdirat => resolve(call, 1, true),
-            libc::SYS_symlinkat => resolve(call, 2, true),
-            libc::SYS_linkat => resolve(call, 3, true),
-            _ => resolve(call, 1, false),
-        }?;
-        if let Some(disk) = self.disk_at(&path).filter(|_| !path.exists()) {
-            disk.admit(true)?;
-            self.journal(call, &path, [Change::Created(path.clone())])?;
+    /// Only calls that allow writes are trapped.
+    pub fn protect(&mut self, call: &mut Call) -> io::Result<Step> {
+        if self.disks.get(&call.host).is_some_and(|disk| disk.has_mappings) && !is_planted("mprotect-unseen")
+        {
+            self.mapped_files(call).iter().try_for_each(|(file, _)| self.before_mapping(file))?;
         }
         Ok(Step::Pass)
     }
 
-    pub fn remove(&mut self, call: &mut Call) -> io::Result<Step> {
-        let is_at = call.number == libc::SYS_unlinkat;
-        let path = resolve(call, is_at.into(), is_at)?;
-        if let Some(disk) = self.disk_at(&path) {
-            disk.admit(false)?;
-            let removal = disk.keep(&path).map_err(fatal(LOGGING))?;
-            self.journal(call, &path, removal)?;
+    fn before_mapping(&mut self, file: &Descriptor) -> io::Result<()> {
+        if !file.is(libc::S_IFREG) {
+            return Ok(());
         }
-        Ok(Step::Pass)
-    }
-
-    pub fn rename(&mut self, call: &mut Call) -> io::Result<Step> {
-        let is_at = call.number != libc::SYS_rename;
-        let from = resolve(call, is_at.into(), is_at)?;
-        let to = resolve(call, if is_at { 3 } else { 1 }, is_at)?;
-        let Ok(moved) = fs::symlink_metadata(&from) else { return Ok(Step::Pass) };
-        if self.disks.values().any(|disk| from.starts_with(&disk.root) != to.starts_with(&disk.root)) {
-            return fail(libc::EXDEV);
-        }
-        let Some(disk) = self.disk_at(&to) else { return Ok(Step::Pass) };
-        disk.admit(false)?;
-        if call.number == libc::SYS_renameat2 && call.args[4] as u32 & libc::RENAME_EXCHANGE != 0 {
-            // The journal has no entry for an exchange, which is durable at once.
-            disk.commit();
-            return Ok(Step::Pass);
-        }
-        let replaced = disk.keep(&to).map_err(fatal(LOGGING))?;
-        if replaced.is_some() {
-            disk.flush(moved.ino());
-        }
-        self.journal(call, &to.clone(), replaced.into_iter().chain([Change::Renamed { from, to }]))?;
-        Ok(Step::Pass)
+        let Some(disk) = self.disk_of(file) else { return Ok(()) };
+        let content = disk.content(file.stat.st_ino, &file.link());
+        content.and_then(|content| content.before_mapping()).map_err(fatal(LOGGING))
     }
 }

@@ -1,8 +1,8 @@
 //! Futexes. Their users must expect needless wake-ups, so the supervisor wakes too many threads where that is simpler.
 
 use super::state::{Call, Machine, On, Step, Wait};
-use super::sys::fail;
-use super::tracee::Unit;
+use crate::kernel::sys::fail;
+use crate::kernel::tracee::Unit;
 use nix::libc;
 use std::io;
 
@@ -15,7 +15,15 @@ impl Machine {
         let is_shared = call.int(1) & libc::FUTEX_PRIVATE_FLAG == 0;
         let has_bits = matches!(operation, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET);
         let bits = if has_bits { bits as u32 } else { u32::MAX };
+        if bits == 0 || !address.is_multiple_of(4) {
+            return fail(libc::EINVAL);
+        }
         match operation {
+            libc::FUTEX_CMP_REQUEUE
+                if u32::from_ne_bytes(call.memory().read(address)?) != call.args[5] as u32 =>
+            {
+                return fail(libc::EAGAIN);
+            }
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {}
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
                 return Ok(self.wake(call, bits, is_shared, call.int(2)));
@@ -28,10 +36,10 @@ impl Machine {
         if call.progress > 0 {
             return Ok(Step::Return(0));
         }
+        let mut timeout = call.memory().read_time(timeout, Unit::Timespec)?;
         if u32::from_ne_bytes(call.memory().read(address)?) != value as u32 {
             return fail(libc::EAGAIN);
         }
-        let mut timeout = call.memory().read_time(timeout, Unit::Timespec)?;
         if let Some(time) = timeout.as_mut().filter(|_| has_bits) {
             let is_monotonic = call.int(1) & libc::FUTEX_CLOCK_REALTIME == 0;
             *time -= call.began

@@ -1,13 +1,17 @@
 //! Lets threads run to their next stop, and follows their starts and ends.
 
-use super::clock::{MILLISECOND, NEVER, VDSO};
+use super::clock::VDSO;
 use super::state::{Call, Machine, On, Process, Step, Thread, TimerKind, Wait};
-use super::sys::{self, Pid, fail};
-use super::tracee::Tracee;
+use crate::kernel::ptrace::{self, Report, Stop, Until};
+use crate::kernel::sys::{self, Pid, fail};
+use crate::kernel::time::{MILLISECOND, NEVER};
+use crate::kernel::tracee::Tracee;
 use nix::libc::{self, user_regs_struct};
 use rand::RngExt;
 use std::io;
+use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
+use std::process::ExitStatus;
 
 /// Results with which the kernel restarts an interrupted call. Source: Linux, include/linux/errno.h.
 const ERESTARTSYS: i32 = 512;
@@ -22,77 +26,97 @@ const LOCK_RETRY: i64 = 5 * MILLISECOND;
 const REFUSAL_EFFECT: i64 = 100 * MILLISECOND;
 
 impl Machine {
-    /// Returns the status of the thread's next stop, or `ESRCH` if it ends.
-    pub fn resume(&mut self, tid: Pid, request: impl Into<i64>, signal: i32) -> io::Result<i32> {
+    /// Returns the thread's next stop, or `ESRCH` if it ends.
+    pub fn resume(&mut self, tid: Pid, until: Until, signal: i32) -> io::Result<Stop> {
         let pid = self.thread(tid)?.pid;
         // It fails if the thread was killed from outside. Its end is reported next.
-        let _ = sys::ptrace(request, tid, 0, signal as u64);
+        let _ = Tracee(tid).resume(until, signal);
         while self.threads.contains_key(&tid) {
             match self.next_stop(tid)? {
-                Some((stopped, status)) if stopped == tid => return Ok(status),
+                Some((stopped, stop)) if stopped == tid => return Ok(stop),
                 // A thread that starts a program takes over the id of its process.
-                Some((stopped, status)) if stopped == pid && status >> 16 == libc::PTRACE_EVENT_EXEC => {
+                Some((stopped, Stop::Exec)) if stopped == pid => {
                     let thread = self.threads.remove(&tid);
                     self.threads.extend(thread.map(|thread| (pid, thread)));
                     self.on_exec(pid)?;
                 }
-                Some(_) | None => {}
+                Some((stopped, stop)) => {
+                    assert!(
+                        !self.threads.contains_key(&stopped),
+                        "thread {stopped} has run beside {tid}: {stop:?}"
+                    )
+                }
+                None => {}
             }
         }
         fail(libc::ESRCH)
     }
 
     /// Waits for one report of the kernel, and returns it if it is a stop.
-    fn next_stop(&mut self, running: Pid) -> io::Result<Option<(Pid, i32)>> {
+    fn next_stop(&mut self, running: Pid) -> io::Result<Option<(Pid, Stop)>> {
         if let Some(complaint) = self.watchdog.complaint(running, self.clock.now()) {
             let &mut Thread { pid, host, .. } = self.thread(running)?;
             let name = Tracee(pid).name();
             return Err(io::Error::other(format!("a thread of `{name}` on {host} {complaint}")));
         }
-        let (tid, status) = match sys::wait() {
+        let (tid, report) = match ptrace::wait() {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(None),
             report => report.map_err(sys::fatal("waiting for a thread"))?,
         };
         self.watchdog.note_stop();
-        self.stamp_modified();
-        if !libc::WIFSTOPPED(status) {
-            return self.on_end(tid, status).map(|()| None);
+        match report {
+            Report::Ended(status) => self.on_end(tid, status).map(|()| None),
+            Report::Stopped(stop) => {
+                if !self.threads.contains_key(&tid) {
+                    self.unclaimed.insert(tid);
+                }
+                Ok(Some((tid, stop)))
+            }
         }
-        if !self.threads.contains_key(&tid) {
-            self.unclaimed.insert(tid);
-        }
-        Ok(Some((tid, status)))
+    }
+
+    /// Lets a thread go on to the exit of its call.
+    pub fn finish(&mut self, call: &Call) -> io::Result<()> {
+        assert!(!call.is_executed.replace(true), "call {} is executed twice", call.number);
+        let stop = self.resume(call.tid, Until::SystemCall, 0)?;
+        assert_eq!(stop, Stop::SystemCall, "call {} has not returned", call.number);
+        Ok(())
     }
 
     /// Has the kernel execute a call that does not block, and returns its result.
     pub fn execute(&mut self, call: &Call) -> io::Result<u64> {
-        self.resume(call.tid, libc::PTRACE_SYSCALL, 0)?;
-        match sys::registers(call.tid)?.rax as i64 {
+        if call.number != call.registers.orig_rax as i64 {
+            return self.substitute(call, call.number, &call.args);
+        }
+        self.result(call)
+    }
+
+    /// The same for another call in its place, with other first arguments. The handler must then answer, which restores the
+    /// registers.
+    pub fn substitute(&mut self, call: &Call, number: i64, first: &[u64]) -> io::Result<u64> {
+        let mut args = call.args;
+        args[..first.len()].copy_from_slice(first);
+        call.memory().set_registers(&ptrace::with_call(&call.registers, number, args))?;
+        self.result(call)
+    }
+
+    fn result(&mut self, call: &Call) -> io::Result<u64> {
+        self.finish(call)?;
+        match call.memory().registers()?.rax as i64 {
             error @ -4095..0 => fail(-error as i32),
             result => Ok(result as u64),
         }
     }
 
-    /// The same for another call in its place. The handler must then answer, which restores the registers.
-    pub fn substitute(&mut self, call: &Call, number: i64, [rdi, rsi, rdx]: [u64; 3]) -> io::Result<u64> {
-        sys::set_registers(
-            call.tid,
-            &user_regs_struct { orig_rax: number as u64, rdi, rsi, rdx, ..call.registers },
-        )?;
-        self.execute(call)
-    }
-
     /// Executes a call of which only the kernel knows whether it blocks. With a pending interrupt, it returns instead.
     fn attempt(&mut self, call: &Call, retry_at: i64) -> io::Result<Step> {
-        sys::ptrace(libc::PTRACE_INTERRUPT, call.tid, 0, 0)?;
+        call.memory().interrupt()?;
         let Err(error) = self.execute(call) else { return Ok(Step::Pass) };
         match error.raw_os_error() {
             Some(ERESTARTSYS..=ERESTARTNOHAND) => {}
             Some(libc::EINTR) => {
-                sys::set_registers(
-                    call.tid,
-                    &user_regs_struct { rax: -ERESTARTNOHAND as u64, ..call.registers },
-                )?;
+                call.memory()
+                    .set_registers(&user_regs_struct { rax: -ERESTARTNOHAND as u64, ..call.registers })?;
             }
             _ => return Err(error),
         }
@@ -112,14 +136,16 @@ impl Machine {
     }
 
     pub fn on_clone(&mut self, tid: Pid, is_vfork: bool) -> io::Result<()> {
-        let child = sys::new_thread(tid)?;
+        let child = Tracee(tid).new_thread()?;
         while !self.unclaimed.remove(&child) {
             self.next_stop(tid)?;
             self.thread(tid)?;
         }
         let &mut Thread { mut pid, host, .. } = self.thread(tid)?;
         if !Path::new(&format!("/proc/{pid}/task/{child}")).exists() {
-            let process = Process::new(child, tid, self.process(pid)?.extra_uptime)?;
+            let parent = self.process(pid)?;
+            let signal_queues = parent.signal_queues.clone();
+            let process = Process { signal_queues, ..Process::new(child, tid, parent.extra_uptime)? };
             self.processes.insert(child, process);
             pid = child;
         }
@@ -136,11 +162,11 @@ impl Machine {
 
     /// Gives a new program the virtual vDSO, and seeded bytes for its hash keys. Source: getauxval(3).
     pub fn on_exec(&mut self, pid: Pid) -> io::Result<()> {
-        self.resume(pid, libc::PTRACE_SYSCALL, 0)?;
+        self.resume(pid, Until::SystemCall, 0)?;
         self.end_vfork(pid);
         self.timers.retain(|timer| timer.pid != pid || !matches!(timer.kind, TimerKind::Posix { .. }));
         let memory = Tracee(pid);
-        let start = sys::registers(pid)?;
+        let start = memory.registers()?;
         if start.cs != USER_CS || self.attach_clock(pid, &start)? != VDSO {
             return Err(io::Error::other(format!(
                 "`{}` cannot get the virtual clock; it must be a 64-bit program, and stay in its IPC namespace",
@@ -169,19 +195,23 @@ impl Machine {
     /// Runs `shmat` in place of the program's first instruction, and returns its result.
     fn attach_clock(&mut self, pid: Pid, start: &user_regs_struct) -> io::Result<u64> {
         let [code] = Tracee(pid).read_words(start.rip)?;
-        sys::ptrace(libc::PTRACE_POKETEXT, pid, start.rip, SYSCALL)?;
+        Tracee(pid).poke(start.rip, SYSCALL)?;
         let [rax, rdi, rsi, rdx] = [libc::SYS_shmat as u64, self.clock.segment, VDSO, libc::SHM_EXEC as u64];
-        sys::set_registers(pid, &user_regs_struct { rax, rdi, rsi, rdx, ..*start })?;
+        Tracee(pid).set_registers(&user_regs_struct { rax, rdi, rsi, rdx, ..*start })?;
         // It stops at the entry and at the exit. A new program has no handlers, so a signal runs no code in between.
         for _ in 0..2 {
             let mut signal = 0;
-            while signal != libc::SIGTRAP | 0x80 {
-                signal = libc::WSTOPSIG(self.resume(pid, libc::PTRACE_SYSCALL, signal)?);
+            loop {
+                match self.resume(pid, Until::SystemCall, std::mem::take(&mut signal))? {
+                    Stop::SystemCall => break,
+                    Stop::Signal(pending) => signal = pending,
+                    _ => {}
+                }
             }
         }
-        let result = sys::registers(pid)?.rax;
-        sys::ptrace(libc::PTRACE_POKETEXT, pid, start.rip, code)?;
-        sys::set_registers(pid, start).map(|()| result)
+        let result = Tracee(pid).registers()?.rax;
+        Tracee(pid).poke(start.rip, code)?;
+        Tracee(pid).set_registers(start).map(|()| result)
     }
 
     pub fn exit(&mut self, call: &mut Call) -> io::Result<Step> {
@@ -189,7 +219,7 @@ impl Machine {
             // The kernel would report the end of the first thread only after all others.
             return if call.tid == call.pid { Step::wait(NEVER, On::Time) } else { Ok(Step::Pass) };
         }
-        sys::ptrace(libc::PTRACE_CONT, call.tid, 0, 0)?;
+        call.memory().resume(Until::AnyEvent, 0)?;
         self.reap(call.pid).map(|()| Step::Pass)
     }
 
@@ -201,41 +231,36 @@ impl Machine {
         Ok(())
     }
 
-    pub fn note_status(&mut self, tid: Pid, status: i32) {
+    pub fn note_status(&mut self, tid: Pid, status: ExitStatus) {
         if tid == self.root {
-            let code = if libc::WIFEXITED(status) {
-                libc::WEXITSTATUS(status)
-            } else {
-                128 + libc::WTERMSIG(status)
-            };
-            self.outcome.status = Some(code);
+            self.outcome.status = status.code().or(status.signal().map(|signal| 128 + signal));
         }
     }
 
-    fn on_end(&mut self, tid: Pid, status: i32) -> io::Result<()> {
+    fn on_end(&mut self, tid: Pid, status: ExitStatus) -> io::Result<()> {
         self.note_status(tid, status);
         let Some(Thread { pid, .. }) = self.threads.remove(&tid) else { return Ok(()) };
         // The kernel has changed the futex on which another thread may join this one.
         self.threads_of(pid).for_each(Thread::wake);
         if tid == pid {
-            let was_server = self.is_server(pid);
-            let creator = self.processes.remove(&pid).and_then(|process| self.threads.get(&process.creator));
+            let process = self.processes.remove(&pid).expect("each thread has its process");
             // A parent that ignores SIGCHLD leaves no zombie to ask.
+            let creator = self.threads.get(&process.creator);
             let parent =
                 creator.map_or_else(|| Tracee(pid).status(["PPid"], 10)[0] as Pid, |thread| thread.pid);
-            self.timers.retain(|timer| timer.pid != pid);
-            let is_recent =
-                |(asker, time): (Pid, i64)| asker == pid && self.clock.now() < time + REFUSAL_EFFECT;
-            if let Some(((_, feature), _)) = self.refusals.iter().find(|(_, refusal)| is_recent(**refusal))
-                && was_server
-                && ![0, libc::SIGKILL].contains(&status)
+            // Other processes may have inherited a `timerfd`.
+            self.timers.retain(|timer| timer.pid != pid || timer.mailbox().is_some());
+            if let Some((feature, time)) = process.refusal
+                && self.clock.now() < time + REFUSAL_EFFECT
+                && process.extra_uptime.is_some()
+                && !status.success()
+                && status.signal() != Some(libc::SIGKILL)
             {
-                self.outcome.fatal_refusal = Some((*feature).to_owned());
+                self.outcome.fatal_refusal = Some(feature);
             }
             self.end_vfork(pid);
-            self.queue_signal(parent, libc::SIGCHLD);
             self.note_signal(parent, None);
-        } else if libc::WIFSIGNALED(status) {
+        } else if status.signal().is_some() {
             self.reap(pid)?;
         }
         let orphans =

@@ -6,29 +6,36 @@
 //!
 //! Sources: ptrace(2), seccomp(2), and the page of each call.
 
+mod addresses;
 mod calls;
 mod clock;
+mod copies;
 mod datagrams;
-mod descriptor;
 mod disk;
 mod failpoints;
+mod file_times;
 mod files;
+mod filter;
+mod folders;
 mod futex;
 mod lifecycle;
-mod links;
-mod network;
+mod mailboxes;
+mod metadata;
+mod net;
+mod passed;
 mod polls;
 mod procfs;
 mod requests;
 mod scheduler;
 mod setup;
+mod signal_queues;
 mod signals;
+mod socket_errors;
+mod socket_options;
 mod sockets;
 mod state;
 mod streams;
-mod sys;
 mod timers;
-mod tracee;
 mod watchdog;
 
 pub(crate) use state::Machine;

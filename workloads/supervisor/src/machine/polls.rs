@@ -1,10 +1,10 @@
 //! `epoll_wait`, `poll` and `select`. The supervisor waits on copies of the descriptors, and the kernel then fills in the result.
 
-use super::clock::MILLISECOND;
-use super::descriptor::poll_entry;
 use super::state::{Call, Machine, On, Step, Wait};
-use super::sys::{self, fail};
-use super::tracee::Unit;
+use crate::kernel::descriptor::poll_entry;
+use crate::kernel::sys::{self, fail};
+use crate::kernel::time::MILLISECOND;
+use crate::kernel::tracee::Unit;
 use nix::libc;
 use std::io;
 
@@ -97,7 +97,7 @@ impl Machine {
             call.memory().write_time(address, 0, unit)?;
             // Only a rest of the timeout takes a second stop.
             if let rest @ 1.. = call.began + timeout - self.clock.now() {
-                self.resume(call.tid, libc::PTRACE_SYSCALL, 0)?;
+                self.finish(call)?;
                 call.memory().write_time(address, rest, unit)?;
             }
         }
@@ -111,6 +111,7 @@ impl Machine {
         mut timeout: Option<i64>,
         mask: Option<u64>,
     ) -> io::Result<Polled> {
+        self.update_signal_queues(call)?;
         let mut files = Vec::new();
         for &(descriptor, events) in wanted {
             match self.file(call.pid, descriptor as u64) {

@@ -1,13 +1,16 @@
 //! Replaces the files of `/proc` and `/sys` that tell real times or the load of the machine. Source: proc(5).
 
 use super::calls::MEMORY;
-use super::clock::{EMPTY_STRING, SECOND};
+use super::clock::ZEROS;
 use super::state::{Call, Machine, Step};
-use super::sys::{Pid, fail};
-use super::tracee::Tracee;
+use crate::Host;
+use crate::kernel::sys::{Pid, fail};
+use crate::kernel::time::SECOND;
+use crate::kernel::tracee::Tracee;
 use nix::libc;
 use rand::RngExt;
 use std::io;
+use std::net::IpAddr;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -55,7 +58,7 @@ impl Machine {
             return Ok(Step::Pass);
         };
         let flags = if flags & libc::O_CLOEXEC == 0 { 0 } else { libc::MFD_CLOEXEC };
-        let descriptor = self.substitute(call, libc::SYS_memfd_create, [EMPTY_STRING, flags.into(), 0])?;
+        let descriptor = self.substitute(call, libc::SYS_memfd_create, &[ZEROS, flags.into()])?;
         self.file(call.pid, descriptor)?.write_all_at(text.as_bytes(), 0)?;
         Ok(Step::Return(descriptor as i64))
     }
@@ -81,6 +84,10 @@ impl Machine {
                 let hex = format!("{:032x}", self.entropy.random::<u128>());
                 format!("{}-{}-4{}-8{}-{}\n", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
             }
+            _ if name.ends_with("net/tcp") || name.ends_with("net/tcp6") => {
+                let owner = name.split('/').next()?.parse().ok().and_then(|pid| self.threads.get(&pid));
+                self.tcp_table(owner.map_or(call.host, |thread| thread.host), name.ends_with('6'))
+            }
             _ => {
                 let (folder, file) = name.rsplit_once('/')?;
                 let tid = match folder.rsplit('/').next()? {
@@ -89,7 +96,7 @@ impl Machine {
                     number => number.parse().ok()?,
                 };
                 match file {
-                    "stat" => self.stat(tid)?,
+                    "stat" => self.process_stat(tid)?,
                     "status" => Some(without_volatile(&Tracee(tid).proc_file(file)))
                         .filter(|text| !text.is_empty())?,
                     "statm" => "1 1 1 1 0 1 0\n".to_owned(),
@@ -100,8 +107,33 @@ impl Machine {
         })
     }
 
+    /// Only the listeners. An address is in words of the machine's byte order.
+    fn tcp_table(&mut self, host: Host, is_v6: bool) -> String {
+        let mut table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n".to_owned();
+        let listeners =
+            self.network.ports.listeners(host).into_iter().filter(|(_, address)| address.is_ipv6() == is_v6);
+        for (line, (inode, address)) in listeners.enumerate() {
+            let octets = match address.ip() {
+                IpAddr::V4(ip) => ip.octets().to_vec(),
+                IpAddr::V6(ip) => ip.octets().to_vec(),
+            };
+            let ip: String = octets
+                .as_chunks()
+                .0
+                .iter()
+                .map(|word| format!("{:08X}", u32::from_ne_bytes(*word)))
+                .collect();
+            let any = "0".repeat(ip.len());
+            let port = address.port();
+            table += &format!(
+                "{line:4}: {ip}:{port:04X} {any}:0000 0A 00000000:00000000 00:00000000 00000000     0        0 {inode}\n"
+            );
+        }
+        table
+    }
+
     /// The kernel would give every traced thread the state `t`.
-    fn stat(&self, tid: Pid) -> Option<String> {
+    fn process_stat(&self, tid: Pid) -> Option<String> {
         let real = Tracee(tid).proc_file("stat");
         let (name, rest) = real.trim_end().rsplit_once(") ")?;
         let field = |(number, value)| match number {

@@ -2,11 +2,14 @@
 
 use super::disk::Disk;
 use super::state::{Armed, Call, HostClock, Machine, Step, Thread};
-use super::sys::{fail, fatal};
+use crate::kernel::sys::{fail, fatal};
+use crate::kernel::time::SECOND;
 use crate::{DiskState, Request};
 use nix::libc;
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
@@ -45,8 +48,14 @@ impl Machine {
                 return Ok(json!(self.process(pid)?.extra_uptime.map(|ns| Duration::from_nanos(ns as u64))));
             }
             Request::SetClock { host, offset_s } => {
-                self.hosts.insert(host, HostClock { offset_s, was_read: false });
+                let before =
+                    self.hosts.insert(host, HostClock { offset_s, was_read: false }).unwrap_or_default();
                 // Deadlines that are a time of day have moved.
+                for timer in
+                    self.timers.iter_mut().filter(|timer| timer.follows == Some(host) && !timer.has_expired)
+                {
+                    timer.due -= (offset_s - before.offset_s) * SECOND;
+                }
                 self.threads.values_mut().filter(|thread| thread.host == host).for_each(Thread::wake);
             }
             Request::ClockReading(host) => {
@@ -59,20 +68,26 @@ impl Machine {
                 let counts = &self.network.links.layers.entry(layer).or_default().counts;
                 return Ok(counts.iter().map(|([from, to], counts)| json!([from, to, counts])).collect());
             }
-            Request::Mount(host, root) => _ = self.disks.insert(host, Disk::new(&root)?),
-            Request::Sync(host) => self.disks.get_mut(&host).into_iter().for_each(Disk::sync_all),
+            Request::Mount(host, root) => {
+                let disk = Disk::new(&root, self.disk_model, ChaCha8Rng::from_rng(&mut self.schedule))?;
+                self.disks.insert(host, disk);
+            }
+            Request::Sync(host) => {
+                self.disks.get_mut(&host).map_or(Ok(()), Disk::sync_all).map_err(fatal("syncing a disk"))?
+            }
             Request::SetDisk(host, state) => {
                 let Some(disk) = self.disks.get_mut(&host) else { return fail(libc::ENODEV) };
                 disk.state = state;
                 if state == DiskState::Off {
                     disk.lose_power().map_err(fatal("taking back unsynced changes"))?;
-                    self.outcome.mapped.extend(disk.mapped.values().cloned());
+                    self.outcome.power_losses += 1;
                 }
             }
             Request::Arm(failpoint) => {
                 self.failpoints.push(Armed {
                     failpoint: Some(failpoint),
-                    counts: BTreeMap::new(),
+                    count: 0,
+                    delayed: BTreeSet::new(),
                     hits: Vec::new(),
                 });
                 return Ok(json!(self.failpoints.len() - 1));

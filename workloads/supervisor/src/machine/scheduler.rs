@@ -1,12 +1,14 @@
 //! Chooses the next thread, and runs it for a turn.
 
 use super::calls::{self, Trap};
-use super::clock::{MICROSECOND, MILLISECOND, NEVER, READ, SECOND};
-use super::descriptor::poll_entry;
-use super::state::{Call, Machine, On, Step, Wait};
-use super::sys::{self, Pid};
-use super::tracee::Tracee;
-use super::watchdog;
+use super::clock::READ;
+use super::state::{Call, Machine, On, Step, Thread, Wait};
+use crate::kernel::descriptor::poll_entry;
+use crate::kernel::interruptions;
+use crate::kernel::ptrace::{self, Report, Stop, Until};
+use crate::kernel::sys::{self, Pid};
+use crate::kernel::time::{MICROSECOND, MILLISECOND, NEVER, SECOND};
+use crate::kernel::tracee::Tracee;
 use crate::{Event, Job, Outcome, Stopped};
 use nix::sched::sched_setaffinity;
 use nix::{libc, unistd};
@@ -30,10 +32,10 @@ impl Machine {
         let stop_at = job.stop_at.map_or(NEVER, |time| time.as_nanos() as i64);
         let mut runnable = Vec::new();
         while self.outcome.status.is_none() && !self.is_released && self.clock.now() < stop_at {
-            if watchdog::take_termination() {
+            if interruptions::take_termination() {
                 self.signal(self.root, libc::SIGTERM)?;
             }
-            let next = self.fire_timers()?.min(self.network.advance(self.clock.now())?);
+            let next = self.fire_timers()?.min(self.advance_network()?);
             let next = next.min(self.deliver_datagrams()).min(self.find_runnable(&mut runnable)?);
             match runnable.choose(&mut self.schedule) {
                 Some(&tid) => ignore_ended(self.turn(tid))?,
@@ -59,6 +61,12 @@ impl Machine {
         let mut entries = Vec::with_capacity(64);
         let mut owners = Vec::with_capacity(64);
         for (&tid, thread) in &mut self.threads {
+            let has_call = thread.call.is_some();
+            let is_in_kernel = |wait: &Wait| matches!(wait.on, On::Restart | On::Vfork(_));
+            assert!(
+                thread.wait.as_ref().is_none_or(|wait| has_call != is_in_kernel(wait)),
+                "thread {tid} waits outside of a call"
+            );
             match &thread.wait {
                 _ if thread.is_paused => {}
                 Some(Wait { deadline, on }) if *deadline > now => {
@@ -83,9 +91,13 @@ impl Machine {
     }
 
     fn turn(&mut self, tid: Pid) -> io::Result<()> {
-        let pid = self.thread(tid)?.pid;
-        let host = self.thread(tid)?.host;
-        let extra_uptime = self.process(pid)?.extra_uptime;
+        let &Thread { pid, host, ref wait, is_paused, .. } = &self.threads[&tid];
+        assert!(wait.is_none() && !is_paused, "thread {tid} gets a turn, but cannot run");
+        assert!(
+            self.unclaimed.iter().all(|tid| !self.threads.contains_key(tid)),
+            "a known thread is unclaimed"
+        );
+        let extra_uptime = self.processes[&pid].extra_uptime;
         let offset_s = extra_uptime.map_or(0, |_| self.hosts[&host].offset_s);
         self.clock.shift(extra_uptime.unwrap_or(0), offset_s * SECOND);
         let result = self.run_thread(tid);
@@ -105,31 +117,27 @@ impl Machine {
             if thread.wait.is_some() || thread.is_paused || self.is_released {
                 break;
             }
-            let status = self.resume(tid, libc::PTRACE_CONT, std::mem::take(&mut signal))?;
-            match status >> 16 {
-                libc::PTRACE_EVENT_SECCOMP => {
+            match self.resume(tid, Until::AnyEvent, std::mem::take(&mut signal))? {
+                Stop::Trap => {
                     let is_timed = self.enter(tid, stops > FREE_CALLS_MAX)?;
                     if is_timed && self.schedule.random_ratio(1, PREEMPT_ONE_IN) {
+                        self.thread(tid)?.call.iter_mut().for_each(|call| call.file = None);
                         break;
                     }
                 }
                 // The next turn sets the clocks, which differ if the process has just become a server.
-                libc::PTRACE_EVENT_EXEC => return self.on_exec(tid),
-                libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK => self.on_clone(tid, false)?,
-                libc::PTRACE_EVENT_VFORK => self.on_clone(tid, true)?,
-                0 => {
+                Stop::Exec => return self.on_exec(tid),
+                Stop::Clone { is_vfork } => self.on_clone(tid, is_vfork)?,
+                Stop::Signal(pending) => {
                     self.clock.advance(READ);
-                    signal = on_signal(
-                        tid,
-                        status,
-                        (self.clock.read(libc::CLOCK_MONOTONIC) * CYCLES_PER_NS) as u64,
-                    )?;
+                    let cycles = self.clock.read(libc::CLOCK_MONOTONIC) * CYCLES_PER_NS;
+                    signal = on_signal(Tracee(tid), pending, cycles as u64)?;
                     if signal == 0 && stops > FREE_CALLS_MAX {
                         self.clock.advance(MILLISECOND);
                         break;
                     }
                 }
-                _ => {}
+                Stop::SystemCall | Stop::Group | Stop::Interrupt => {}
             }
         }
         Ok(())
@@ -137,32 +145,24 @@ impl Machine {
 
     /// Takes note of the call at whose entry a thread has stopped. Returns whether it is timed.
     fn enter(&mut self, tid: Pid, must_be_timed: bool) -> io::Result<bool> {
-        let registers = sys::registers(tid)?;
-        let libc::user_regs_struct { orig_rax, rdi, rsi, rdx, r10, r8, r9, .. } = registers;
         let began = self.clock.now();
-        let thread = self.thread(tid)?;
-        let mut call = Box::new(Call {
-            tid,
-            pid: thread.pid,
-            host: thread.host,
-            number: orig_rax as i64,
-            args: [rdi, rsi, rdx, r10, r8, r9],
-            registers,
-            began,
-            delayed_until: 0,
-            progress: 0,
-        });
+        let mut call = Box::new(Call::new(tid, self.thread(tid)?, Tracee(tid).registers()?, began));
         let is_timed = must_be_timed
             || match calls::lookup(call.number).0 {
                 Trap::Free => false,
                 Trap::TimedOnStreams => {
-                    !self.descriptor(call.pid, rdi).is_ok_and(|file| file.is(libc::S_IFREG))
+                    call.file = self.descriptor(call.pid, call.args[0]).ok();
+                    !call.file.as_ref().is_some_and(|file| file.is(libc::S_IFREG))
                 }
-                Trap::Timed | Trap::IfAnyBit(..) | Trap::IfEither(..) => true,
+                Trap::Timed => true,
             };
         if is_timed {
-            let event =
-                Event { time_ns: began as u64, host: call.host, thread: tid as u32, call: orig_rax as u32 };
+            let event = Event {
+                time_ns: began as u64,
+                host: call.host,
+                thread: tid as u32,
+                call: call.number as u32,
+            };
             self.trace.append(event).map_err(sys::fatal("writing the trace"))?;
             self.clock.advance(CALL_COST);
             let is_idle = self.clock.grant_reads() || call.number == libc::SYS_sched_yield;
@@ -193,6 +193,14 @@ impl Machine {
             Ok(Step::Pass) => Ok(()),
             Ok(Step::Return(value)) => answer(&call, value),
             Ok(Step::Wait(wait)) => {
+                assert!(wait.deadline > call.began, "call {} waits for a time before its start", call.number);
+                assert_eq!(
+                    call.is_executed.get(),
+                    matches!(wait.on, On::Restart),
+                    "call {} waits at its exit",
+                    call.number
+                );
+                call.file = None;
                 let thread = self.thread(call.tid)?;
                 if !is_delayed {
                     thread.busy_calls = 0;
@@ -202,6 +210,8 @@ impl Machine {
                 thread.wait = Some(wait);
                 Ok(())
             }
+            // The kernel may find another error first.
+            Err(error) if error.raw_os_error() == Some(libc::EBADF) && !call.is_executed.get() => Ok(()),
             Err(error) => answer(&call, -i64::from(error.raw_os_error().ok_or(error)?)),
         }
     }
@@ -219,21 +229,22 @@ impl Machine {
             {
                 ignore_ended(answer(&call, 0))?;
             }
-            ignore_ended(sys::ptrace(libc::PTRACE_CONT, tid, 0, 0))?;
+            ignore_ended(Tracee(tid).resume(Until::AnyEvent, 0))?;
         }
         while self.outcome.status.is_none() {
-            if watchdog::take_termination() {
+            if interruptions::take_termination() {
                 sys::kill(self.root, None, libc::SIGTERM);
             }
-            match sys::wait() {
-                Ok((tid, status)) if libc::WIFSTOPPED(status) => {
-                    let signal =
-                        if status >> 16 == 0 { on_signal(tid, status, sys::cycles()) } else { Ok(0) };
-                    ignore_ended(
-                        signal.and_then(|signal| sys::ptrace(libc::PTRACE_CONT, tid, 0, signal as u64)),
-                    )?;
+            match ptrace::wait() {
+                Ok((tid, Report::Stopped(stop))) => {
+                    let signal = if let Stop::Signal(pending) = stop {
+                        on_signal(Tracee(tid), pending, sys::cycles())
+                    } else {
+                        Ok(0)
+                    };
+                    ignore_ended(signal.and_then(|signal| Tracee(tid).resume(Until::AnyEvent, signal)))?;
                 }
-                Ok((tid, status)) => self.note_status(tid, status),
+                Ok((tid, Report::Ended(status))) => self.note_status(tid, status),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
@@ -250,7 +261,7 @@ impl Machine {
                 answer(call, -i64::from(libc::EINTR))?;
             }
             sys::kill(thread.pid, Some(tid), libc::SIGSTOP);
-            sys::ptrace(libc::PTRACE_DETACH, tid, 0, 0)?;
+            Tracee(tid).detach()?;
             if tid == thread.pid {
                 self.outcome.stopped.push(Stopped { host: thread.host, pid: tid, name: Tracee(tid).name() });
             }
@@ -265,20 +276,20 @@ fn ignore_ended(result: io::Result<()>) -> io::Result<()> {
 
 /// Sets the result of a call. At its entry, the kernel then skips it.
 fn answer(call: &Call, result: i64) -> io::Result<()> {
-    sys::set_registers(
-        call.tid,
-        &libc::user_regs_struct { orig_rax: u64::MAX, rax: result as u64, ..call.registers },
-    )
+    call.memory().set_registers(&libc::user_regs_struct {
+        orig_rax: u64::MAX,
+        rax: result as u64,
+        ..call.registers
+    })
 }
 
 /// Returns the signal that the thread gets: none if it has only read the trapped cycle counter.
-fn on_signal(tid: Pid, status: i32, cycles: u64) -> io::Result<i32> {
-    let signal = libc::WSTOPSIG(status);
+fn on_signal(thread: Tracee, signal: i32, cycles: u64) -> io::Result<i32> {
     if signal != libc::SIGSEGV {
         return Ok(signal);
     }
-    let mut registers = sys::registers(tid)?;
-    registers.rip += match Tracee(tid).read(registers.rip) {
+    let mut registers = thread.registers()?;
+    registers.rip += match thread.read(registers.rip) {
         // rdtsc
         Ok([0x0f, 0x31, _]) => 2,
         // rdtscp also gives the core.
@@ -290,5 +301,5 @@ fn on_signal(tid: Pid, status: i32, cycles: u64) -> io::Result<i32> {
     };
     registers.rax = cycles & 0xffff_ffff;
     registers.rdx = cycles >> 32;
-    sys::set_registers(tid, &registers).map(|()| 0)
+    thread.set_registers(&registers).map(|()| 0)
 }

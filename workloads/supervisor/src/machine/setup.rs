@@ -1,34 +1,28 @@
 //! Starts the command below the supervisor.
 
-use super::calls::{CALLS, Trap};
 use super::clock::Clock;
-use super::network::Network;
+use super::file_times::FileTimes;
+use super::filter::filter;
+use super::net::Network;
 use super::state::{Machine, Process, Thread};
-use super::sys::{self, Pid};
-use super::tracee::Tracee;
 use super::watchdog::Watchdog;
+use crate::kernel::ptrace::{self, Orphan};
+use crate::kernel::sys::{self, Pid};
+use crate::kernel::tracee::Tracee;
 use crate::trace::Trace;
 use crate::{Job, Outcome};
-use nix::libc::{self, sock_filter};
+use nix::libc;
 use nix::sched::{CloneFlags, CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity, unshare};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::unistd;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
+use socket2::{Domain, Socket, Type};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
-use std::mem::offset_of;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-
-const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
-    | libc::PTRACE_O_TRACECLONE
-    | libc::PTRACE_O_TRACEFORK
-    | libc::PTRACE_O_TRACEVFORK
-    | libc::PTRACE_O_TRACEEXEC
-    | libc::PTRACE_O_TRACESYSGOOD
-    | libc::PTRACE_O_EXITKILL;
 
 impl Machine {
     pub fn start(job: &Job, command: Command) -> io::Result<Machine> {
@@ -36,10 +30,11 @@ impl Machine {
         sys::raise_loopback(job.host).map_err(forbidden("a loopback interface"))?;
         sys::fix_addresses().map_err(forbidden("fixed addresses"))?;
         let cores = keep_to_one_core()?;
+        let file_times = FileTimes::new();
         let root = spawn(command)?;
         let process = Process::new(root, 0, None)?;
         sys::copy_descriptor(&process.pidfd, 0).map_err(forbidden("pidfd_getfd"))?;
-        Tracee(root).read::<1>(sys::registers(root)?.rip).map_err(forbidden("process_vm_readv"))?;
+        Tracee(root).read::<1>(Tracee(root).registers()?.rip).map_err(forbidden("process_vm_readv"))?;
         // Each connection and each unsynced file takes descriptors here.
         let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;
         setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
@@ -55,12 +50,13 @@ impl Machine {
             unclaimed: BTreeSet::new(),
             hosts: BTreeMap::from([(job.host, Default::default())]),
             disks: BTreeMap::new(),
-            sockets: BTreeMap::new(),
+            disk_model: job.disk_model,
+            file_times,
             datagrams: BTreeMap::new(),
             timers: Vec::new(),
             failpoints: Vec::new(),
-            refusals: BTreeMap::new(),
-            modified: None,
+            mailboxes: BTreeMap::new(),
+            bell: Socket::new(Domain::UNIX, Type::DGRAM, None)?,
             trace: Trace::create(&job.trace).map_err(sys::fatal("creating the trace"))?,
             watchdog: Watchdog::start()?,
             cores,
@@ -106,38 +102,10 @@ fn spawn(mut command: Command) -> io::Result<Pid> {
         eprintln!("{} cannot start: {error}", command.get_program().display());
         std::process::exit(127);
     }
-    sys::ptrace(libc::PTRACE_SEIZE, pid, 0, OPTIONS as u64)
+    Tracee(pid)
+        .seize(Orphan::IsKilled)
         .inspect_err(|_| sys::kill(pid, None, libc::SIGKILL))
         .map_err(forbidden("ptrace"))?;
-    sys::ptrace(libc::PTRACE_INTERRUPT, pid, 0, 0)?;
-    sys::wait().map(|_| pid)
-}
-
-/// The program of classic BPF that traps [`CALLS`].
-fn filter() -> Vec<sock_filter> {
-    let instruction = |code: u32, k: u32, jt: u8, jf: u8| sock_filter { code: code as u16, jt, jf, k };
-    let load = |offset: usize| instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset as u32, 0, 0);
-    let argument = |index: usize| load(offset_of!(libc::seccomp_data, args) + 8 * index);
-    let unless = |test: u32, value: u32, skip: usize| instruction(libc::BPF_JMP | test, value, 0, skip as u8);
-    let [trap, allow] =
-        [libc::SECCOMP_RET_TRACE, libc::SECCOMP_RET_ALLOW].map(|k| instruction(libc::BPF_RET, k, 0, 0));
-    let mut program = vec![load(offset_of!(libc::seccomp_data, nr))];
-    for (numbers, condition, _) in CALLS {
-        let body = match *condition {
-            Trap::Timed | Trap::Free | Trap::TimedOnStreams => vec![trap],
-            Trap::IfAnyBit(index, bits) => {
-                vec![argument(index), unless(libc::BPF_JSET, bits as u32, 1), trap, allow]
-            }
-            Trap::IfEither(index, values) => {
-                let [first, second] = values.map(|value| unless(libc::BPF_JEQ, value as u32, 1));
-                vec![argument(index), first, trap, second, trap, allow]
-            }
-        };
-        for number in *numbers {
-            program.push(unless(libc::BPF_JEQ, *number as u32, body.len()));
-            program.extend(&body);
-        }
-    }
-    program.push(allow);
-    program
+    Tracee(pid).interrupt()?;
+    ptrace::wait().map(|_| pid)
 }

@@ -1,9 +1,9 @@
 //! Signals. The kernel delivers them when their thread runs; the supervisor ends its wait, and does pauses and kills itself.
 
-use super::clock::NEVER;
 use super::state::{Call, Machine, On, Step};
-use super::sys::{self, Pid, fail};
-use super::tracee::{Tracee, Unit};
+use crate::kernel::sys::{self, Pid, fail};
+use crate::kernel::time::NEVER;
+use crate::kernel::tracee::{Tracee, Unit};
 use nix::{libc, unistd};
 use std::io;
 
@@ -24,15 +24,20 @@ impl Machine {
                 sys::kill(pid, None, signal);
                 self.reap(pid)?;
             }
-            _ if self.queue_signal(pid, signal) => {}
             _ => {
-                // The kernel prefers the first thread, and Python relies on that.
-                let thread = (Tracee(pid).status(["SigBlk"], 16)[0] & bit(signal) == 0).then_some(pid);
+                let thread = self.first_thread(pid, signal);
                 sys::kill(pid, thread, signal);
                 self.note_signal(pid, thread);
             }
         }
         Ok(())
+    }
+
+    /// The thread to which a signal for a process must be directed. The kernel prefers the first one, and Python relies on that. But
+    /// it does so only if that thread is not stopped.
+    fn first_thread(&mut self, pid: Pid, signal: i32) -> Option<Pid> {
+        let has_choice = self.threads_of(pid).count() > 1;
+        (has_choice && Tracee(pid).status(["SigBlk"], 16)[0] & bit(signal) == 0).then_some(pid)
     }
 
     /// Wakes the threads that may have to take a signal.
@@ -72,7 +77,43 @@ impl Machine {
         if targets.is_empty() || !(1..=64).contains(&call.int(1)) {
             return if call.int(0) == -1 { fail(libc::ESRCH) } else { Ok(Step::Pass) };
         }
-        targets.into_iter().try_for_each(|pid| self.signal(pid, call.int(1))).map(|()| Step::Return(0))
+        if call.int(0) == -1 {
+            return targets
+                .into_iter()
+                .try_for_each(|pid| self.signal(pid, call.int(1)))
+                .map(|()| Step::Return(0));
+        }
+        self.signal_from(call, &targets, call.int(1))
+    }
+
+    pub fn kill_by_descriptor(&mut self, call: &mut Call) -> io::Result<Step> {
+        // Source: proc(5), `/proc/PID/fdinfo`.
+        let info = call.memory().proc_file(&format!("fdinfo/{}", call.int(0)));
+        let pid = info.lines().find_map(|line| line.strip_prefix("Pid:")?.trim().parse().ok());
+        match (pid.filter(|pid| self.processes.contains_key(pid)), call.int(1)) {
+            (Some(pid), signal @ 1..=64) => self.signal_from(call, &[pid], signal),
+            _ => Ok(Step::Pass),
+        }
+    }
+
+    /// The caller sends the signal itself where it can, so that the receiver learns its id.
+    fn signal_from(&mut self, call: &Call, targets: &[Pid], signal: i32) -> io::Result<Step> {
+        let is_imitated = matches!(signal, libc::SIGKILL | libc::SIGSTOP | libc::SIGCONT);
+        let is_directed = targets.iter().any(|pid| self.first_thread(*pid, signal).is_some());
+        match *targets {
+            [pid] if is_directed && !is_imitated => {
+                self.note_signal(pid, Some(pid));
+                self.substitute(call, libc::SYS_tgkill, &[pid as u64, pid as u64, signal as u64])?;
+            }
+            _ if is_directed || is_imitated => {
+                targets.iter().try_for_each(|pid| self.signal(*pid, signal))?
+            }
+            _ => {
+                targets.iter().for_each(|pid| self.note_signal(*pid, None));
+                return Ok(Step::Pass);
+            }
+        }
+        Ok(Step::Return(0))
     }
 
     /// The caller itself sends these signals, since glibc checks their sender.
@@ -90,41 +131,16 @@ impl Machine {
     pub fn wait_for_signal(&mut self, call: &mut Call) -> io::Result<Step> {
         let mut deadline = NEVER;
         if call.number == libc::SYS_rt_sigtimedwait {
-            let [own, shared] = call.memory().status(["SigPnd", "ShdPnd"], 16);
-            if (own | shared) & call.memory().read_words::<1>(call.args[0])?[0] != 0 {
+            if call.memory().pending_signals() & call.memory().read_words::<1>(call.args[0])?[0] != 0 {
                 return Ok(Step::Pass);
             }
             deadline = call.deadline(call.memory().read_time(call.args[2], Unit::Timespec)?);
         }
+        // The kernel itself may have sent one that the thread has blocked so far.
+        self.thread(call.tid)?.is_signalled = true;
         if self.has_signal(call, (call.number == libc::SYS_rt_sigsuspend).then_some(call.args[0]))? {
             return Ok(Step::Pass);
         }
         if deadline <= self.clock.now() { fail(libc::EAGAIN) } else { Step::wait(deadline, On::Time) }
-    }
-
-    /// A real `signalfd` is ready only for the process that has the signal, so the supervisor could not poll it.
-    pub fn signalfd(&mut self, call: &mut Call) -> io::Result<Step> {
-        let [signals] = call.memory().read_words(call.args[1])?;
-        let mailbox = match call.int(0) {
-            -1 => {
-                self.create_mailbox(call, if call.number == libc::SYS_signalfd4 { call.int(3) } else { 0 })?
-            }
-            _ => self.mailbox(call.pid, call.args[0])?,
-        };
-        let queues = &mut self.process(call.pid)?.signal_queues;
-        queues.retain(|(other, _)| other.descriptor != mailbox.descriptor);
-        queues.push((mailbox, signals));
-        Ok(Step::Return(mailbox.descriptor as i64))
-    }
-
-    /// Returns whether a `signalfd` of the process has taken the signal.
-    pub fn queue_signal(&mut self, pid: Pid, signal: i32) -> bool {
-        let mut queues = self.processes.get(&pid).into_iter().flat_map(|process| &process.signal_queues);
-        let Some(&(mailbox, _)) = queues.find(|(_, signals)| signals & bit(signal) != 0) else {
-            return false;
-        };
-        let mut record = [0; size_of::<libc::signalfd_siginfo>()];
-        record[0] = signal as u8;
-        self.open_mailbox(pid, mailbox).is_some_and(|socket| socket.write_some(&record).is_ok())
     }
 }

@@ -1,27 +1,30 @@
 //! The threads, processes and hosts of the machine.
 
-use super::clock::{Clock, MICROSECOND, NEVER};
-use super::descriptor::Descriptor;
+use super::clock::Clock;
 use super::disk::Disk;
-use super::network::Network;
-use super::sys::{self, Pid, fail};
-use super::tracee::Tracee;
+use super::file_times::FileTimes;
+use super::net::Network;
 use super::watchdog::Watchdog;
+use crate::kernel::descriptor::Descriptor;
+use crate::kernel::ptrace;
+use crate::kernel::sys::{self, Inode, Pid, fail};
+use crate::kernel::time::{MICROSECOND, NEVER};
+use crate::kernel::tracee::Tracee;
 use crate::trace::Trace;
-use crate::{Failpoint, Host, Outcome};
+use crate::{DiskModel, Failpoint, Host, Outcome};
 use nix::libc;
 use nix::sched::CpuSet;
 use rand_chacha::ChaCha8Rng;
+use socket2::Socket;
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
+use std::path::PathBuf;
 
 /// The kernel's default delay of timeouts. Source: prctl(2), `PR_SET_TIMERSLACK`.
 pub const SLACK: i64 = 50 * MICROSECOND;
-
-/// Inode numbers differ between runs, so no order may depend on them.
-pub type Inode = u64;
 
 pub struct Machine {
     pub clock: Clock,
@@ -36,16 +39,16 @@ pub struct Machine {
     pub unclaimed: BTreeSet<Pid>,
     pub hosts: BTreeMap<Host, HostClock>,
     pub disks: BTreeMap<Host, Disk>,
-    pub sockets: BTreeMap<Inode, InetSocket>,
+    pub disk_model: DiskModel,
+    pub file_times: FileTimes,
     pub network: Network,
     /// By their times of arrival.
     pub datagrams: BTreeMap<i64, Vec<Datagram>>,
     pub timers: Vec<Timer>,
+    pub mailboxes: BTreeMap<Inode, Mailbox>,
+    /// Sends the datagrams of mailboxes.
+    pub bell: Socket,
     pub failpoints: Vec<Armed>,
-    /// The process and the time at which each host was first refused a feature.
-    pub refusals: BTreeMap<(Host, &'static str), (Pid, i64)>,
-    /// The file that the running thread is changing. It gets its virtual time of modification at the next stop.
-    pub modified: Option<File>,
     pub trace: Trace,
     pub watchdog: Watchdog,
     /// The cores that the supervisor had before it chose one.
@@ -95,14 +98,23 @@ pub struct Process {
     pub death_signal: i32,
     /// `None` unless it is a part of a server.
     pub extra_uptime: Option<i64>,
-    /// Its `signalfd`s, each with its set of signals.
-    pub signal_queues: Vec<(Mailbox, u64)>,
+    /// The descriptor and the inode of each `signalfd` that it has made or inherited.
+    pub signal_queues: Vec<(u64, Inode)>,
+    /// The last feature that it was refused, and when.
+    pub refusal: Option<(String, i64)>,
 }
 
 impl Process {
     pub fn new(pid: Pid, creator: Pid, extra_uptime: Option<i64>) -> io::Result<Process> {
         let pidfd = sys::open_process(pid).map_err(sys::fatal("pidfd_open"))?;
-        Ok(Process { pidfd, creator, death_signal: 0, extra_uptime, signal_queues: Vec::new() })
+        Ok(Process {
+            pidfd,
+            creator,
+            death_signal: 0,
+            extra_uptime,
+            signal_queues: Vec::new(),
+            refusal: None,
+        })
     }
 }
 
@@ -112,27 +124,21 @@ pub struct HostClock {
     pub was_read: bool,
 }
 
-pub struct InetSocket {
-    pub host: Host,
-    pub is_tcp: bool,
-    pub local: SocketAddrV4,
-    pub remote: Option<SocketAddrV4>,
-}
-
 /// It holds no copy of the sender's socket, which would keep the port from a restarted server.
 pub struct Datagram {
     pub pid: Pid,
     pub descriptor: u64,
     pub inode: Inode,
-    pub to: SocketAddrV4,
+    pub to: SocketAddr,
     pub payload: Vec<u8>,
 }
 
-/// A socket that is connected to itself, and stands in for a `timerfd` or a `signalfd`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Mailbox {
-    pub descriptor: u64,
-    pub inode: Inode,
+/// What a socket stands in for.
+#[derive(Clone, Copy)]
+pub enum Mailbox {
+    Timer,
+    /// With its set of signals.
+    Signals(u64),
 }
 
 pub struct Timer {
@@ -141,19 +147,30 @@ pub struct Timer {
     pub clock: i32,
     pub due: i64,
     pub interval: i64,
+    /// Whether `due` has passed, and the expiry has not been taken yet.
+    pub has_expired: bool,
+    /// The host whose time of day it waits for.
+    pub follows: Option<Host>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum TimerKind {
     Alarm,
     Posix { id: i32, signal: i32, thread: Option<Pid>, value: u64 },
-    Descriptor(Mailbox),
+    Descriptor(Inode),
+}
+
+impl Timer {
+    pub fn mailbox(&self) -> Option<Inode> {
+        if let TimerKind::Descriptor(inode) = self.kind { Some(inode) } else { None }
+    }
 }
 
 pub struct Armed {
     /// `None` after it was disarmed.
     pub failpoint: Option<Failpoint>,
-    pub counts: BTreeMap<Pid, u32>,
+    pub count: u32,
+    pub delayed: BTreeSet<Pid>,
     pub hits: Vec<String>,
 }
 
@@ -170,9 +187,47 @@ pub struct Call {
     pub delayed_until: i64,
     /// The handler's memory between wake-ups; 0 at first.
     pub progress: i64,
+    /// Whether the thread has gone on to the exit of the call.
+    pub is_executed: Cell<bool>,
+    /// The file of the first argument, as long as no other thread has run since it was copied.
+    pub file: Option<Descriptor>,
 }
 
 impl Call {
+    pub fn new(tid: Pid, thread: &Thread, registers: libc::user_regs_struct, began: i64) -> Call {
+        Call {
+            tid,
+            pid: thread.pid,
+            host: thread.host,
+            number: registers.orig_rax as i64,
+            args: ptrace::arguments(&registers),
+            registers,
+            began,
+            delayed_until: 0,
+            progress: 0,
+            is_executed: Cell::new(false),
+            file: None,
+        }
+    }
+
+    /// Another call of the same thread, for a handler that is built on another one.
+    pub fn with(&self, number: i64, args: [u64; 6]) -> Call {
+        Call { number, args, is_executed: Cell::new(false), file: None, ..*self }
+    }
+
+    /// The path in the argument `index`, with links resolved but for its last part. With `is_at`, the argument before is its folder.
+    pub fn resolve(&self, index: usize, is_at: bool) -> io::Result<PathBuf> {
+        self.memory().resolve(if is_at { self.int(index - 1) } else { libc::AT_FDCWD }, self.args[index])
+    }
+
+    pub fn message_flags(&self) -> i32 {
+        match self.number {
+            libc::SYS_sendto | libc::SYS_recvfrom => self.int(3),
+            libc::SYS_sendmsg | libc::SYS_recvmsg => self.int(2),
+            _ => 0,
+        }
+    }
+
     pub fn memory(&self) -> Tracee {
         Tracee(self.tid)
     }
@@ -250,9 +305,29 @@ impl Machine {
         Descriptor::new(self.file(pid, descriptor)?)
     }
 
-    /// Answers as a kernel without the feature does.
-    pub fn refuse(&mut self, call: &Call, feature: &'static str, errno: i32) -> io::Result<Step> {
-        self.refusals.entry((call.host, feature)).or_insert((call.pid, call.began));
+    pub fn first_descriptor(&mut self, call: &mut Call) -> io::Result<Descriptor> {
+        call.file.take().map_or_else(|| self.descriptor(call.pid, call.args[0]), Ok)
+    }
+
+    /// A process's socket with this inode, which probably still has this descriptor.
+    pub fn find_socket(&mut self, pid: Pid, descriptor: u64, inode: Inode) -> Option<Descriptor> {
+        let mut open = |descriptor| {
+            self.descriptor(pid, descriptor)
+                .ok()
+                .filter(|file| file.is(libc::S_IFSOCK) && file.stat.st_ino == inode)
+        };
+        open(descriptor).or_else(|| {
+            let all = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
+            all.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).find_map(open)
+        })
+    }
+
+    /// Answers as a kernel without the feature does, and records that unless the caller is the command itself.
+    pub fn refuse(&mut self, call: &Call, feature: &str, errno: i32) -> io::Result<Step> {
+        if call.pid != self.root {
+            self.outcome.refusals.insert(feature.to_owned());
+            self.process(call.pid)?.refusal = Some((feature.to_owned(), call.began));
+        }
         fail(errno)
     }
 }

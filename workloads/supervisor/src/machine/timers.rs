@@ -1,12 +1,15 @@
 //! Sleeps, alarms, POSIX timers and `timerfd`.
 
-use super::clock::{MILLISECOND, NEVER, SECOND};
-use super::descriptor::{Descriptor, abstract_address};
+use super::clock::is_time_of_day;
+use super::mailboxes::silence;
 use super::state::{Call, Machine, Mailbox, On, SLACK, Step, Timer, TimerKind};
-use super::sys::{self, Pid, fail};
-use super::tracee::Unit;
+use crate::kernel::descriptor::Descriptor;
+use crate::kernel::sys::{self, Pid, fail};
+use crate::kernel::time::{MILLISECOND, NEVER, SECOND};
+use crate::kernel::tracee::{Tracee, Unit};
+use crate::plant::is_planted;
 use nix::libc;
-use std::io::{self, Read};
+use std::io;
 
 /// Go's monitor thread would wake up every 20 µs. C libraries use `clock_nanosleep`.
 const NANOSLEEP_MIN: i64 = MILLISECOND;
@@ -54,16 +57,20 @@ impl Machine {
                 timer.due =
                     if call.int(0) == 0 { NEVER } else { call.began + i64::from(first as u32) * SECOND };
                 timer.interval = 0;
-                Ok(Step::Return((left + SECOND - 1) / SECOND))
+                // The kernel rounds, but never to 0.
+                Ok(Step::Return(((left + SECOND / 2) / SECOND).max(left.min(1))))
             }
         }
     }
 
     pub fn create_timer(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.number == libc::SYS_timerfd_create {
-            let mailbox = self.create_mailbox(call, call.int(1))?;
-            self.add_timer(call.pid, TimerKind::Descriptor(mailbox), call.int(0));
-            return Ok(Step::Return(mailbox.descriptor as i64));
+            let (libc::CLOCK_REALTIME | libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME) = call.int(0) else {
+                return fail(libc::EINVAL);
+            };
+            let (descriptor, inode) = self.create_mailbox(call, call.int(1), Mailbox::Timer)?;
+            self.add_timer(call.pid, TimerKind::Descriptor(inode), call.int(0));
+            return Ok(Step::Return(descriptor as i64));
         }
         // The kernel checks the arguments and gives the id. Its own timer is never set.
         self.execute(call)?;
@@ -85,7 +92,7 @@ impl Machine {
         let has_descriptor = matches!(call.number, libc::SYS_timerfd_settime | libc::SYS_timerfd_gettime);
         let socket = has_descriptor.then(|| self.descriptor(call.pid, call.args[0])).transpose()?;
         let is_meant = |timer: &Timer| match (timer.kind, &socket) {
-            (TimerKind::Descriptor(mailbox), Some(socket)) => mailbox.inode == socket.stat.st_ino,
+            (TimerKind::Descriptor(inode), Some(socket)) => inode == socket.stat.st_ino,
             (TimerKind::Posix { id, .. }, None) => timer.pid == call.pid && id == call.int(0),
             _ => false,
         };
@@ -99,27 +106,65 @@ impl Machine {
                 self.exchange_timer(call, index, [0, call.args[1]], Unit::Timespec, false)
             }
             _ => {
-                socket.as_ref().map(take_expirations).transpose()?;
+                if call.int(1) & libc::TFD_TIMER_CANCEL_ON_SET != 0 && has_descriptor {
+                    // The timer works, but a jump of the clock does not cancel it.
+                    self.refuse(call, "TFD_TIMER_CANCEL_ON_SET", 0).ok();
+                }
                 let is_absolute = call.int(1) & libc::TIMER_ABSTIME != 0;
-                self.exchange_timer(call, index, [call.args[2], call.args[3]], Unit::Timespec, is_absolute)
+                let step = self.exchange_timer(
+                    call,
+                    index,
+                    [call.args[2], call.args[3]],
+                    Unit::Timespec,
+                    is_absolute,
+                )?;
+                socket.iter().for_each(silence);
+                Ok(step)
             }
         }
     }
 
     fn add_timer(&mut self, pid: Pid, kind: TimerKind, clock: i32) -> usize {
-        // A descriptor that is used again has been closed.
-        self.timers.retain(|timer| match (timer.kind, kind) {
-            (TimerKind::Descriptor(old), TimerKind::Descriptor(new)) => {
-                timer.pid != pid || old.descriptor != new.descriptor
-            }
-            _ => true,
+        self.timers.push(Timer {
+            pid,
+            kind,
+            clock,
+            due: NEVER,
+            interval: 0,
+            has_expired: false,
+            follows: None,
         });
-        self.timers.push(Timer { pid, kind, clock, due: NEVER, interval: 0 });
         self.timers.len() - 1
     }
 
     fn time_left(&self, index: usize) -> i64 {
-        if self.timers[index].due == NEVER { 0 } else { (self.timers[index].due - self.clock.now()).max(1) }
+        let Timer { due, interval, .. } = self.timers[index];
+        match due - self.clock.now() {
+            _ if due == NEVER => 0,
+            left @ 1.. => left,
+            late => late.checked_rem(interval).map_or(0, |late| interval + late),
+        }
+    }
+
+    /// Sets the next expiry of a timer that is due, and returns the number of its expiries until now.
+    fn wind(&mut self, index: usize) -> i64 {
+        let timer = &mut self.timers[index];
+        let count = 1 + (self.clock.now() - timer.due).checked_div(timer.interval).unwrap_or(0);
+        timer.due = if timer.interval == 0 { NEVER } else { timer.due + count * timer.interval };
+        if timer.due == NEVER {
+            timer.follows = None;
+        }
+        timer.has_expired = false;
+        count
+    }
+
+    /// `None` if the `timerfd` has not expired.
+    pub fn take_expirations(&mut self, file: &Descriptor) -> Option<i64> {
+        let is_due =
+            |timer: &Timer| timer.mailbox() == Some(file.stat.st_ino) && timer.due <= self.clock.now();
+        let index = self.timers.iter().position(is_due)?;
+        silence(file);
+        Some(self.wind(index))
     }
 
     /// Each setting is an interval and then the time until the first expiry. Either address may be null.
@@ -132,14 +177,20 @@ impl Machine {
         is_absolute: bool,
     ) -> io::Result<Step> {
         let before = [self.timers[index].interval, self.time_left(index)];
+        let is_server = self.is_server(call.pid);
         let timer = &mut self.timers[index];
         if let Some(interval) = call.memory().read_time(new, unit)? {
-            timer.interval = interval;
             timer.due = match call.memory().read_time(new + 16, unit)? {
                 None | Some(0) => NEVER,
                 Some(time) if is_absolute => time - self.clock.origin(timer.clock),
                 Some(time) => self.clock.now() + time,
             };
+            let is_set = timer.due != NEVER;
+            // Only a `timerfd` keeps its interval while it is not set.
+            timer.interval = if is_set || timer.mailbox().is_some() { interval } else { 0 };
+            timer.has_expired = false;
+            timer.follows =
+                (is_set && is_absolute && is_server && is_time_of_day(timer.clock)).then_some(call.host);
         }
         if old != 0 {
             call.memory().write_time(old, before[0], unit)?;
@@ -148,57 +199,41 @@ impl Machine {
         Ok(Step::Return(0))
     }
 
+    /// The index of the timer that expires next.
+    fn next_timer(&self) -> Option<usize> {
+        let set =
+            self.timers.iter().enumerate().filter(|(_, timer)| !timer.has_expired && timer.due != NEVER);
+        let order = |timer: &Timer| if is_planted("latest-timer-first") { -timer.due } else { timer.due };
+        set.min_by_key(|(_, timer)| order(timer)).map(|(index, _)| index)
+    }
+
     /// Returns the time of the next expiry.
     pub fn fire_timers(&mut self) -> io::Result<i64> {
-        let now = self.clock.now();
-        while let Some(index) = self.timers.iter().position(|timer| timer.due <= now) {
+        while let Some(index) = self.next_timer() {
             let Timer { pid, kind, due, interval, .. } = self.timers[index];
-            let count = 1 + (now - due).checked_div(interval).unwrap_or(0);
-            self.timers[index].due = if interval == 0 { NEVER } else { due + count * interval };
+            if due > self.clock.now() {
+                return Ok(due);
+            }
+            if let TimerKind::Descriptor(mailbox) = kind {
+                // It counts further expiries when it is read.
+                self.timers[index].has_expired = true;
+                self.ring(mailbox);
+                continue;
+            }
+            self.wind(index);
             match kind {
-                TimerKind::Alarm => self.signal(pid, libc::SIGALRM)?,
                 TimerKind::Posix { signal: 0, .. } => {}
-                TimerKind::Posix { signal, .. } if self.queue_signal(pid, signal) => {}
-                TimerKind::Posix { signal, thread, value, .. } => {
-                    sys::kill_as_timer(pid, thread, signal, value);
+                // A timer has at most one signal pending.
+                TimerKind::Posix { signal, thread, .. }
+                    if interval > 0
+                        && Tracee(thread.unwrap_or(pid)).pending_signals() >> (signal - 1) & 1 == 1 => {}
+                TimerKind::Posix { id, signal, thread, value } => {
+                    sys::kill_as_timer(pid, thread, signal, id, value);
                     self.note_signal(pid, thread);
                 }
-                TimerKind::Descriptor(mailbox) => match self.open_mailbox(pid, mailbox) {
-                    Some(socket) => {
-                        _ = socket.write_some(&(take_expirations(&socket)? + count).to_ne_bytes())?
-                    }
-                    None => _ = self.timers.remove(index),
-                },
+                TimerKind::Alarm | TimerKind::Descriptor(_) => self.signal(pid, libc::SIGALRM)?,
             }
         }
-        Ok(self.timers.iter().map(|timer| timer.due).min().unwrap_or(NEVER))
+        Ok(NEVER)
     }
-
-    /// The flags of `timerfd` and `signalfd` have the values of those of sockets.
-    pub fn create_mailbox(&mut self, call: &Call, flags: i32) -> io::Result<Mailbox> {
-        let args = [libc::AF_UNIX as u64, (libc::SOCK_DGRAM | flags) as u64, 0];
-        let descriptor = self.substitute(call, libc::SYS_socket, args)?;
-        let copy = self.descriptor(call.pid, descriptor)?;
-        let address = abstract_address(&format!("mailbox {}", copy.stat.st_ino))?;
-        copy.socket().bind(&address)?;
-        copy.socket().connect(&address)?;
-        self.mailbox(call.pid, descriptor)
-    }
-
-    pub fn mailbox(&mut self, pid: Pid, descriptor: u64) -> io::Result<Mailbox> {
-        Ok(Mailbox { descriptor, inode: self.descriptor(pid, descriptor)?.stat.st_ino })
-    }
-
-    /// `None` if the process has closed it.
-    pub fn open_mailbox(&mut self, pid: Pid, mailbox: Mailbox) -> Option<Descriptor> {
-        self.descriptor(pid, mailbox.descriptor).ok().filter(|socket| socket.stat.st_ino == mailbox.inode)
-    }
-}
-
-fn take_expirations(socket: &Descriptor) -> io::Result<i64> {
-    let mut count = [0; 8];
-    if socket.is_ready(libc::POLLIN)? {
-        (&socket.file).read_exact(&mut count)?;
-    }
-    Ok(i64::from_ne_bytes(count))
 }

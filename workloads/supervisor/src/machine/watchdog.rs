@@ -1,12 +1,10 @@
 //! Notices on the real clock that virtual time has stopped.
 
-use super::clock::MILLISECOND;
-use super::sys::{self, Pid};
-use super::tracee::Tracee;
-use nix::libc;
+use crate::kernel::interruptions;
+use crate::kernel::sys::Pid;
+use crate::kernel::time::MILLISECOND;
+use crate::kernel::tracee::Tracee;
 use std::io;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// CPU time that a thread may use between two stops. Real time would depend on the load of the machine.
 const SPIN_S: u64 = 5;
@@ -17,18 +15,6 @@ const STANDSTILL_S: u32 = 60;
 const PROGRESS_MIN: i64 = 10 * MILLISECOND;
 /// The unit of CPU time in `/proc`, on x86-64.
 const TICKS_PER_S: u64 = 100;
-
-static HAS_TICKED: AtomicBool = AtomicBool::new(false);
-static IS_TERMINATED: AtomicBool = AtomicBool::new(false);
-
-extern "C" fn on_signal(signal: i32) {
-    if signal == libc::SIGALRM { &HAS_TICKED } else { &IS_TERMINATED }.store(true, Relaxed);
-}
-
-/// Whether the supervisor got SIGTERM since the last call.
-pub fn take_termination() -> bool {
-    IS_TERMINATED.swap(false, Relaxed)
-}
 
 #[derive(Default)]
 pub struct Watchdog {
@@ -41,7 +27,7 @@ pub struct Watchdog {
 
 impl Watchdog {
     pub fn start() -> io::Result<Watchdog> {
-        sys::catch_signals(on_signal).map(|()| Watchdog::default())
+        interruptions::catch().map(|()| Watchdog::default())
     }
 
     pub fn note_stop(&mut self) {
@@ -51,7 +37,7 @@ impl Watchdog {
 
     /// The end of a sentence about the running thread, if it holds up the machine.
     pub fn complaint(&mut self, tid: Pid, now: i64) -> Option<String> {
-        if !HAS_TICKED.swap(false, Relaxed) {
+        if !interruptions::take_tick() {
             return None;
         }
         self.standstill_s += 1;

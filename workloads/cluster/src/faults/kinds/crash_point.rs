@@ -1,6 +1,6 @@
-//! A server is killed, or loses power, instead of making its n-th write, sync, rename, unlink or send from now on.
+//! A server is killed, or loses power, instead of making its n-th call of a kind from now on: one that changes its disk, or a send.
 //!
-//! Proof: strace's report of the call, and that of a kill or a power loss. If the server does not get so far, the fault is
+//! Proof: the tracer's report of the call, and that of a kill or a power loss. If the server does not get so far, the fault is
 //! skipped. Undone when the node answers itself.
 
 use super::kill::{prove_end, revive_all};
@@ -9,7 +9,9 @@ use super::recovery::note_crash;
 use crate::faults::Family;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
 use crate::faults::words::words;
-use crate::testbed::{Need, RENAMES, SENDS, SYNCS, Scope, UNLINKS, WRITES, last_lines};
+use crate::testbed::{
+    CREATIONS, Need, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES, last_lines,
+};
 use crate::{Ability, Armed, Ended, Failpoint, NodeIndex, Tampering};
 use rand::RngExt;
 use serde_json::{Value, json};
@@ -31,6 +33,10 @@ words! {
         Send = "power-loss-at-send",
         /// The removal of a file.
         Unlink = "power-loss-at-unlink",
+        /// A call that sets the length of a file, or reserves or frees its space.
+        Truncate = "power-loss-at-truncate",
+        /// The creation of a file, a folder or a link, and an `open` that empties a file.
+        Create = "power-loss-at-create",
     }
 }
 
@@ -42,6 +48,10 @@ words! {
         Send = "kill-at-send",
         /// The process is killed instead of removing a file.
         Unlink = "kill-at-unlink",
+        /// The process is killed instead of setting the length of a file.
+        Truncate = "kill-at-truncate",
+        /// The process is killed instead of creating or emptying a file.
+        Create = "kill-at-create",
     }
 }
 
@@ -84,6 +94,8 @@ impl Definition for KillAtCall {
         let point = match point {
             KillPoint::Send => CrashPoint::Send,
             KillPoint::Unlink => CrashPoint::Unlink,
+            KillPoint::Truncate => CrashPoint::Truncate,
+            KillPoint::Create => CrashPoint::Create,
         };
         inject(scene, point).await
     }
@@ -127,11 +139,11 @@ async fn conclude(
 ) -> Result<Option<(Ended, Value)>, FaultError> {
     let testbed = &scene.testbed;
     if armed.effects().is_empty() {
-        // The call may come until strace has gone.
+        // The call may come until the tracer has gone.
         armed.detach().await?;
     }
     let is_hit = !armed.effects().is_empty();
-    // strace may have killed only one of several processes.
+    // The tracer may have killed only one of several processes.
     let killed = if is_hit { testbed.kill(node).await? } else { None };
     armed.detach().await?;
     let Some(end) = killed.or(testbed.expected_end(node).await) else { return Ok(None) };
@@ -173,7 +185,7 @@ impl Active for Crashed {
 
 fn draw(scene: &mut Scene, point: CrashPoint) -> (Failpoint, Scope) {
     let (calls, most, scope) = match point {
-        // strace selects files by name, so only `Any` reaches one that does not exist yet.
+        // Only `Any` is armed again at the restart.
         CrashPoint::Write if scene.is_rough && scene.rng.random_ratio(1, 4) => (WRITES, 32, Scope::Any),
         CrashPoint::Write => (WRITES, 8, Scope::Data),
         CrashPoint::Sync => (SYNCS, 4, Scope::Any),
@@ -181,6 +193,8 @@ fn draw(scene: &mut Scene, point: CrashPoint) -> (Failpoint, Scope) {
         CrashPoint::Rename if scene.admin().is_ok() => (RENAMES, 1, Scope::Any),
         CrashPoint::Rename => (RENAMES, [2, 4][scene.rng.random_range(0..2)], Scope::Any),
         CrashPoint::Unlink => (UNLINKS, 3, Scope::Any),
+        CrashPoint::Truncate => (TRUNCATIONS, 2, Scope::Any),
+        CrashPoint::Create => (CREATIONS, 3, Scope::Any),
         CrashPoint::Send => (SENDS, 16, Scope::Connections),
     };
     let when = Some(scene.rng.random_range(1..=most));

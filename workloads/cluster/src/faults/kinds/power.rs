@@ -5,7 +5,7 @@
 //!
 //! `power-loss-all`: all nodes are frozen before the first is killed, so no node flushes because another has ended.
 //! `torn-write`: some unsynced sectors reach the disk. A store that syncs at once has hardly any, so its server is killed
-//! right before a sync if strace can do that.
+//! right before a sync if a tracer can do that.
 //!
 //! Proof: each disk refuses a test write, and each process has ended; for a torn write also the numbers of unsynced and of
 //! kept sectors, as read from the disk. Undone when the disks work and the nodes answer.

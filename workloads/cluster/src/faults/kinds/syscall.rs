@@ -95,8 +95,8 @@ impl Definition for Syscall {
             Call::KillAtWrite => return crash_point::inject(scene, CrashPoint::Write).await,
             Call::KillAtSync => return crash_point::inject(scene, CrashPoint::Sync).await,
             Call::KillAtRename => return crash_point::inject(scene, CrashPoint::Rename).await,
-            Call::SlowSync => (SYNCS, None),
-            Call::StuckSync | Call::FailedSync => (SYNCS, Some(1)),
+            Call::SlowSync | Call::StuckSync => (SYNCS, None),
+            Call::FailedSync => (SYNCS, Some(1)),
             Call::SlowWriteKill => (WRITES, None),
             Call::FailedRename => (RENAMES, Some(1)),
         };

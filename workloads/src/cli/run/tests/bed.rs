@@ -233,6 +233,7 @@ impl Outcome {
                 &spec.baseline,
                 spec.is_round,
                 spec.schedule,
+                spec.disk_model,
                 &spec.fault_at,
             ));
             let tested: &dyn Any = &*setting.tested;

@@ -1,6 +1,6 @@
 //! The rules on the links between hosts, and what they do to a packet.
 
-use super::clock::{MICROSECOND, MILLISECOND};
+use crate::kernel::time::{MICROSECOND, MILLISECOND, SECOND};
 use crate::{Counts, Effect, Host, PROBE_PORT, Rule};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -11,7 +11,20 @@ use std::ops::Range;
 const LATENCY: Range<i64> = 50 * MICROSECOND..250 * MICROSECOND;
 /// Linux's shortest timeout before a retransmission. It doubles with each loss.
 const RETRANSMISSION: i64 = 200 * MILLISECOND;
+const RETRANSMISSION_MAX: i64 = 120 * SECOND;
+/// Losses in a row on a slow link.
 const RETRANSMISSIONS_MAX: u32 = 6;
+
+/// The first time from `now` on at which TCP sends a packet again that it first sent at `since`.
+pub fn next_retransmission(since: i64, now: i64) -> i64 {
+    let mut time = since;
+    let mut timeout = RETRANSMISSION;
+    while time < now {
+        time += timeout;
+        timeout = RETRANSMISSION_MAX.min(2 * timeout);
+    }
+    time
+}
 
 /// The sender and then the receiver.
 #[derive(Clone, Copy)]
@@ -62,13 +75,19 @@ impl Links {
         self.rules(route).next().is_some()
     }
 
+    /// Whether packets with payload do not arrive.
     pub fn holds(&self, route: Route) -> bool {
-        self.has(route, Effect::Hold) || self.has(route, Effect::Cut)
+        self.has(route, Effect::Hold) || self.cuts(route)
+    }
+
+    /// Whether no packet arrives.
+    pub fn cuts(&self, route: Route) -> bool {
+        self.has(route, Effect::Cut)
     }
 
     /// Whether both packets of a handshake arrive. Counts the one that does not.
     pub fn shakes_hands(&mut self, route: Route, now: i64) -> bool {
-        let cut = [route, route.reversed()].into_iter().find(|route| self.has(*route, Effect::Cut));
+        let cut = [route, route.reversed()].into_iter().find(|route| self.cuts(*route));
         cut.map(|route| self.send(route, 0, now)).is_none()
     }
 
@@ -114,5 +133,63 @@ impl Links {
             }
         }
         (arrival, losses)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::SeedableRng;
+
+    const ROUTE: Route =
+        Route { hosts: [Host::new(10, 0, 0, 1), Host::new(10, 0, 0, 2)], ports: [40_000, 80] };
+
+    fn links(port: Option<u16>, effect: Effect) -> Links {
+        let mut links = Links::new(ChaCha8Rng::seed_from_u64(1));
+        let [from, to] = ROUTE.hosts;
+        links.layers.entry(0).or_default().rules = vec![Rule { from, to, port, effect }];
+        links
+    }
+
+    #[test]
+    fn rule_stops_its_direction_and_its_port() {
+        for (port, effect, holds, connects) in [
+            (None, Effect::Cut, true, false),
+            (None, Effect::Hold, true, true),
+            (Some(80), Effect::Cut, true, false),
+            (Some(81), Effect::Cut, false, true),
+        ] {
+            let mut links = links(port, effect);
+            assert_eq!(
+                (links.holds(ROUTE), links.shakes_hands(ROUTE, 0)),
+                (holds, connects),
+                "{port:?} {effect:?}"
+            );
+            assert_eq!(links.send_datagram(ROUTE, 1, 0).is_none(), holds);
+            assert!(!links.holds(ROUTE.reversed()));
+        }
+    }
+
+    #[test]
+    fn slow_link_adds_delay_queue_and_retransmissions() {
+        let slow = |delay_ms, loss_percent, rate_kbit| Effect::Slow {
+            delay_ms,
+            jitter_ms: 0,
+            loss_percent,
+            rate_kbit,
+        };
+        for (effect, arrivals_ms) in
+            [(slow(30, 0, 0), [30, 30]), (slow(0, 0, 80), [100, 200]), (slow(0, 100, 0), [12_600, 12_600])]
+        {
+            let mut links = links(None, effect);
+            assert_eq!([(); 2].map(|()| links.send(ROUTE, 1000, 0) / MILLISECOND), arrivals_ms, "{effect:?}");
+        }
+    }
+
+    #[test]
+    fn retransmissions_back_off() {
+        for (now_ms, next_ms) in [(0, 0), (1, 200), (201, 600), (4000, 6200), (300_000, 324_600)] {
+            assert_eq!(next_retransmission(0, now_ms * MILLISECOND), next_ms * MILLISECOND);
+        }
     }
 }

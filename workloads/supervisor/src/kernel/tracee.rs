@@ -1,11 +1,12 @@
 //! The memory of a stopped thread, and what `/proc` says about it.
 
-use super::clock::SECOND;
 use super::sys::{self, Pid, fail};
+use super::time::SECOND;
 use nix::libc;
 use std::ffi::OsString;
+use std::ops::Range;
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// Longer times, of about 146 years, count as this one, so that sums do not overflow.
@@ -16,6 +17,18 @@ const TIME_MAX: i64 = 1 << 62;
 pub enum Unit {
     Timespec = 1,
     Timeval = 1000,
+}
+
+/// The bytes of a file that a process has mapped.
+pub struct Mapping {
+    pub path: PathBuf,
+    pub bytes: Range<u64>,
+}
+
+/// Resolves all links of a path but for its last part.
+pub fn with_real_folder(path: PathBuf) -> PathBuf {
+    let resolved = path.parent().and_then(|parent| Some(parent.canonicalize().ok()?.join(path.file_name()?)));
+    resolved.unwrap_or(path)
 }
 
 #[derive(Clone, Copy)]
@@ -55,7 +68,7 @@ impl Tracee {
             return Ok(None);
         }
         match self.read_words(address)?.map(|word| i128::from(word.cast_signed())) {
-            [seconds, rest] if seconds >= 0 && rest >= 0 => {
+            [seconds, rest] if seconds >= 0 && (0..SECOND.into()).contains(&(rest * unit as i128)) => {
                 Ok(Some((seconds * i128::from(SECOND) + rest * unit as i128).min(TIME_MAX.into()) as i64))
             }
             _ => fail(libc::EINVAL),
@@ -68,12 +81,56 @@ impl Tracee {
     }
 
     pub fn read_path(self, address: u64) -> io::Result<PathBuf> {
-        // The read ends early at an unmapped page.
-        let mut bytes = vec![0; libc::PATH_MAX as usize];
-        sys::read_memory(self.0, address, &mut bytes)?;
-        let Some(end) = bytes.iter().position(|byte| *byte == 0) else { return fail(libc::ENAMETOOLONG) };
-        bytes.truncate(end);
-        Ok(OsString::from_vec(bytes).into())
+        // Most paths are short. A read ends early at an unmapped page.
+        for room in [256, libc::PATH_MAX as usize] {
+            let mut bytes = vec![0; room];
+            sys::read_memory(self.0, address, &mut bytes)?;
+            if let Some(end) = bytes.iter().position(|byte| *byte == 0) {
+                bytes.truncate(end);
+                return Ok(OsString::from_vec(bytes).into());
+            }
+        }
+        fail(libc::ENAMETOOLONG)
+    }
+
+    /// A link to the file of a descriptor, or to the working folder for `AT_FDCWD`.
+    pub fn descriptor_link(self, descriptor: i32) -> PathBuf {
+        match descriptor {
+            libc::AT_FDCWD => format!("/proc/{}/cwd", self.0).into(),
+            _ => format!("/proc/{}/fd/{descriptor}", self.0).into(),
+        }
+    }
+
+    /// A path with which another process reaches what the thread names. A null or empty path names `folder` itself.
+    pub fn locate(self, folder: i32, address: u64) -> io::Result<PathBuf> {
+        let path = if address == 0 { PathBuf::new() } else { self.read_path(address)? };
+        let link = self.descriptor_link(folder);
+        Ok(if path == Path::new("") { link } else { link.join(path) })
+    }
+
+    pub fn resolve(self, folder: i32, address: u64) -> io::Result<PathBuf> {
+        self.locate(folder, address).map(with_real_folder)
+    }
+
+    /// The shared mappings within these addresses. Source: proc(5), `/proc/PID/maps`.
+    pub fn shared_mappings(self, addresses: Range<u64>) -> Vec<Mapping> {
+        let parse = |line: &str| {
+            let mut fields = line.splitn(6, ' ');
+            let (start, end) = fields.next()?.split_once('-')?;
+            fields.next().filter(|permissions| permissions.ends_with('s'))?;
+            let [start, end, offset] =
+                [start, end, fields.next()?].map(|hex| u64::from_str_radix(hex, 16).unwrap_or(0));
+            let [first, last] =
+                [addresses.start, addresses.end].map(|address| address.clamp(start, end) - start + offset);
+            (first < last).then_some(Mapping { path: fields.nth(2)?.trim_start().into(), bytes: first..last })
+        };
+        self.proc_file("maps").lines().filter_map(parse).collect()
+    }
+
+    /// The set of those for the thread and for its process.
+    pub fn pending_signals(self) -> u64 {
+        let [own, shared] = self.status(["SigPnd", "ShdPnd"], 16);
+        own | shared
     }
 
     /// Empty if the thread has ended.

@@ -1,0 +1,253 @@
+//! The durable bytes and length of one file, and what a power loss makes of the rest.
+
+use nix::unistd::{Whence, lseek};
+use rand::{Rng, RngExt};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::path::Path;
+
+pub const PAGE: u64 = 4096;
+pub const WHOLE: Range<u64> = 0..u64::MAX;
+/// The unit that a disk writes atomically.
+const SECTOR: usize = 512;
+
+type Page = [u8; PAGE as usize];
+
+/// What becomes of the unsynced sectors of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fate {
+    Lost,
+    Kept,
+    /// The first ones are kept.
+    Torn,
+    /// Any of them are kept.
+    Reordered,
+}
+
+/// How far a file that has grown since its sync reaches after a power loss.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Growth {
+    Lost,
+    /// Up to the first new sector that is lost.
+    WithData,
+    /// Lost sectors read as zeros.
+    Kept,
+}
+
+pub struct Content {
+    file: File,
+    /// Its place among the files of the disk. Their inodes would differ between runs.
+    pub order: u64,
+    /// A file of `O_TMPFILE` gets its name later.
+    had_name: bool,
+    length: u64,
+    /// The durable bytes of the pages that may have changed, without the zeros at their ends.
+    pages: BTreeMap<u64, Vec<u8>>,
+    /// Writes through memory cannot be seen, so every page may have changed. One that `pages` lacks had only zeros.
+    is_mapped: bool,
+    /// Lengths that a call has set and that are not durable yet, each with the number of that change.
+    resizes: Vec<(u64, u64)>,
+    /// The number of a change that cannot become durable without the bytes.
+    pub needed_by: Option<u64>,
+}
+
+impl Content {
+    /// All that the file holds now counts as durable.
+    pub fn new(path: &Path, order: u64) -> io::Result<Content> {
+        // Only the owner may read a file without changing its time of access.
+        let open = |flags| File::options().read(true).write(true).custom_flags(flags).open(path);
+        let file = open(nix::libc::O_NOATIME).or_else(|_| open(0))?;
+        let metadata = file.metadata()?;
+        Ok(Content {
+            file,
+            order,
+            had_name: metadata.nlink() > 0,
+            length: metadata.len(),
+            pages: BTreeMap::new(),
+            is_mapped: false,
+            resizes: Vec::new(),
+            needed_by: None,
+        })
+    }
+
+    pub fn is_mapped(&self) -> bool {
+        self.is_mapped
+    }
+
+    pub fn is_durable(&self) -> io::Result<bool> {
+        Ok(!self.is_mapped
+            && self.pages.is_empty()
+            && self.resizes.is_empty()
+            && self.length == self.present_length()?)
+    }
+
+    pub fn is_deleted(&self) -> bool {
+        self.had_name && self.file.metadata().is_ok_and(|metadata| metadata.nlink() == 0)
+    }
+
+    fn present_length(&self) -> io::Result<u64> {
+        Ok(self.file.metadata()?.len())
+    }
+
+    fn present(&self, number: u64) -> io::Result<Page> {
+        let mut page = [0; PAGE as usize];
+        // A regular file gives fewer bytes only at its end.
+        self.file.read_at(&mut page, number * PAGE).map(|_| page)
+    }
+
+    fn durable(&self, number: u64) -> Page {
+        let mut page = [0; PAGE as usize];
+        let saved = self.pages.get(&number).map_or(&[][..], Vec::as_slice);
+        page[..saved.len()].copy_from_slice(saved);
+        page
+    }
+
+    /// Leaves out holes, so that a sparse file of gigabytes costs nothing. Source: lseek(2).
+    fn pages_with_data(&self, bytes: Range<u64>) -> Vec<u64> {
+        let mut pages = Vec::new();
+        let mut at = bytes.start;
+        while let Ok(start) = lseek(&self.file, at as i64, Whence::SeekData)
+            && (start as u64) < bytes.end
+            && let Ok(end) = lseek(&self.file, start, Whence::SeekHole)
+        {
+            at = end as u64;
+            pages.extend(pages_of(start as u64..at.min(bytes.end)));
+        }
+        pages
+    }
+
+    fn unsynced_pages(&self, bytes: Range<u64>) -> BTreeSet<u64> {
+        let mapped = if self.is_mapped { self.pages_with_data(bytes.clone()) } else { Vec::new() };
+        self.pages.range(pages_of(bytes)).map(|(number, _)| *number).chain(mapped).collect()
+    }
+
+    fn save(&mut self, numbers: impl IntoIterator<Item = u64>) -> io::Result<()> {
+        for number in numbers {
+            if !self.is_mapped && !self.pages.contains_key(&number) {
+                self.pages.insert(number, trimmed(&self.present(number)?));
+            }
+        }
+        Ok(())
+    }
+
+    pub fn before_write(&mut self, bytes: Range<u64>) -> io::Result<()> {
+        self.save(pages_of(bytes))
+    }
+
+    /// For bytes that become zeros, or disappear.
+    pub fn before_erasure(&mut self, bytes: Range<u64>) -> io::Result<()> {
+        self.save(self.pages_with_data(bytes))
+    }
+
+    pub fn before_mapping(&mut self) -> io::Result<()> {
+        self.before_erasure(WHOLE)?;
+        self.is_mapped = true;
+        Ok(())
+    }
+
+    /// Notes the change `number`, which has set the length from `old` to `new`.
+    pub fn note_resize(&mut self, number: u64, old: u64, new: u64) {
+        let committed = self.resizes.last().map_or(self.length, |(_, length)| *length);
+        // A length that covers unsynced data waits for that data.
+        if new <= committed || old == committed {
+            self.resizes.push((number, new));
+        }
+    }
+
+    /// Makes the lengths of the changes up to `last` durable. Returns whether one of them has emptied the file.
+    pub fn commit(&mut self, last: u64) -> bool {
+        let later = self.resizes.split_off(self.resizes.partition_point(|(number, _)| *number <= last));
+        let committed = std::mem::replace(&mut self.resizes, later);
+        committed.iter().for_each(|(_, length)| self.set_length(*length));
+        committed.iter().any(|(_, length)| *length == 0)
+    }
+
+    fn set_length(&mut self, length: u64) {
+        self.length = length;
+        for (number, page) in self.pages.range_mut(length / PAGE..) {
+            page.truncate(length.saturating_sub(number * PAGE) as usize);
+        }
+    }
+
+    /// Makes these bytes durable, with the length that they need. Returns whether that may take new blocks: a page of zeros may be
+    /// a hole.
+    pub fn sync(&mut self, bytes: Range<u64>) -> io::Result<bool> {
+        self.commit(u64::MAX);
+        let mut takes_blocks = false;
+        for number in self.unsynced_pages(bytes.clone()) {
+            let present = self.present(number)?;
+            let mut durable = self.durable(number);
+            let was_empty = self.pages.get(&number).is_none_or(Vec::is_empty);
+            takes_blocks |= was_empty && (!self.is_mapped || durable != present);
+            let [start, end] =
+                [bytes.start, bytes.end].map(|at| at.saturating_sub(number * PAGE).min(PAGE) as usize);
+            durable[start..end].copy_from_slice(&present[start..end]);
+            if durable == present && !self.is_mapped {
+                self.pages.remove(&number);
+            } else {
+                self.pages.insert(number, trimmed(&durable));
+            }
+        }
+        let needed = bytes.end.min(self.present_length()?);
+        takes_blocks |= needed > self.length;
+        self.length = self.length.max(needed);
+        Ok(takes_blocks)
+    }
+
+    pub fn lose_power(self, mut fate: Fate, mut growth: Growth, rng: &mut impl Rng) -> io::Result<()> {
+        if !self.resizes.is_empty() {
+            // The bytes since a lost truncation are in other blocks.
+            (fate, growth) = (Fate::Lost, Growth::Lost);
+        }
+        let mut lost = self.unsynced_sectors()?;
+        match fate {
+            Fate::Lost => {}
+            Fate::Kept => lost.clear(),
+            Fate::Torn => drop(lost.drain(..rng.random_range(0..lost.len().max(1)))),
+            Fate::Reordered => lost.retain(|_| rng.random()),
+        }
+        let present_length = self.present_length()?;
+        let length = match growth {
+            Growth::Lost => self.length,
+            Growth::WithData if fate == Fate::Lost => self.length,
+            Growth::WithData => {
+                let first_new = lost.iter().find(|(offset, _)| offset + SECTOR as u64 > self.length);
+                first_new.map_or(present_length, |(offset, _)| *offset).max(self.length)
+            }
+            Growth::Kept => present_length,
+        };
+        for (offset, durable) in lost.iter().filter(|(offset, _)| *offset < length) {
+            self.file.write_all_at(durable, *offset)?;
+        }
+        self.file.set_len(length)
+    }
+
+    /// The offset and the durable bytes of each sector that has changed.
+    fn unsynced_sectors(&self) -> io::Result<Vec<(u64, Vec<u8>)>> {
+        let mut sectors = Vec::new();
+        for number in self.unsynced_pages(WHOLE) {
+            let [durable, present] = [self.durable(number), self.present(number)?];
+            let pairs = durable.chunks(SECTOR).zip(present.chunks(SECTOR));
+            for (offset, (durable, present)) in (number * PAGE..).step_by(SECTOR).zip(pairs) {
+                if durable != present {
+                    sectors.push((offset, durable.to_vec()));
+                }
+            }
+        }
+        Ok(sectors)
+    }
+}
+
+fn pages_of(bytes: Range<u64>) -> Range<u64> {
+    if bytes.is_empty() { 0..0 } else { bytes.start / PAGE..bytes.end.div_ceil(PAGE) }
+}
+
+fn trimmed(page: &Page) -> Vec<u8> {
+    if *page == [0; PAGE as usize] {
+        return Vec::new();
+    }
+    page[..page.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)].to_vec()
+}

@@ -1,0 +1,253 @@
+//! The rules of a file system: what a sync makes durable, and what a power loss may keep of the rest.
+//!
+//! Sources: fsync(2), open(2) and msync(2) for POSIX; ext4(5) on `data=ordered` and `auto_da_alloc`, and fs/ext4/fsync.c of Linux.
+
+use super::content::{Content, Fate, Growth, PAGE, WHOLE};
+use super::names::{Change, Former, Names};
+use crate::kernel::sys::{Inode, fail};
+use crate::plant::is_planted;
+use crate::{DiskModel, DiskState};
+use nix::libc;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+/// Odds that a power loss takes all unsynced changes. That shows a missing sync best, so it is certain at the first loss of a disk,
+/// and if the server has not synced since the last one.
+const TOTAL_LOSS_ONE_IN: u32 = 3;
+
+/// The metadata that a sync must write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Integrity {
+    /// What is needed to read the data, as with `fdatasync`.
+    Data,
+    /// Also times and the count of links, as with `fsync`.
+    File,
+}
+
+pub struct Disk {
+    pub root: PathBuf,
+    pub state: DiskState,
+    /// Whether `mprotect` could make a mapping of one of its files writable.
+    pub has_mappings: bool,
+    /// Whether a server has synced since the last power loss.
+    pub has_synced: bool,
+    model: DiskModel,
+    rng: ChaCha8Rng,
+    contents: BTreeMap<Inode, Content>,
+    names: Names,
+    /// The numbers of the last durable change of names or lengths on ext4, and of the last change.
+    committed: u64,
+    latest: u64,
+    /// The files in ext4's running transaction, each with the weakest sync that commits it.
+    in_transaction: BTreeMap<Inode, Integrity>,
+    files_seen: u64,
+    has_lost_power: bool,
+}
+
+impl Disk {
+    pub fn new(root: &Path, model: DiskModel, rng: ChaCha8Rng) -> io::Result<Disk> {
+        let root = root.canonicalize()?;
+        Ok(Disk {
+            names: Names::new(root.with_extension("removed")),
+            root,
+            state: DiskState::Working,
+            has_mappings: false,
+            has_synced: false,
+            model,
+            rng,
+            contents: BTreeMap::new(),
+            committed: 0,
+            latest: 0,
+            in_transaction: BTreeMap::new(),
+            files_seen: 0,
+            has_lost_power: false,
+        })
+    }
+
+    /// The error with which the disk refuses a change.
+    pub fn admit(&self, takes_space: bool) -> io::Result<()> {
+        match self.state {
+            DiskState::Off => fail(libc::EIO),
+            DiskState::ReadOnly => fail(libc::EROFS),
+            DiskState::Full if takes_space => fail(libc::ENOSPC),
+            DiskState::Full | DiskState::Working => Ok(()),
+        }
+    }
+
+    /// The undo log of a file that is about to change. `path` opens it.
+    pub fn content(&mut self, inode: Inode, path: &Path) -> io::Result<&mut Content> {
+        self.note_metadata(inode, Integrity::File);
+        Ok(match self.contents.entry(inode) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                self.files_seen += 1;
+                entry.insert(Content::new(path, self.files_seen)?)
+            }
+        })
+    }
+
+    /// Notes a change of a file's metadata that a sync of this or a higher integrity must write.
+    pub fn note_metadata(&mut self, inode: Inode, integrity: Integrity) {
+        let weakest = self.in_transaction.entry(inode).or_insert(integrity);
+        *weakest = integrity.min(*weakest);
+    }
+
+    pub fn note_resize(&mut self, inode: Inode, old: u64, new: u64) {
+        self.note_metadata(inode, Integrity::Data);
+        self.latest += 1;
+        if let Some(content) = self.contents.get_mut(&inode) {
+            content.note_resize(self.latest, old, new);
+        }
+    }
+
+    pub fn back_up(&mut self, path: &Path) -> io::Result<Former> {
+        self.names.back_up(path)
+    }
+
+    pub fn hidden_links(&self, inode: Inode) -> u64 {
+        self.names.hidden_links(inode)
+    }
+
+    /// `inode` is what the changed path names now, or has named if it was removed.
+    pub fn note_change(&mut self, change: Change, inode: Inode) {
+        self.latest += 1;
+        let replaces =
+            change.source.is_some() && matches!(change.former, Former::File(_) | Former::Exchanged);
+        if let Some(content) = self.contents.get_mut(&inode)
+            && replaces
+            && self.model == DiskModel::Ext4
+        {
+            content.needed_by.get_or_insert(self.latest);
+        }
+        let is_new = change.source.is_none() && matches!(change.former, Former::Nothing);
+        self.note_metadata(inode, if is_new { Integrity::Data } else { Integrity::File });
+        self.names.add(self.latest, change);
+    }
+
+    /// Returns whether the data may take new blocks.
+    fn write_back(&mut self, inode: Inode, bytes: Range<u64>) -> io::Result<bool> {
+        let Some(content) = self.contents.get_mut(&inode) else { return Ok(false) };
+        let takes_blocks = content.sync(bytes)?;
+        if content.is_durable()? {
+            self.contents.remove(&inode);
+        }
+        Ok(takes_blocks)
+    }
+
+    /// ext4 writes whole pages. If the sync needs a change of its journal, all names and lengths become durable with it.
+    pub fn sync_file(&mut self, inode: Inode, bytes: Range<u64>, integrity: Integrity) -> io::Result<()> {
+        let bytes = if is_planted("range-syncs-file") { WHOLE } else { bytes };
+        if self.model == DiskModel::Posix {
+            return self.write_back(inode, bytes).map(drop);
+        }
+        if self.contents.get(&inode).is_some_and(Content::is_mapped) {
+            // A write through memory may have changed its time.
+            self.note_metadata(inode, Integrity::File);
+        }
+        let pages = bytes.start / PAGE * PAGE..bytes.end.div_ceil(PAGE).saturating_mul(PAGE);
+        let takes_blocks = self.write_back(inode, pages)?;
+        let has_metadata = self.in_transaction.get(&inode).is_some_and(|weakest| *weakest <= integrity);
+        if takes_blocks || has_metadata || is_planted("every-sync-commits") {
+            self.commit(self.latest)?;
+        }
+        Ok(())
+    }
+
+    pub fn sync_folder(&mut self, folder: &Path) -> io::Result<()> {
+        match self.model {
+            DiskModel::Ext4 => self.commit(self.latest),
+            DiskModel::Posix => {
+                self.commit_names(|_, change| change.path.parent() == Some(folder));
+                Ok(())
+            }
+        }
+    }
+
+    pub fn sync_all(&mut self) -> io::Result<()> {
+        for inode in self.contents.keys().copied().collect::<Vec<_>>() {
+            self.write_back(inode, WHOLE)?;
+        }
+        self.commit(self.latest)
+    }
+
+    fn commit_names(&mut self, is_chosen: impl FnMut(u64, &Change) -> bool) {
+        if !self.names.is_empty() {
+            self.names.commit(is_chosen);
+            self.contents.retain(|_, content| !content.is_deleted());
+        }
+    }
+
+    /// Makes the changes of names and lengths durable up to the one with the number `last`.
+    fn commit(&mut self, last: u64) -> io::Result<()> {
+        self.in_transaction.clear();
+        if std::mem::replace(&mut self.committed, last) == last {
+            return Ok(());
+        }
+        self.commit_names(|number, _| number <= last);
+        for content in self.contents.values_mut() {
+            // ext4 first writes the data of a file that replaces another, or its own earlier content.
+            let was_rewritten = content.commit(last) && last == self.latest;
+            if content.needed_by.take_if(|change| *change <= last).is_some() || was_rewritten {
+                content.sync(WHOLE)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn lose_power(&mut self) -> io::Result<()> {
+        let is_first = !std::mem::replace(&mut self.has_lost_power, true);
+        let has_synced = std::mem::take(&mut self.has_synced);
+        let is_total = is_first || !has_synced || self.rng.random_ratio(1, TOTAL_LOSS_ONE_IN);
+        let keeps_all_names = !is_total && self.rng.random();
+        if keeps_all_names && self.model == DiskModel::Ext4 {
+            self.commit(self.latest)?;
+        } else if !is_total {
+            self.commit_some(keeps_all_names)?;
+        }
+        let mut contents: Vec<Content> = std::mem::take(&mut self.contents).into_values().collect();
+        contents.sort_by_key(|content| content.order);
+        for mut content in contents {
+            let (fate, growth) = if is_total { (Fate::Lost, Growth::Lost) } else { self.draw(&mut content) };
+            content.lose_power(fate, growth, &mut self.rng)?;
+        }
+        self.has_mappings = false;
+        self.in_transaction.clear();
+        self.committed = self.latest;
+        self.names.undo_all()
+    }
+
+    /// ext4 keeps the order of its journal. POSIX knows none.
+    fn commit_some(&mut self, keeps_all: bool) -> io::Result<()> {
+        match self.model {
+            DiskModel::Ext4 => {
+                let last = self.rng.random_range(self.committed..=self.latest);
+                self.commit(last)
+            }
+            DiskModel::Posix => {
+                self.names.commit(|_, _| keeps_all || self.rng.random());
+                Ok(())
+            }
+        }
+    }
+
+    fn draw(&mut self, content: &mut Content) -> (Fate, Growth) {
+        let fates = [Fate::Lost, Fate::Kept, Fate::Torn, Fate::Reordered];
+        let fate = *fates.choose(&mut self.rng).expect("there are some");
+        let growth = match self.model {
+            // A new length enters the journal after all other changes.
+            DiskModel::Ext4 if self.committed < self.latest => Growth::Lost,
+            DiskModel::Ext4 => Growth::WithData,
+            DiskModel::Posix => {
+                content.commit(if self.rng.random() { u64::MAX } else { 0 });
+                if self.rng.random() { Growth::Kept } else { Growth::WithData }
+            }
+        };
+        (fate, growth)
+    }
+}
