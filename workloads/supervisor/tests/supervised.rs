@@ -18,7 +18,7 @@ const PLANTED: [(&str, &str); 5] = [
     ("latest-timer-first", "compare.py timers"),
     ("reset-as-end", "compare.py sockets"),
 ];
-const CHECKS: [&str; 4] = ["compare.py", "power_loss.py ext4", "power_loss.py posix", "timeouts.py"];
+const CHECKS: [&str; 4] = ["compare.py", "power_loss.py ext4", "power_loss.py posix", "hosts.py"];
 
 fn main() -> ExitCode {
     let words: Vec<String> = env::args().skip(1).collect();

@@ -120,7 +120,7 @@ fn anomaly_after_a_refusal_counts_only_if_real_time_shows_it() {
     // `tee` moves no bytes here, and fails only on virtual time.
     let tries = "import ctypes; is_refused = ctypes.CDLL(None).syscall(276, 0, 1, 0, 0) < 0";
     let forgets = "json.loads = lambda text, loads=json.loads: loads(text) if '{' in text else -1";
-    folder.expect(run, tries, 0, "not tested: the store with all features of Linux");
+    folder.expect(run, tries, 0, "not tested: what the store does with `tee`");
     folder.expect(run, &format!("{tries}\nif is_refused: {forgets}"), 3, "has refused a node `tee`");
     folder.expect(run, &format!("{tries}\n{forgets}"), 1, "shows on real time too");
 }

@@ -11,7 +11,7 @@ pub struct FaultSet(BTreeSet<Fault>);
 
 impl FaultSet {
     /// Parses the value of `--faults`: faults, families, `all` or `none`, separated by commas. `special` may give a name
-    /// another meaning. `FAMILY-*` always is the whole family, and `*` every fault, among them the user's `own`.
+    /// another meaning. `START-*` is all faults whose names begin so, and `*` every fault, among them the user's `own`.
     ///
     /// # Errors
     /// The first unknown name.
@@ -22,10 +22,11 @@ impl FaultSet {
     ) -> Result<FaultSet, UnknownFault> {
         let mut faults = BTreeSet::new();
         for name in text.split(',').map(str::trim).filter(|name| !name.is_empty() && *name != "none") {
-            let family = name.strip_suffix("-*").unwrap_or(name);
-            let matches = |fault: &Fault| {
-                (matches!(name, "all" | "*") || family == fault.family().name())
-                    && (name.ends_with('*') || !fault.needs_star())
+            let matches = |fault: &Fault| match name.strip_suffix('*') {
+                Some(start) => {
+                    (start.is_empty() || start.ends_with('-')) && fault.to_string().starts_with(start)
+                }
+                None => (name == "all" || name == fault.family().name()) && !fault.needs_star(),
             };
             let mut found: Vec<Fault> = special(name)
                 .unwrap_or_else(|| Fault::all().chain(own.iter().copied()).filter(matches).collect());

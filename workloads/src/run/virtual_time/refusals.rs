@@ -27,7 +27,9 @@ pub(super) async fn review(
     let features = refusals.iter().map(String::as_str).collect::<Vec<_>>().join("; ");
     let refused = format!("virtual time has refused a node {features}");
     if results.verdict != Conclusion::Anomaly {
-        return results.state(&Fact::Untested(&format!("the store with all features of Linux: {refused}")));
+        return results.state(&Fact::Untested(&format!(
+            "what the store does with {features}: virtual time has refused that"
+        )));
     }
     // That run has kept its anomaly only after a confirmation.
     if replayed

@@ -33,6 +33,11 @@ impl Descriptor {
         self.is(libc::S_IFCHR) && [makedev(1, 8), makedev(1, 9)].contains(&self.stat.st_rdev)
     }
 
+    pub fn is_netlink(&self) -> bool {
+        let domain = || sys::option(&self.file, [libc::SOL_SOCKET, libc::SO_DOMAIN], 1);
+        self.is(libc::S_IFSOCK) && domain().is_ok_and(|domain| domain == [libc::AF_NETLINK as u8])
+    }
+
     pub fn flags(&self) -> io::Result<OFlag> {
         let flags = match self.flags.get() {
             Some(flags) => flags,

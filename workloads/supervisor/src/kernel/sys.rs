@@ -6,7 +6,6 @@ use nix::libc;
 use std::ffi::CString;
 use std::fs::File;
 use std::io;
-use std::net::{Ipv4Addr, UdpSocket};
 use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -178,21 +177,23 @@ pub fn share_memory(bytes: usize) -> io::Result<(u64, *mut u8)> {
     Ok((id as u64, address as *mut u8))
 }
 
-/// Starts the loopback interface, and makes all addresses of a class A network local. Source: netdevice(7).
-pub fn raise_loopback(address: Ipv4Addr) -> io::Result<()> {
-    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
-    let set = |request: u64, name: &str, value: &[u8]| {
-        let mut interface = [0_u8; size_of::<libc::ifreq>()];
-        interface[..name.len()].copy_from_slice(name.as_bytes());
-        interface[libc::IFNAMSIZ..][..value.len()].copy_from_slice(value);
-        // SAFETY: both requests take one `ifreq`.
-        checked(unsafe {
-            libc::syscall(libc::SYS_ioctl, socket.as_raw_fd(), request, interface.as_mut_ptr())
-        })
-        .map(drop)
-    };
-    set(libc::SIOCSIFFLAGS, "lo", &libc::IFF_UP.to_ne_bytes())?;
-    set(libc::SIOCSIFADDR, "lo:1", [libc::AF_INET.to_ne_bytes(), address.octets()].as_flattened())
+/// Sets or reads a property of a network interface, and returns its value. Source: netdevice(7).
+///
+/// # Panics
+/// For a request whose value could be a pointer.
+pub fn interface_request(
+    socket: &impl AsRawFd,
+    request: u64,
+    name: &str,
+    value: &[u8],
+) -> io::Result<Vec<u8>> {
+    assert!((libc::SIOCGIFFLAGS..=libc::SIOCSIFHWADDR).contains(&request));
+    let mut interface = [0_u8; size_of::<libc::ifreq>()];
+    interface[..name.len()].copy_from_slice(name.as_bytes());
+    interface[libc::IFNAMSIZ..][..value.len()].copy_from_slice(value);
+    // SAFETY: these requests read and write only one `ifreq`.
+    checked(unsafe { libc::syscall(libc::SYS_ioctl, socket.as_raw_fd(), request, interface.as_mut_ptr()) })?;
+    Ok(interface[libc::IFNAMSIZ..].to_vec())
 }
 
 /// Whether no other process holds a lock on the file. The lock lasts while the file is open.

@@ -27,7 +27,7 @@ pub enum Trap {
 #[derive(Clone, Copy)]
 pub enum Only {
     AnyBit(usize, i32),
-    Either(usize, [i32; 2]),
+    AnyOf(usize, &'static [i32]),
     /// All but those of [`Untrapped`](crate::Untrapped).
     Unmarked,
 }
@@ -39,9 +39,21 @@ pub const CONDITIONS: &[(&[i64], Only)] = &[
     (&[SYS_epoll_pwait], Only::AnyBit(3, -1)),
     (&[SYS_mmap], Only::AnyBit(3, MAP_SHARED)),
     (&[SYS_mprotect, SYS_pkey_mprotect], Only::AnyBit(2, PROT_WRITE)),
-    (&[SYS_fcntl], Only::Either(1, [F_SETLKW, F_OFD_SETLKW])),
-    (&[SYS_ioctl], Only::Either(1, [FICLONE as i32, FICLONERANGE as i32])),
-    (&[SYS_prctl], Only::Either(0, [request::OPTION, PR_SET_PDEATHSIG])),
+    (&[SYS_fcntl], Only::AnyOf(1, &[F_SETLKW, F_OFD_SETLKW])),
+    (
+        &[SYS_ioctl],
+        Only::AnyOf(
+            1,
+            &[
+                FICLONE as i32,
+                FICLONERANGE as i32,
+                SIOCGIFCONF as i32,
+                SIOCGIFADDR as i32,
+                SIOCGIFHWADDR as i32,
+            ],
+        ),
+    ),
+    (&[SYS_prctl], Only::AnyOf(0, &[request::OPTION, PR_SET_PDEATHSIG])),
 ];
 
 pub type Handler = fn(&mut Machine, &mut Call) -> io::Result<Step>;
@@ -106,8 +118,14 @@ pub const CALLS: &[(&[i64], Trap, Handler)] = &[
     }),
     // The C library only tries it, to learn the number of the core without a call.
     (&[SYS_rseq], Trap::Free, |_, _| fail(ENOSYS)),
-    // ext4 cannot share blocks between files either.
-    (&[SYS_ioctl], Trap::Free, |_, _| fail(EOPNOTSUPP)),
+    (&[SYS_ioctl], Trap::Free, |machine, call| {
+        // ext4 cannot share blocks between files either.
+        if [FICLONE as i32, FICLONERANGE as i32].contains(&call.int(1)) {
+            fail(EOPNOTSUPP)
+        } else {
+            machine.show_interface(call).map(|()| Step::Pass)
+        }
+    }),
 ];
 
 /// The names of the features that stores are known to ask for in vain.

@@ -32,9 +32,9 @@ fn body(condition: Only) -> Vec<sock_filter> {
         Only::AnyBit(index, bits) => {
             vec![argument(index, 0), only_if(libc::BPF_JSET, bits as u32, 1), TRAP, PASS]
         }
-        Only::Either(index, values) => {
-            let [first, second] = values.map(|value| only_if(libc::BPF_JEQ, value as u32, 1));
-            vec![argument(index, 0), first, TRAP, second, TRAP, PASS]
+        Only::AnyOf(index, values) => {
+            let tests = values.iter().flat_map(|value| [only_if(libc::BPF_JEQ, *value as u32, 1), TRAP]);
+            [argument(index, 0)].into_iter().chain(tests).chain([PASS]).collect()
         }
         Only::Unmarked => {
             let low = only_if(libc::BPF_JEQ, MARK as u32, 3);

@@ -52,7 +52,17 @@ impl Machine {
             _ => (Machine::look_up(call, call.int(0), second, call.int(2)), fifth),
         };
         // Most files are older than the run, and need no second stop.
-        if found.is_ok_and(|file| self.file_times.is_real(file.st_ctime, file.st_ctime_nsec)) {
+        if let Some(file) =
+            found.ok().filter(|file| self.file_times.is_real(file.st_ctime, file.st_ctime_nsec))
+        {
+            // The harness proves by these times that a server writes to its disk. For servers, the look would cost too much.
+            if call.pid == self.root {
+                for disk in self.disks.values_mut() {
+                    if disk.has_changed_in_memory(file.st_ino)? {
+                        self.file_times.note_change(&file, self.clock.now());
+                    }
+                }
+            }
             self.execute(call)?;
             self.correct(call, result)?;
         }

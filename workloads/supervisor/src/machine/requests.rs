@@ -77,8 +77,9 @@ impl Machine {
             }
             Request::SetDisk(host, state) => {
                 let Some(disk) = self.disks.get_mut(&host) else { return fail(libc::ENODEV) };
-                disk.state = state;
-                if state == DiskState::Off {
+                // ext4 turns read-only by aborting its journal, so a new mount finds only what was synced.
+                let was_aborted = std::mem::replace(&mut disk.state, state) == DiskState::ReadOnly;
+                if state == DiskState::Off || was_aborted {
                     disk.lose_power().map_err(fatal("taking back unsynced changes"))?;
                     self.outcome.power_losses += 1;
                 }

@@ -3,7 +3,7 @@
 use super::clock::Clock;
 use super::file_times::FileTimes;
 use super::filter::filter;
-use super::net::Network;
+use super::net::{Interface, Network};
 use super::state::{Machine, Process, Thread};
 use super::watchdog::Watchdog;
 use crate::kernel::ptrace::{self, Orphan};
@@ -27,7 +27,7 @@ use std::process::Command;
 impl Machine {
     pub fn start(job: &Job, command: Command) -> io::Result<Machine> {
         unshare(CloneFlags::CLONE_NEWIPC).map_err(io::Error::from).map_err(forbidden("an IPC namespace"))?;
-        sys::raise_loopback(job.host).map_err(forbidden("a loopback interface"))?;
+        let interface = Interface::new(job.host).map_err(forbidden("a loopback interface"))?;
         sys::fix_addresses().map_err(forbidden("fixed addresses"))?;
         let cores = keep_to_one_core()?;
         let file_times = FileTimes::new();
@@ -44,6 +44,7 @@ impl Machine {
             schedule: ChaCha8Rng::from_rng(&mut seeds),
             entropy: ChaCha8Rng::from_rng(&mut seeds),
             network: Network::new(seeds)?,
+            interface,
             root,
             threads: BTreeMap::from([(root, Thread::new(root, job.host))]),
             processes: BTreeMap::from([(root, process)]),

@@ -1,6 +1,6 @@
 //! `getsockopt` and `setsockopt` on TCP sockets. A real socket that is never connected checks the values, and knows the defaults.
 
-use super::net::{InetSocket, Support, support};
+use super::net::{InetSocket, Support, describe, support};
 use super::state::{Call, Machine, Step};
 use crate::kernel::descriptor::Descriptor;
 use crate::kernel::sys::{self, fail};
@@ -12,6 +12,7 @@ use std::io;
 const VALUE_BYTES_MAX: u32 = 1024;
 /// States in the first byte of `TCP_INFO`. Source: Linux, include/net/tcp_states.h.
 const ESTABLISHED: u8 = 1;
+const CLOSE_WAIT: u8 = 8;
 const LISTEN: u8 = 10;
 
 fn stand_in(socket: &InetSocket) -> io::Result<Socket> {
@@ -38,8 +39,7 @@ impl Machine {
             return fail(libc::EINVAL);
         }
         if support(name) == Support::Refused {
-            let feature = format!("the socket option {} of level {}", name[1], name[0]);
-            return self.refuse(call, &feature, libc::ENOPROTOOPT);
+            return self.refuse(call, &describe(name), libc::ENOPROTOOPT);
         }
         let mut value = vec![0; VALUE_BYTES_MAX.min(call.args[4] as u32) as usize];
         call.memory().read_into(call.args[3], &mut value)?;
@@ -71,7 +71,9 @@ impl Machine {
         };
         value.truncate(room as usize);
         match (name, value.first_mut()) {
-            ([libc::IPPROTO_TCP, libc::TCP_INFO], Some(state)) if is_connected => *state = ESTABLISHED,
+            ([libc::IPPROTO_TCP, libc::TCP_INFO], Some(state)) if is_connected => {
+                *state = if file.is_ready(libc::POLLRDHUP)? { CLOSE_WAIT } else { ESTABLISHED };
+            }
             ([libc::IPPROTO_TCP, libc::TCP_INFO], Some(state)) if is_listening => *state = LISTEN,
             _ => {}
         }

@@ -18,6 +18,14 @@ impl Machine {
         self.inet(file).filter(|socket| socket.is_tcp)
     }
 
+    /// Must be called before a thread asks the kernel for its addresses.
+    pub fn show_interface(&mut self, call: &Call) -> io::Result<()> {
+        if !self.interface.show(call.host)? {
+            self.note_refusal(call, "a network interface with the node's address")?;
+        }
+        Ok(())
+    }
+
     pub fn socket(&mut self, call: &mut Call) -> io::Result<Step> {
         let family @ (libc::AF_INET | libc::AF_INET6) = call.int(0) else { return Ok(Step::Pass) };
         let kind = call.int(1) & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC);

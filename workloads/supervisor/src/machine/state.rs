@@ -3,7 +3,7 @@
 use super::clock::Clock;
 use super::disk::Disk;
 use super::file_times::FileTimes;
-use super::net::Network;
+use super::net::{Interface, Network};
 use super::watchdog::Watchdog;
 use crate::kernel::descriptor::Descriptor;
 use crate::kernel::ptrace;
@@ -42,6 +42,7 @@ pub struct Machine {
     pub disk_model: DiskModel,
     pub file_times: FileTimes,
     pub network: Network,
+    pub interface: Interface,
     /// By their times of arrival.
     pub datagrams: BTreeMap<i64, Vec<Datagram>>,
     pub timers: Vec<Timer>,
@@ -322,12 +323,17 @@ impl Machine {
         })
     }
 
-    /// Answers as a kernel without the feature does, and records that unless the caller is the command itself.
-    pub fn refuse(&mut self, call: &Call, feature: &str, errno: i32) -> io::Result<Step> {
+    /// Records that the caller lacks a feature, unless it is the command itself.
+    pub fn note_refusal(&mut self, call: &Call, feature: &str) -> io::Result<()> {
         if call.pid != self.root {
             self.outcome.refusals.insert(feature.to_owned());
             self.process(call.pid)?.refusal = Some((feature.to_owned(), call.began));
         }
-        fail(errno)
+        Ok(())
+    }
+
+    /// Answers as a kernel without the feature does.
+    pub fn refuse(&mut self, call: &Call, feature: &str, errno: i32) -> io::Result<Step> {
+        self.note_refusal(call, feature).and_then(|()| fail(errno))
     }
 }

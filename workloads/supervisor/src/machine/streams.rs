@@ -121,6 +121,9 @@ impl Machine {
             return Ok(Step::Return(length(&buffers(call)?) as i64));
         }
         let is_tcp = self.tcp(&file).is_some();
+        if !is_tcp && file.is_netlink() {
+            self.show_interface(call)?;
+        }
         if call.message_flags() & (libc::MSG_OOB | libc::MSG_FASTOPEN) != 0 && is_tcp {
             return self.refuse(call, "MSG_OOB and MSG_FASTOPEN", libc::EOPNOTSUPP);
         }

@@ -108,7 +108,7 @@ impl Machine {
             _ => {
                 if call.int(1) & libc::TFD_TIMER_CANCEL_ON_SET != 0 && has_descriptor {
                     // The timer works, but a jump of the clock does not cancel it.
-                    self.refuse(call, "TFD_TIMER_CANCEL_ON_SET", 0).ok();
+                    self.note_refusal(call, "TFD_TIMER_CANCEL_ON_SET")?;
                 }
                 let is_absolute = call.int(1) & libc::TIMER_ABSTIME != 0;
                 let step = self.exchange_timer(

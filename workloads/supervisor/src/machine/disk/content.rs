@@ -1,9 +1,11 @@
 //! The durable bytes and length of one file, and what a power loss makes of the rest.
 
 use nix::unistd::{Whence, lseek};
+use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
@@ -23,7 +25,7 @@ pub enum Fate {
     Kept,
     /// The first ones are kept.
     Torn,
-    /// Any of them are kept.
+    /// All but one are kept, or any of them.
     Reordered,
 }
 
@@ -48,6 +50,8 @@ pub struct Content {
     pages: BTreeMap<u64, Vec<u8>>,
     /// Writes through memory cannot be seen, so every page may have changed. One that `pages` lacks had only zeros.
     is_mapped: bool,
+    /// The hash of a mapped file at the last look.
+    seen: u64,
     /// Lengths that a call has set and that are not durable yet, each with the number of that change.
     resizes: Vec<(u64, u64)>,
     /// The number of a change that cannot become durable without the bytes.
@@ -68,6 +72,7 @@ impl Content {
             length: metadata.len(),
             pages: BTreeMap::new(),
             is_mapped: false,
+            seen: 0,
             resizes: Vec::new(),
             needed_by: None,
         })
@@ -144,8 +149,26 @@ impl Content {
 
     pub fn before_mapping(&mut self) -> io::Result<()> {
         self.before_erasure(WHOLE)?;
-        self.is_mapped = true;
+        if !std::mem::replace(&mut self.is_mapped, true) {
+            self.has_changed_in_memory()?;
+        }
         Ok(())
+    }
+
+    /// Whether the file is mapped, and has changed since the last call. It reads the whole file.
+    pub fn has_changed_in_memory(&mut self) -> io::Result<bool> {
+        if !self.is_mapped {
+            return Ok(false);
+        }
+        let mut hasher = DefaultHasher::new();
+        for number in self.pages_with_data(WHOLE) {
+            // A hole may turn into a page of zeros at any time.
+            let bytes = trimmed(&self.present(number)?);
+            if !bytes.is_empty() {
+                (number, bytes).hash(&mut hasher);
+            }
+        }
+        Ok(std::mem::replace(&mut self.seen, hasher.finish()) != self.seen)
     }
 
     /// Notes the change `number`, which has set the length from `old` to `new`.
@@ -207,6 +230,7 @@ impl Content {
             Fate::Lost => {}
             Fate::Kept => lost.clear(),
             Fate::Torn => drop(lost.drain(..rng.random_range(0..lost.len().max(1)))),
+            Fate::Reordered if rng.random() => lost = lost.choose(rng).cloned().into_iter().collect(),
             Fate::Reordered => lost.retain(|_| rng.random()),
         }
         let present_length = self.present_length()?;

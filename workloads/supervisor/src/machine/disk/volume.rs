@@ -110,6 +110,10 @@ impl Disk {
         self.names.back_up(path)
     }
 
+    pub fn has_changed_in_memory(&mut self, inode: Inode) -> io::Result<bool> {
+        self.contents.get_mut(&inode).map_or(Ok(false), Content::has_changed_in_memory)
+    }
+
     pub fn hidden_links(&self, inode: Inode) -> u64 {
         self.names.hidden_links(inode)
     }
@@ -237,7 +241,8 @@ impl Disk {
     }
 
     fn draw(&mut self, content: &mut Content) -> (Fate, Growth) {
-        let fates = [Fate::Lost, Fate::Kept, Fate::Torn, Fate::Reordered];
+        // A missing barrier shows only in a few of the reordered states.
+        let fates = [Fate::Lost, Fate::Kept, Fate::Torn, Fate::Reordered, Fate::Reordered, Fate::Reordered];
         let fate = *fates.choose(&mut self.rng).expect("there are some");
         let growth = match self.model {
             // A new length enters the journal after all other changes.

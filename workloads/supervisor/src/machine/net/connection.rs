@@ -185,12 +185,12 @@ impl End {
                 }
                 (Packet::Data(data), Some(socket)) => match socket.send(data) {
                     Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                        self.stalled_since =
-                            self.stalled_since.or((self.bytes >= WINDOW).then_some(context.now));
+                        self.stalled_since.get_or_insert(context.now);
                         return context.now + FULL_RETRY;
                     }
                     Ok(count) if count < data.len() => {
                         self.bytes -= data.drain(..count).len();
+                        self.stalled_since = None;
                         continue;
                     }
                     // A socket that has only shut down its reading side drops the bytes.

@@ -2,13 +2,15 @@
 //! other end of each.
 
 mod connection;
+mod interface;
 mod links;
 mod network;
 mod options;
 mod ports;
 
 pub use connection::Abort;
+pub use interface::Interface;
 pub use links::Route;
 pub use network::Network;
-pub use options::{Support, support};
+pub use options::{Support, describe, support};
 pub use ports::InetSocket;

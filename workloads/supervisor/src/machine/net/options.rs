@@ -7,6 +7,9 @@ use std::collections::BTreeMap;
 /// Linux gives up after 15 retransmissions. Source: Linux, Documentation/networking/ip-sysctl.rst, `tcp_retries2`.
 const RETRANSMISSIONS_TIME: i64 = 924_600 * MILLISECOND;
 
+/// Linux counts a user timeout from the first retransmission, which follows a probe for a lost tail. Measured on a local link.
+const FIRST_RETRANSMISSION: i64 = 400 * MILLISECOND;
+
 /// A level and a name.
 pub type Name = [i32; 2];
 
@@ -46,6 +49,20 @@ pub fn support(name: Name) -> Support {
     }
 }
 
+/// The name of a refused option, for the user.
+pub fn describe(name: Name) -> String {
+    let known = match name {
+        [SOL_SOCKET, SO_RCVLOWAT] => "SO_RCVLOWAT",
+        [SOL_SOCKET, SO_BINDTODEVICE] => "SO_BINDTODEVICE",
+        [SOL_SOCKET, SO_TIMESTAMPING] => "SO_TIMESTAMPING",
+        [IPPROTO_TCP, TCP_FASTOPEN_CONNECT] => "TCP_FASTOPEN_CONNECT",
+        [IPPROTO_TCP, TCP_ULP] => "TCP_ULP",
+        [IPPROTO_IP, IP_FREEBIND] => "IP_FREEBIND",
+        [level, number] => return format!("the socket option {number} of level {level}"),
+    };
+    format!("the socket option {known}")
+}
+
 /// The values that a program has set. The kernel has accepted them for a real TCP socket.
 #[derive(Clone, Debug, Default)]
 pub struct Options(pub BTreeMap<Name, Vec<u8>>);
@@ -70,13 +87,13 @@ impl Options {
 
     /// Time for which sent bytes may lack their acknowledgement.
     pub fn send_timeout(&self) -> i64 {
-        self.user_timeout().unwrap_or(RETRANSMISSIONS_TIME)
+        self.user_timeout().map_or(RETRANSMISSIONS_TIME, |timeout| FIRST_RETRANSMISSION + timeout)
     }
 
     /// The first retry of a handshake comes after a second, and the pauses double.
     pub fn connect_timeout(&self) -> i64 {
         let retries = self.int([IPPROTO_TCP, TCP_SYNCNT], 0).unwrap_or(6).min(30);
-        self.user_timeout().unwrap_or(((2 << retries) - 1) * SECOND)
+        self.user_timeout().map_or(((2 << retries) - 1) * SECOND, |timeout| timeout.max(SECOND))
     }
 
     /// Time without a packet from the peer before the first probe; `None` without keep-alive.

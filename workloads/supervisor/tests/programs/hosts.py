@@ -1,8 +1,11 @@
-"""When TCP gives up on a link that is cut, and how clocks run. The expected times follow tcp(7) and timerfd_create(2)."""
+"""When TCP gives up on a link that is cut, how clocks run, and which address a host has. The expected times follow tcp(7) and timerfd_create(2)."""
 
+import ctypes
 import errno
+import fcntl
 import select
 import socket
+import struct
 import sys
 import time
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_KEEPCNT, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_SYNCNT, TCP_USER_TIMEOUT
@@ -17,9 +20,9 @@ FORWARD, BACKWARD = (CLIENT, SERVER), (SERVER, CLIENT)
 # The client's options, what it does after the rule has begun, the rule, and the result with its time in seconds.
 TABLE = [
     ({}, "send", FORWARD, "Cut", "ETIMEDOUT", 924.6),
-    ({TCP_USER_TIMEOUT: 500}, "send", FORWARD, "Cut", "ETIMEDOUT", 0.5),
-    ({TCP_USER_TIMEOUT: 500}, "send", BACKWARD, "Cut", "ETIMEDOUT", 0.5),
-    ({TCP_USER_TIMEOUT: 500}, "send", FORWARD, "Hold", "ETIMEDOUT", 0.5),
+    ({TCP_USER_TIMEOUT: 500}, "send", FORWARD, "Cut", "ETIMEDOUT", 0.9),
+    ({TCP_USER_TIMEOUT: 500}, "send", BACKWARD, "Cut", "ETIMEDOUT", 0.9),
+    ({TCP_USER_TIMEOUT: 500}, "send", FORWARD, "Hold", "ETIMEDOUT", 0.9),
     ({TCP_USER_TIMEOUT: 500}, "send", BACKWARD, "Hold", "nothing", PATIENCE_S),
     ({TCP_USER_TIMEOUT: 500}, "wait", FORWARD, "Cut", "nothing", PATIENCE_S),
     (KEEP_ALIVE, "wait", FORWARD, "Cut", "ETIMEDOUT", 11),
@@ -28,6 +31,8 @@ TABLE = [
     (KEEP_ALIVE | {TCP_USER_TIMEOUT: 20_000}, "wait", FORWARD, "Cut", "ETIMEDOUT", 21),
     ({SO_KEEPALIVE: 1}, "wait", FORWARD, "Cut", "ETIMEDOUT", 7875),
     ({}, "connect", FORWARD, "Cut", "ETIMEDOUT", 127),
+    ({TCP_USER_TIMEOUT: 500}, "connect", FORWARD, "Cut", "ETIMEDOUT", 1),
+    ({TCP_USER_TIMEOUT: 500}, "flood", None, None, "ETIMEDOUT", 0.5),
     ({TCP_SYNCNT: 2}, "connect", BACKWARD, "Cut", "ETIMEDOUT", 7),
     # The link is healed after 4 s. The next retransmission comes later, or finds that the server has given up.
     ({}, "heal", FORWARD, "Cut", "data", 6.2),
@@ -59,6 +64,8 @@ def observe(listener, client, action, link, effect):
         set_rule(link, effect)
         if action in ("send", "heal"):
             client.send(b"x")
+        if action == "flood":
+            client.sendall(bytes(500_000))
         if action in ("outlast", "probe"):
             server.setsockopt(IPPROTO_TCP, TCP_USER_TIMEOUT, 500)
             server.send(b"x")
@@ -93,11 +100,27 @@ def check_clock_jump(clock, flags, expected):
     return took == expected or print(f"WRONG: a timer of clock {clock} with flags {flags} took {took} s")
 
 
+def check_address(host):
+    """The C library asks through netlink, and Java with an ioctl."""
+    linux.ask({"Join": host})
+    get_address, first = 0x8915, ctypes.c_void_p()
+    linux.libc.getifaddrs(ctypes.byref(first))
+    listed, entry = [], first.value
+    while entry:
+        entry, _, _, address = struct.unpack("4Q", ctypes.string_at(entry, 32))
+        family, ip = struct.unpack("H2x4s", ctypes.string_at(address, 8))
+        listed += [socket.inet_ntoa(ip)] * (family == socket.AF_INET)
+    with socket.socket(type=socket.SOCK_DGRAM) as control:
+        listed.append(socket.inet_ntoa(fcntl.ioctl(control, get_address, struct.pack("40s", b"eth0"))[20:24]))
+    return listed == ["127.0.0.1", host, host] or print(f"WRONG: {host} has the addresses {listed}")
+
+
 if sys.argv[1:] == ["inside"]:
     linux.ask({"Join": SERVER})
     server_socket = socket.create_server((SERVER, 80))
     linux.ask({"Join": CLIENT})
     results = [check_row(server_socket, *row) for row in TABLE]
+    results += [check_address(host) for host in (SERVER, CLIENT)]
     linux.become_server()
     jumps = [(time.CLOCK_REALTIME, 1, 70), (time.CLOCK_REALTIME, 0, 100), (time.CLOCK_MONOTONIC, 1, 100)]
     results += [check_clock_jump(*row) for row in jumps]
