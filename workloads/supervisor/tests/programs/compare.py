@@ -36,7 +36,7 @@ def transcribe(seed):
             program = FAMILIES[seed % len(FAMILIES)](seed)
             lines = program.lines
             program.run()
-        except Exception:
+        except Exception:  # noqa: BLE001 (any failure belongs in the log of its seed)
             lines.append("FAILED: " + traceback.format_exc())
         print(json.dumps([seed, lines]), flush=True)
 
@@ -65,8 +65,8 @@ def differing(seeds):
     for _ in range(2):
         if suspects := [seed for seed in seeds if real[seed] != virtual[seed]]:
             real |= logs(suspects, None)
-    is_wrong = lambda seed: real[seed] != virtual[seed] or real[seed][-1].startswith("FAILED")  # noqa: E731
-    return [(seed, real[seed], virtual[seed]) for seed in filter(is_wrong, seeds)], sum(map(len, real.values()))
+    wrong = [seed for seed in seeds if real[seed] != virtual[seed] or real[seed][-1].startswith("FAILED")]
+    return [(seed, real[seed], virtual[seed]) for seed in wrong], sum(map(len, real.values()))
 
 
 def main():
