@@ -118,7 +118,8 @@ impl Interface {
         let hardware = [[libc::ARPHRD_ETHER as u8, 0, 2, 0], host.octets()];
         self.request(libc::SIOCSIFHWADDR, NAME, hardware.as_flattened())?;
         self.request(libc::SIOCSIFADDR, NAME, &socket_address(host.octets()))?;
-        self.request(libc::SIOCSIFNETMASK, NAME, &socket_address([255, 255, 255, 0])).map(drop)
+        // The route of a wider network would hide the local route, and other hosts could not bind their addresses.
+        self.request(libc::SIOCSIFNETMASK, NAME, &socket_address([255; 4])).map(drop)
     }
 
     /// Returns false if there is no `eth0`.
