@@ -114,10 +114,10 @@ class Sockets(Program):
         address = encode(one.family, ip, port)
         self.log(ip, port)
         self.call("connect", one.descriptor, address, len(address))
+        one.has_connected |= not self.lines[-1].endswith("ENETUNREACH")
         asks_again = self.lines[-1].endswith("EINPROGRESS") and self.pick(True, False)
         if asks_again and self.call("connect", one.descriptor, address, len(address)) is None:
             self.sockets.remove(one)
-        one.has_connected = True
 
     @step(3)
     def pair(self):
