@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// What differs between nodes that read requests themselves, and servers behind adapters.
+/// The differences between nodes that read requests themselves, and servers behind adapters.
 #[derive(Debug)]
 pub struct Channel {
     /// Where a node gets its requests, for the results.

@@ -1,4 +1,4 @@
-//! What each form of a store tells, and the parts that it creates for a run.
+//! The properties of each form of a store, and the parts that it creates for a run.
 
 use super::channel::{ADAPTER, Channel};
 use crate::adapter::{Adapter, AdapterCommand};
@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 pub(crate) trait Form: Debug + Send + Sync {
     /// Where the nodes run, for the results.
     fn hosts_name(&self) -> String;
-    /// What messages call the process of a node.
+    /// The word for a node's process in messages to the user.
     fn process_name(&self, node: &str) -> String;
     /// Why the store cannot meet a need on this machine.
     fn lack(&self, need: Need) -> Option<Lack>;
@@ -61,7 +61,7 @@ pub(crate) trait Form: Debug + Send + Sync {
     async fn create(&self, ground: &Ground<'_>, background: &mut JoinSet<()>) -> Result<Parts, RunError>;
 }
 
-/// What a store is made from, as far as that is known before it starts. See [`Identity`](crate::Identity).
+/// The origin of a store, as far as it is known before the start. See [`Identity`](crate::Identity).
 #[derive(Default)]
 pub(crate) struct Inputs {
     pub(crate) files: Vec<PathBuf>,
@@ -69,7 +69,7 @@ pub(crate) struct Inputs {
     pub(crate) images: Vec<(String, String)>,
 }
 
-/// What a run has before its hosts exist.
+/// The parts of a run that exist before its hosts do.
 pub(crate) struct Ground<'a> {
     /// The names of all nodes. The first `members` serve clients.
     pub(crate) ids: &'a [String],
@@ -103,7 +103,7 @@ impl Ground<'_> {
         self.faults.iter().any(|fault| fault.needs_disks())
     }
 
-    /// The files of a container are in reach only on a disk of ours.
+    /// Assay can reach the files of a container only if they are on a disk that it has created.
     pub(super) fn needs_volumes(&self) -> bool {
         self.needs_disks() || self.needs(Need::DataFiles)
     }

@@ -10,17 +10,17 @@ use std::path::{Path, PathBuf};
 /// A creation, a removal or a rename. It is durable or lost as a whole.
 pub struct Change {
     pub path: PathBuf,
-    /// The earlier name of what `path` names now.
+    /// The earlier name of the file that is now at `path`.
     pub source: Option<PathBuf>,
     pub former: Former,
 }
 
-/// What a path has named before a change.
+/// The entry that was at a path before a change.
 pub enum Former {
     Nothing,
     File(Backup),
     Folder(Box<Metadata>),
-    /// What the source names now.
+    /// The entry that is now at the source.
     Exchanged,
 }
 
@@ -100,7 +100,7 @@ impl Names {
         self.changes.is_empty()
     }
 
-    /// Must be called before a path loses what it names.
+    /// Must be called before the entry at a path is removed or replaced.
     pub fn back_up(&mut self, path: &Path) -> io::Result<Former> {
         let Ok(metadata) = fs::symlink_metadata(path) else { return Ok(Former::Nothing) };
         if metadata.is_dir() {
