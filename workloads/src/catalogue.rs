@@ -66,6 +66,11 @@ impl Entry {
         STORES.iter().find(|store| store.name.eq_ignore_ascii_case(name))
     }
 
+    /// The name and the text of each of its scenarios.
+    pub(crate) fn scenarios(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+        self.files.iter().filter_map(|(name, text)| Some((name.strip_suffix(".scenario.toml")?, *text)))
+    }
+
     pub(crate) fn system_file(&self) -> SystemFile {
         let mut file = SystemFile::built_in(self.files).expect("a test reads every system file");
         let assay = std::env::current_exe().map_or("assay".into(), |path| quote(&path.to_string_lossy()));

@@ -12,6 +12,8 @@ mod ability;
 mod compat;
 mod error;
 pub mod etcd;
+#[doc(hidden)]
+pub mod events;
 pub mod faults;
 mod hosts;
 mod links;

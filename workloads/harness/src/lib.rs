@@ -134,8 +134,11 @@ mod load;
 #[doc(hidden)]
 pub mod memory;
 mod open_loop;
+mod ordered;
 mod phase;
 mod recovery;
+#[doc(hidden)]
+pub mod scenario;
 #[cfg(test)]
 mod tests;
 mod writers;
@@ -144,5 +147,7 @@ pub use clients::{Clients, Process, Settings, Show};
 pub use evidence::{Gap, GapKind, is_answer};
 pub use load::{Completion, Invocation, Load};
 pub use open_loop::Sent;
+#[doc(hidden)]
+pub use ordered::{Impossible, Wanted};
 pub use phase::{Driver, Job, Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;

@@ -1,6 +1,6 @@
 //! A workload together with the driver of its store.
 
-use crate::Clients;
+use crate::{Clients, Impossible, Wanted};
 use checker::history::event::{OpError, ProcessId};
 use serde_json::Value;
 use std::io;
@@ -52,6 +52,16 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Called once the completion of the client's operation is in the history. `invocation` is the `i` of its invocation.
     #[doc(hidden)]
     fn on_recorded(&self, _op: &Self::Op, _client: &mut Self::Client, _invocation: u64) {}
+
+    /// The operation that a step of a scenario asks for; `None` if it is to be found among the drawn ones.
+    #[doc(hidden)]
+    fn create(&self, _wanted: &Wanted) -> Option<Result<Self::Op, Impossible>> {
+        None
+    }
+
+    /// Called for an operation that was drawn and not sent, or whose execution was dropped.
+    #[doc(hidden)]
+    fn on_abandoned(&self, _op: &Self::Op, _completion: &Completion) {}
 
     /// Whether the operation changes the store if it succeeds.
     #[doc(hidden)]

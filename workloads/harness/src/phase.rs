@@ -1,6 +1,8 @@
 //! One phase of a run: some workloads at the same time, faults during their load, then healing and final reads.
 
 use crate::open_loop::finished;
+use crate::ordered::{Ordered, Orders};
+use crate::scenario::{Played, Scenario, Stage};
 use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, duration};
 use async_trait::async_trait;
 use checker::history::event::What;
@@ -101,6 +103,12 @@ pub trait Job: Send + Sync {
     }
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>>;
+
+    /// Clients for the steps of a scenario; `None` if this job has none.
+    #[doc(hidden)]
+    fn orders(self: Arc<Self>) -> Option<Arc<dyn Orders>> {
+        None
+    }
 }
 
 #[async_trait]
@@ -130,6 +138,10 @@ impl<L: Load> Job for Clients<L> {
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
         self.end(limit).await
+    }
+
+    fn orders(self: Arc<Self>) -> Option<Arc<dyn Orders>> {
+        Some(Arc::new(Ordered::new(self)))
     }
 }
 
@@ -164,13 +176,21 @@ pub struct PhaseResult {
     /// Servers that crashed where a fault allowed them to refuse their files. The testbed does not list them.
     #[doc(hidden)]
     pub crashes_in_faults: Vec<Crash>,
+    #[doc(hidden)]
+    pub played: Option<Played>,
 }
 
 impl Phase<'_> {
     /// Runs the phase. The store is healed when it returns, whatever has failed.
     pub async fn run(&self) -> PhaseResult {
+        self.run_after(None).await
+    }
+
+    /// The same, but the plan and its load begin after the steps of a scenario.
+    #[doc(hidden)]
+    pub async fn run_after(&self, scenario: Option<&Scenario>) -> PhaseResult {
         let mut outcome = PhaseResult::default();
-        let steps = self.steps(&mut outcome).await;
+        let steps = self.steps(scenario, &mut outcome).await;
         let flushed = self.jobs.iter().try_for_each(|job| job.recorder().flush());
         if let Err(error) = steps.and(flushed) {
             outcome.gaps.push(Gap::new(GapKind::Harness, error.to_string()));
@@ -178,9 +198,9 @@ impl Phase<'_> {
         outcome
     }
 
-    async fn steps(&self, outcome: &mut PhaseResult) -> io::Result<()> {
+    async fn steps(&self, scenario: Option<&Scenario>, outcome: &mut PhaseResult) -> io::Result<()> {
         self.step("load")?;
-        let errors = self.load_beside_faults(outcome).await;
+        let errors = self.load_beside_faults(scenario, outcome).await;
         let marked = self.step("heal");
         if let Some(testbed) = self.driver.testbed()
             && let Err(error) = testbed.heal().await
@@ -191,16 +211,22 @@ impl Phase<'_> {
         if self.interrupt.is_cancelled() {
             return Ok(());
         }
-        let mut limit = self.driver.final_limit(!self.plan.faults.is_empty());
+        let mut limit = self.driver.final_limit(!self.plan.faults.is_empty() || scenario.is_some());
         if !self.settle(limit, outcome).await? {
             limit = limit.min(UNSETTLED_LIMIT);
         }
+        // A test with its own client has done its own final reads.
+        let jobs = if scenario.is_some_and(|scenario| scenario.vocabulary.has_own_client) {
+            &[][..]
+        } else {
+            &self.jobs
+        };
         let patience = self.patience(limit).await;
-        let writes = self.jobs.iter().map(|job| tokio::spawn(Arc::clone(job).write_after_healing(patience)));
+        let writes = jobs.iter().map(|job| tokio::spawn(Arc::clone(job).write_after_healing(patience)));
         join_all(writes).await.into_iter().try_for_each(finished)?;
         self.step("final")?;
         let patience = self.patience(limit).await;
-        let ends = self.jobs.iter().map(|job| tokio::spawn(Arc::clone(job).finish(patience)));
+        let ends = jobs.iter().map(|job| tokio::spawn(Arc::clone(job).finish(patience)));
         for gaps in join_all(ends).await {
             outcome.gaps.extend(finished(gaps)?);
         }
@@ -261,16 +287,25 @@ impl Phase<'_> {
     }
 
     /// Returns the errors of the load.
-    async fn load_beside_faults(&self, outcome: &mut PhaseResult) -> Vec<io::Error> {
+    async fn load_beside_faults(
+        &self,
+        scenario: Option<&Scenario>,
+        outcome: &mut PhaseResult,
+    ) -> Vec<io::Error> {
+        let may_begin = Flag::new();
         let may_end = Flag::new();
         let loaded = Flag::new();
         let recorders = self.recorders();
         let load = async {
-            let loads = self
-                .jobs
-                .iter()
-                .map(|job| tokio::spawn(Arc::clone(job).load(self.duration, may_end.clone())));
-            let done = join_all(loads).await;
+            let mut done: Vec<_> = self.jobs.iter().map(|_| Ok(Ok(Sent::default()))).collect();
+            tokio::select! {
+                biased;
+                () = may_begin.cancelled() => {
+                    let loads = self.jobs.iter().map(|job| tokio::spawn(Arc::clone(job).load(self.duration, may_end.clone())));
+                    done = join_all(loads).await;
+                }
+                () = may_end.cancelled() => {}
+            }
             loaded.cancel();
             done
         };
@@ -278,12 +313,33 @@ impl Phase<'_> {
         let slow_recoveries = Mutex::default();
         let crashes = Arc::default();
         let faults = async {
-            let summary =
-                self.faults(self.sink(Arc::clone(&crashes)), &mut unserved, &slow_recoveries, &loaded).await;
+            let mut summary = Summary::default();
+            if let Some(scenario) = scenario {
+                if scenario.has_load {
+                    may_begin.cancel();
+                }
+                let (played, of_steps) =
+                    self.play(scenario, self.sink(Arc::clone(&crashes)), &mut unserved).await;
+                summary = of_steps;
+                if !outcome.played.insert(played).is_complete() || self.duration.is_zero() {
+                    may_end.cancel();
+                    return summary;
+                }
+            }
+            may_begin.cancel();
+            let begun = Instant::now();
+            summary.merge(
+                self.faults(self.sink(Arc::clone(&crashes)), &mut unserved, &slow_recoveries, &loaded).await,
+            );
             let planned_end = self.plan.faults.iter().map(|planned| planned.end_ms()).max();
             let rest = planned_end.map(|end| self.duration.saturating_sub(Duration::from_millis(end)));
             let most = if self.plan.is_rough { ROUGH_RECOVERY_MAX } else { RECOVERY_MAX };
-            loaded.run_until_cancelled(sleep(rest.unwrap_or_default().min(most))).await;
+            let mut rest = rest.unwrap_or_default().min(most);
+            // A load that began beside the steps has used up some of its time.
+            if scenario.is_some() {
+                rest = rest.max(self.duration.saturating_sub(begun.elapsed()));
+            }
+            loaded.run_until_cancelled(sleep(rest)).await;
             may_end.cancel();
             summary
         };
@@ -312,6 +368,31 @@ impl Phase<'_> {
         errors
     }
 
+    /// Notes the nodes that had not served before the first step.
+    async fn play(
+        &self,
+        scenario: &Scenario,
+        sink: faults::Sink,
+        unserved: &mut Option<Vec<String>>,
+    ) -> (Played, Summary) {
+        let (Some(testbed), Some(orders)) = (self.driver.testbed(), Arc::clone(&self.jobs[0]).orders())
+        else {
+            let doubts = vec!["steps need a store that the run has started".to_owned()];
+            return (Played { doubts, ..Played::default() }, Summary::default());
+        };
+        let stage = Stage {
+            testbed,
+            orders,
+            recorder: Arc::clone(self.jobs[0].recorder()),
+            sink,
+            first_fault: self.plan.faults.iter().map(|planned| planned.number + 1).max().unwrap_or(0),
+            stop: self.stop,
+            interrupt: self.interrupt,
+        };
+        let unserved = unserved.insert(Vec::new());
+        scenario.play(stage, || *unserved = self.unserved()).await
+    }
+
     /// Injects every fault of the plan, unless the load is stopped. Notes the nodes that had not served before the first.
     async fn faults(
         &self,
@@ -335,7 +416,7 @@ impl Phase<'_> {
                 }
             };
             let _ = timeout(FIRST_SERVICE_LIMIT, wait).await;
-            *unserved = Some(self.unserved());
+            unserved.get_or_insert_with(|| self.unserved());
         };
         let stop = self.stop.run_until_cancelled(loaded.cancelled());
         let recovery = |fault| async move {

@@ -111,6 +111,8 @@ pub use system_keys::Level;
 pub use template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
 pub use toml_file::SystemError;
 #[doc(hidden)]
+pub use toml_file::suggestion;
+#[doc(hidden)]
 pub use workload::Chosen;
 #[doc(hidden)]
 pub use workload::Source;

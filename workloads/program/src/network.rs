@@ -29,13 +29,14 @@ pub(crate) struct Network {
 impl Network {
     /// Adapters have the default settings of a program.
     pub(crate) fn new(nodes: &[String], program: &Program, seed: u64) -> Network {
+        let traffic = Traffic::default();
         Network {
             calls: Calls::default(),
             complaints: Complaints::default(),
             is_maelstrom: program.is_maelstrom,
-            router: Mutex::new(Router::new(nodes, program, seed)),
+            router: Mutex::new(Router::new(nodes, program, Arc::clone(&traffic.gate), seed)),
             earlier: Notify::new(),
-            traffic: Traffic::default(),
+            traffic,
         }
     }
 
@@ -153,18 +154,15 @@ impl Network {
         sent.unwrap_or_else(complain);
     }
 
-    /// Delivers delayed messages when they are due. Never ends.
+    /// Delivers delayed messages when they are due, and those that the gate lets go on. Never ends.
     pub(crate) async fn carry(&self) {
         loop {
             let next = self.lock().deliver_due(Instant::now());
-            match next {
-                Some(due) => {
-                    tokio::select! {
-                        () = tokio::time::sleep_until(due.into()) => {}
-                        () = self.earlier.notified() => {}
-                    }
-                }
-                None => self.earlier.notified().await,
+            tokio::select! {
+                () = tokio::time::sleep_until(next.unwrap_or_else(Instant::now).into()), if next.is_some() => {}
+                () = self.earlier.notified() => {}
+                // A message that its receiver cannot take is lost.
+                () = self.traffic.gate.changed() => drop(self.lock().pass_gate()),
             }
         }
     }

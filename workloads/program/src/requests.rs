@@ -13,7 +13,7 @@ use crate::shared::{Shared, State};
 use crate::support::Support;
 use crate::workload::{Request, Sender, abridge, failure_of};
 use checker::history::event::{OpError, ProcessId};
-use harness::{Clients, Completion, Invocation, Load, Settings, is_answer};
+use harness::{Clients, Completion, Impossible, Invocation, Load, Settings, Wanted, is_answer};
 use parking_lot::{Mutex, MutexGuard};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -172,6 +172,14 @@ impl Load for Requests {
             let node = self.shared.connections.ids[client.node].clone();
             self.late.expect(Overdue { request: request.clone(), node, invocation }, response);
         }
+    }
+
+    fn create(&self, wanted: &Wanted) -> Option<Result<Request, Impossible>> {
+        self.lock().workload.create(wanted)
+    }
+
+    fn on_abandoned(&self, request: &Request, completion: &Completion) {
+        self.lock().workload.learn(request, completion);
     }
 
     fn is_write(request: &Request) -> bool {

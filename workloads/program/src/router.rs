@@ -8,6 +8,7 @@ use crate::links::Links;
 use crate::message::{Message, line, parse};
 use crate::services::{Services, is_service};
 use crate::{Program, console};
+use cluster::testbed::gate::{Carried, Gate, Passage};
 use cluster::testbed::{Traffic, Treatment};
 use cluster::{Link, NodeIndex};
 use rand::{RngExt, SeedableRng};
@@ -30,6 +31,7 @@ pub(crate) struct Router {
     program: Program,
     rng: ChaCha8Rng,
     pub(crate) links: Links,
+    gate: Arc<Gate>,
     services: Services,
     /// Standard input of each node; `None` while its process does not run.
     pub(crate) inputs: BTreeMap<String, Option<Arc<Input>>>,
@@ -68,13 +70,14 @@ struct Delayed {
 }
 
 impl Router {
-    pub(crate) fn new(nodes: &[String], program: &Program, seed: u64) -> Router {
+    pub(crate) fn new(nodes: &[String], program: &Program, gate: Arc<Gate>, seed: u64) -> Router {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
         Router {
             program: program.clone(),
             rng,
             links: Links::default(),
+            gate,
             services: Services::new(program.is_maelstrom),
             inputs: nodes.iter().map(|node| (node.clone(), None)).collect(),
             held: nodes.iter().map(|node| (node.clone(), Default::default())).collect(),
@@ -167,18 +170,16 @@ impl Router {
     /// Faults spare the messages of a node to itself. They do not repeat a client's request that a node passes on, since
     /// clients never send one twice.
     fn treatment(&self, node: &str, message: &Message<'_>, traffic: &Traffic) -> Treatment {
-        let index = |name: &str| self.program.nodes.iter().position(|other| other == name).map(NodeIndex);
-        let Some((from, to)) = index(node).zip(index(&message.dest)).filter(|(from, to)| from != to) else {
-            return Treatment::default();
-        };
+        let Some(link) = self.link([node, &message.dest]) else { return Treatment::default() };
         let is_cut = self.links.is_blocked(node, &message.dest);
-        traffic.on_send(
-            Link::new(from, to),
-            &message.type_name(),
-            is_cut,
-            message.src == node,
-            Instant::now(),
-        )
+        traffic.on_send(link, &message.type_name(), is_cut, message.src == node, Instant::now())
+    }
+
+    /// `None` unless the ends are two nodes.
+    fn link(&self, ends: [&str; 2]) -> Option<Link> {
+        let [from, to] =
+            ends.map(|name| self.program.nodes.iter().position(|other| other == name).map(NodeIndex));
+        Some(Link::new(from?, to?)).filter(|link| link.from != link.to)
     }
 
     /// Keeps the order of a link.
@@ -265,7 +266,45 @@ impl Router {
                 self.services.answer(to, from, &request.ok_or(ComplaintKind::NoMessage)?, &mut self.rng);
             return self.send_with_service([to, from], line(to, from, answer));
         }
-        if !self.links.passes(from, to) {
+        if !self.gate.is_idle()
+            && let Some(link) = self.link(ends)
+        {
+            let name =
+                serde_json::from_slice::<Message<'_>>(&text).map(|message| message.type_name().into_owned());
+            self.gate.push(Carried::new(link, &name.unwrap_or_default(), text, sent));
+            return self.pass_gate();
+        }
+        let is_cut = !self.links.passes(from, to);
+        self.hand_over(ends, text, sent, is_cut)
+    }
+
+    /// Carries out the decisions of the gate, until it has no further one.
+    pub(crate) fn pass_gate(&mut self) -> Result<(), ComplaintKind> {
+        let mut outcome = Ok(());
+        loop {
+            let nodes = &self.program.nodes;
+            let is_cut = |link: Link| self.links.is_blocked(&nodes[link.from.0], &nodes[link.to.0]);
+            let Some((Carried { link, line, sent, .. }, passage)) = self.gate.pop(is_cut) else {
+                return outcome;
+            };
+            let [from, to] = [link.from, link.to].map(|node| nodes[node.0].clone());
+            if passage == Passage::Dropped {
+                self.note([&from, &to], &line, sent, Fate::Lost);
+            } else {
+                let is_cut = passage == Passage::Cut && !self.links.passes(&from, &to);
+                outcome = outcome.and(self.hand_over([&from, &to], line, sent, is_cut));
+            }
+        }
+    }
+
+    fn hand_over(
+        &mut self,
+        ends @ [from, to]: [&str; 2],
+        text: Vec<u8>,
+        sent: Option<Instant>,
+        is_cut: bool,
+    ) -> Result<(), ComplaintKind> {
+        if is_cut {
             self.note(ends, &text, sent, Fate::Cut);
         } else if self.held.contains_key(to) && !is_service(from) {
             self.note(ends, &text, sent, Fate::Held);

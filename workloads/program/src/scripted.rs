@@ -7,7 +7,7 @@ use crate::system_file::OwnScripts;
 use async_trait::async_trait;
 use cluster::compose::Containers;
 use cluster::faults::CustomName;
-use cluster::testbed::{Custom, Database, Launch, Limits, Members, Port, View, last_lines};
+use cluster::testbed::{Custom, Database, Launch, Limits, Members, Port, Script, View, last_lines};
 use cluster::{ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
@@ -115,6 +115,15 @@ impl Database for Scripted {
         let members = (0..self.scripts.members).map(NodeIndex);
         let leads = join_all(members.map(|node| self.scripts.look(node, "leader", text))).await;
         Some(View { leader: leads.iter().position(Result::is_ok).map(NodeIndex), lagging: None })
+    }
+
+    async fn leads(&self, node: NodeIndex) -> bool {
+        let Some(text) = &self.file().leader else { return false };
+        node.0 < self.scripts.members && self.scripts.look(node, "leader", text).await.is_ok()
+    }
+
+    fn script(&self, node: &Node, text: &str) -> Script {
+        self.scripts.of_fault(node.index, text)
     }
 
     fn is_log(&self, file: &Path) -> bool {

@@ -53,7 +53,7 @@ impl Store {
         }
         self.set_up().await.map_err(failed)?;
         self.start_adapters().await?;
-        let is_ready = self.wait_for_connections().await;
+        let is_ready = self.subject.has_own_client || self.wait_for_connections().await;
         // A power loss must not undo the setup.
         for &node in &all {
             self.testbed.hosts().sync(node).await.map_err(|error| RunError::Setting(error.to_string()))?;

@@ -143,9 +143,12 @@ impl Store {
             sdk_files: &sdk_files,
         };
         let mut carrier = JoinSet::new();
-        let Parts { layout, database, adapters, scripts, containers } =
+        let Parts { layout, database, mut adapters, scripts, containers } =
             form.create(&ground, &mut carrier).await?;
         carrier.spawn(erased(Arc::clone(&sdk_files).keep_bounded()));
+        if subject.has_own_client {
+            adapters.clear();
+        }
         if !adapters.is_empty() {
             network.calls.refuse_repeats();
         }
@@ -170,6 +173,9 @@ impl Store {
 
     /// Whether the store is empty, as far as some reads show. Complains if it is not.
     pub async fn is_empty(&self, limit: Duration) -> bool {
+        if self.subject.has_own_client {
+            return true;
+        }
         for at in 0..self.workloads.len() {
             let reads = self.new_workload(at).first_reads();
             let Connections { network, ids, .. } = &*self.connections;

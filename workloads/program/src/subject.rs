@@ -23,6 +23,8 @@ pub struct Subject {
     /// The names of all nodes. The first `members` serve clients.
     pub(crate) ids: Vec<String>,
     pub(crate) members: usize,
+    /// Whether a test sends all requests itself, so that no adapter runs.
+    pub(crate) has_own_client: bool,
 }
 
 fn numbered(nodes: usize) -> Vec<String> {
@@ -109,7 +111,13 @@ impl Subject {
             let nodes = members.max(ids.len());
             return Err(RunError::Setting(format!("{nodes} nodes: choose 1 to {}", Spec::NODES_MAX)));
         }
-        Ok(Subject { form: Arc::new(form), name: path.display().to_string(), ids, members })
+        Ok(Subject {
+            form: Arc::new(form),
+            name: path.display().to_string(),
+            ids,
+            members,
+            has_own_client: false,
+        })
     }
 
     /// The store of a system file on the hosts of a site.
@@ -153,6 +161,12 @@ impl Subject {
     #[doc(hidden)]
     pub fn default_fault_time(&self) -> Option<Duration> {
         self.form.fault_time()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_own_client(self, has_own_client: bool) -> Subject {
+        Subject { has_own_client, ..self }
     }
 
     /// The file that names it.

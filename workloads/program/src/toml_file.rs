@@ -37,7 +37,7 @@ pub(crate) fn unknown<'a>(what: &str, name: &str, known: impl IntoIterator<Item 
 
 /// Suggests a known word for an unknown one, if there is a similar one. The text has the unknown word in the first
 /// backticks, and the known ones in the others, as in serde's errors.
-pub(crate) fn suggestion(text: &str) -> String {
+pub fn suggestion(text: &str) -> String {
     let words: Vec<&str> = text.split('`').skip(1).step_by(2).collect();
     let Some((unknown, known)) = words.split_first().filter(|_| text.starts_with("unknown ")) else {
         return String::new();

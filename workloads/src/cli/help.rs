@@ -17,12 +17,13 @@ Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 /// For each command, the flags that `-h` shows (all if there are none), and the arguments of its examples.
 #[rustfmt::skip]
 const SUMMARIES: &[(&str, &str, &str)] = &[
-    ("run", "store etcd-bin program system-file compose-file nodes workload model time-limit rate seed replay virtual-time faults out",
+    ("run", "store etcd-bin program system-file compose-file nodes workload model time-limit rate seed scenario replay virtual-time faults out",
      "--store etcd --etcd-bin /usr/bin --faults kill-leader; --store redis; --program ./node.py --workload lin-kv --faults partition"),
-    ("search", "store etcd-bin program system-file workload faults nodes time-limit seed virtual-time out vary keep-going",
+    ("search", "store etcd-bin program system-file workload faults nodes time-limit seed scenario virtual-time out vary keep-going",
      "--program ./node.py; --store redis --time-limit 10m"),
     ("test", "bin workload node-count time-limit rate concurrency nemesis latency topology availability log-stderr",
      "-w echo --bin ./echo.py --node-count 1 --time-limit 10"),
+    ("events", "", "--program ./node.py; store/latest"),
     ("init", "", "my-store/store.toml; --store redis redis/store.toml; --model register/store.toml"),
     ("requirements", "", "--store nats | sh -e"),
     ("bench", "store etcd-bin endpoints workload rate clients time-limit require slo vs faults",
@@ -55,7 +56,7 @@ const RUN: Groups = &[
     ),
     (
         "Load",
-        "workload workload-file generator load time-limit rate concurrency deadline impatient seed profile scenario replay \
+        "workload workload-file generator load time-limit rate concurrency deadline impatient seed profile scenario own-client replay \
          virtual-time schedule disk-model stop-at",
     ),
     ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),

@@ -23,7 +23,10 @@ pub(super) struct InitArgs {
     /// Write an example with a guarantee and a workload of its own: the model of a versioned register.
     #[arg(long, conflicts_with = "store")]
     model: bool,
-    /// The language of the example's adapter, or with --model of its model.
+    /// Write an example whose test breaks the cluster and uses its own client, for pytest, `go test` or `cargo test`.
+    #[arg(long, conflicts_with_all = ["store", "model"])]
+    tests: bool,
+    /// The language of the example's adapter, or with --model of its model, or with --tests of its test.
     #[arg(long, value_enum, ignore_case = true, default_value = "python")]
     language: Language,
 }
@@ -94,21 +97,48 @@ const RUST_MODEL: Compiled = Compiled {
     program: "target/release/model",
 };
 
+const TESTED_SYSTEM_FILE: &str = include_str!("../../adapters/tests/store.toml");
+const TESTED_SERVER: (&str, &str) = ("server.py", include_str!("../../adapters/tests/server.py"));
+
+impl Language {
+    /// The files of an example test, and the command that runs it.
+    fn test(self) -> (&'static [(&'static str, &'static str)], &'static str) {
+        macro_rules! file {
+            ($name:literal $(, $ending:literal)?) => {
+                ($name, include_str!(concat!("../../adapters/tests/", $name $(, $ending)?)))
+            };
+        }
+        match self {
+            Language::Python => (&[file!("test_store.py"), file!("assay_cluster.py")], "pytest"),
+            Language::Go => {
+                (&[file!("store_test.go"), file!("assay_cluster.go"), file!("go.mod")], "go test -count 1")
+            }
+            Language::Rust => (
+                &[file!("store_test.rs"), file!("assay_cluster.rs"), file!("Cargo.toml", ".in")],
+                "cargo test",
+            ),
+        }
+    }
+}
+
 /// The choices that decide which files are written.
 #[derive(Clone, Copy)]
 struct Example<'a> {
     store: &'a str,
     model: bool,
+    tests: bool,
     language: Language,
 }
 
 impl Example<'_> {
     fn all() -> Vec<Example<'static>> {
         let stores = STORES.iter().map(|store| store.name).chain(["assay", "etcd"]);
-        let mut all: Vec<_> =
-            stores.map(|store| Example { store, model: false, language: Language::Python }).collect();
+        let mut all: Vec<_> = stores
+            .map(|store| Example { store, model: false, tests: false, language: Language::Python })
+            .collect();
         for &language in Language::value_variants() {
-            all.extend([false, true].map(|model| Example { store: "example", model, language }));
+            let kinds = [(false, false), (true, false), (false, true)];
+            all.extend(kinds.map(|(model, tests)| Example { store: "example", model, tests, language }));
         }
         all
     }
@@ -125,6 +155,9 @@ impl Example<'_> {
     fn texts(self) -> (String, Vec<(&'static str, &'static str)>) {
         if let Some(store) = Entry::named(self.store) {
             return (store.files[0].1.to_owned(), store.files[1..].to_vec());
+        }
+        if self.tests {
+            return (TESTED_SYSTEM_FILE.to_owned(), [&[TESTED_SERVER], self.language.test().0].concat());
         }
         let mut programs = match self.store.to_ascii_lowercase().as_str() {
             "etcd" => return (program::TEMPLATE_ETCD.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
@@ -163,6 +196,9 @@ impl Example<'_> {
             "maelstrom" => "the library with which adapters and programs talk to Assay",
             "model" => "the model: it generates the requests, and says which answers are right",
             "assay_model" => "the library for models",
+            "test_store" | "store_test" => "the test: it cuts a node off, and records what its client sees",
+            "assay_cluster" => "the library with which a test drives a cluster",
+            _ if name.ends_with(".scenario.toml") => "the steps that show a finding in this store",
             "go" | "Cargo" | "manifest" => "the manifest for the build",
             stem if stem.starts_with("confirm") || stem.ends_with("cluster") || stem == "torn-multi" => {
                 "helps to confirm a finding in this store without Assay"
@@ -267,7 +303,8 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
             args.file.display()
         )));
     }
-    let example = Example { store: &args.store, model: args.model, language: args.language };
+    let example =
+        Example { store: &args.store, model: args.model, tests: args.tests, language: args.language };
     let folder = args.file.parent().unwrap_or(Path::new(""));
     let (text, programs) = example.texts();
     let purpose = "the system file: how the servers start, and which faults they must survive";
@@ -294,6 +331,12 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
 
 fn next_steps(example: Example<'_>, system_file: &Path) -> String {
     let folder = system_file.parent().unwrap_or(Path::new(""));
+    if example.tests {
+        let test = example.language.test().1;
+        let enter = format!("cd {}; ", quote(&folder.display().to_string()));
+        let enter = if folder.as_os_str().is_empty() { "" } else { &enter };
+        return format!("try: ({enter}{test})\nwith a bug: ({enter}BUG=yes {test})\n");
+    }
     let mut steps = match example.compiled() {
         None => String::new(),
         Some(Compiled { build, .. }) if folder.as_os_str().is_empty() => format!("build: {build}\n"),

@@ -8,6 +8,7 @@ mod check_adapter;
 mod clean;
 mod compare;
 mod containers;
+mod events;
 mod gallery;
 mod help;
 mod init;
@@ -72,6 +73,9 @@ enum Command {
     /// Run a program with the command line and the defaults of `maelstrom test`.
     #[command(mut_args = run::as_in_maelstrom)]
     Test(Box<run::TestArgs>),
+    /// List the messages, log lines and disk calls of a store, for the steps of a scenario.
+    #[command(mut_args = events::as_in_events)]
+    Events(Box<events::EventsArgs>),
     /// Write a system file, for `run --system-file`.
     Init(init::InitArgs),
     /// Print the commands that install what a ready store needs.
@@ -156,6 +160,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Test(args)) => run(args.into_request()),
         Some(Command::Requested { out }) => run::requested(out, &program),
         Some(Command::Search(args)) => run::search(&args, &program),
+        Some(Command::Events(args)) => events::events(&args),
         Some(Command::Init(args)) => init::init(&args),
         Some(Command::Requirements(args)) => requirements::requirements(&args),
         Some(Command::Bench(args)) => bench::bench(&args, &program),
@@ -231,8 +236,15 @@ fn again(cli: Cli, args: &[OsString]) -> Result<Cli, Replay> {
     let Some(folder) = folder else { return Ok(cli) };
     let file = replay::plan_file(folder).map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
     let own = args.iter().skip(1).skip_while(|word| *word == "run").cloned();
+    let mut recorded = file.header.args;
+    // Another scenario replaces the recorded steps too.
+    if args.iter().any(|word| word == "--scenario" || word.as_encoded_bytes().starts_with(b"--scenario="))
+        && let Some(at) = recorded.iter().position(|word| word == "--scenario-text")
+    {
+        recorded.drain(at..recorded.len().min(at + 2));
+    }
     // Under its released name, the recorded store would take precedence over an additional --store.
-    let recorded = file.header.args.iter().map(|word| if word == "--system" { "--store" } else { word });
+    let recorded = recorded.iter().map(|word| if word == "--system" { "--store" } else { word });
     let words = args.first().cloned().into_iter().chain(recorded.map(OsString::from)).chain(own);
     parse(words.collect()).map_err(Replay::Arguments)
 }

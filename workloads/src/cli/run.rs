@@ -11,6 +11,7 @@ use super::output::{print_notes, tell_ci};
 use super::{Failure, Format, colour, containers, log, out, print, print_json};
 use crate::campaigns::workers::Site;
 use crate::cluster::compose;
+use crate::cluster::netns::Forwarding;
 use crate::report::{self, Conclusion, Results};
 use crate::request::{Given, Profile, Request};
 use crate::run::runner::{self, Kept, RunError, Stop};
@@ -18,6 +19,7 @@ use crate::run::setup::{self, Instead, Resolved, Run, Setting};
 use crate::run::virtual_time;
 use cluster::task::WaitFor;
 pub(super) use search::{SearchArgs, as_in_search, search};
+use serde_json::json;
 use std::fs::File;
 use std::io::{self, BufReader, Seek, Write};
 use std::os::fd::AsFd;
@@ -43,7 +45,12 @@ pub(super) fn requested(out: PathBuf, program: &str) -> Result<u8, Failure> {
 /// `given` has the flags that the user named.
 pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, Failure> {
     let mut unused = setup::check_command(&request, given)?;
+    if let Some(folder) = request.suite() {
+        print_notes(&unused);
+        return series::suite(&request, folder, program);
+    }
     let mut request = request.resolved()?;
+    request.end_with_steps();
     request.bounds()?;
     request.choose_rights_of_pods(false)?;
     if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
@@ -60,10 +67,14 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
     if request.clock.virtual_time {
         cluster::virtual_time::choose();
     }
+    if request.store.own_client {
+        Forwarding::prepare()?;
+    }
     let tested = setup::open(request, &mut notes)?;
     let (faults, _) = request.faults(&*tested, &mut Vec::new())?;
     unused.extend(Resolved::of_run(request, &*tested, faults.clone())?.check(given)?);
-    match tested.enter(request, &faults)? {
+    let of_steps = request.steps(&tested, &faults, 0)?.map(|steps| steps.faults).unwrap_or_default();
+    match tested.enter(request, &faults.iter().chain(of_steps.iter()).collect())? {
         Some(Instead::InContainers { system, nodes }) => {
             return containers::front(request, system, nodes, program);
         }
@@ -195,6 +206,14 @@ fn add(all: &mut Results, run: Results) {
 /// Prints the results of the run in the folder `dir`.
 fn print_results(request: &Request, results: &report::Results, dir: &Path) -> Result<(), Failure> {
     match request.output.format {
+        _ if request.is_driven_by_test() => {
+            let _ = write!(io::stderr(), "{}", report::screen(results, dir, false));
+            let report = std::path::absolute(dir.join(report::PAGE))?;
+            print(&format!(
+                "{}\n",
+                json!({"verdict": results.verdict, "reasons": results.reasons, "report": report})
+            ))
+        }
         Format::Text if !request.output.verbose => print(&report::screen(results, dir, colour())),
         Format::Text => print(&report::text(results, dir, colour())),
         Format::Json => print_json(results),

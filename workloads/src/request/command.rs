@@ -26,7 +26,7 @@ pub(crate) struct Flag {
 }
 
 impl Flag {
-    fn words(self) -> Vec<String> {
+    pub(crate) fn words(self) -> Vec<String> {
         let Flag { name, value } = self;
         match value {
             None => vec![format!("--{name}")],
@@ -101,7 +101,8 @@ mod tests {
         "run --endpoints a,b --cacert c --cert d --key e --user f:g --keep-keys --allow-compaction --profile soak --baseline h \
          --baseline-tolerance 5 --no-online --format json --keep-cluster 60s --out o --verbose --on local:2 --round",
         "run --adapter a --context c --image i --storage-class s --namespace n --statefulset x --container k --ports 1,2 --dry-run",
-        "run --system-file s --endpoints a --ssh-config f --insecure-skip-tls-verify",
+        "run --system-file s --endpoints a --ssh-config f --insecure-skip-tls-verify --own-client --scenario a.toml \
+         --scenario-text steps=[]",
     ];
 
     #[test]

@@ -48,6 +48,11 @@ impl RunArgs {
         if let Some(name) = system {
             request.name_server(name)?;
         }
+        if request.built_in_scenario().is_some() && request.faults.names.is_some() {
+            return Err(Failure::Usage(
+                "--scenario NAME cannot be used with --faults, since it has its own".to_owned(),
+            ));
+        }
         let mut names = Vec::new();
         if let Some(path) = nodes_file {
             let text = text_file::read_configuration(&path).map_err(|error| {

@@ -1,6 +1,6 @@
 //! The flags that a command line has, as opposed to their defaults.
 
-use super::{Request, flags_of};
+use super::{Flag, Request, flags_of};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
 use std::collections::BTreeSet;
@@ -12,7 +12,11 @@ pub(crate) struct Given(BTreeSet<String>);
 impl Given {
     /// For a request that came without a command line.
     pub(crate) fn of(request: &Request) -> Given {
-        Given(flags_of(request).into_iter().map(|flag| format!("--{}", flag.name)).collect())
+        Given::of_flags(&flags_of(request))
+    }
+
+    pub(crate) fn of_flags(flags: &[Flag]) -> Given {
+        Given(flags.iter().map(|flag| format!("--{}", flag.name)).collect())
     }
 
     /// `flag` is the name in `assay run`, with its dashes.

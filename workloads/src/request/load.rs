@@ -1,9 +1,9 @@
 //! The load of a request, and the faults beside it.
 
 use super::counts::{self, Concurrency};
+use super::scenario::ScenarioName;
 use super::text;
 use crate::generator::Rate;
-use crate::scenario::Scenario;
 use harness::duration;
 use program::Overrides;
 use serde::{Deserialize, Serialize};
@@ -23,11 +23,14 @@ pub struct Load {
     #[arg(long, value_name = "FILE")]
     #[serde(with = "text")]
     pub workload_file: Option<PathBuf>,
-    /// Named combination of workloads and faults; `assay list` shows which bugs each one catches. --workload replaces
-    /// its workloads.
-    #[arg(long, value_name = "NAME", conflicts_with = "faults")]
+    /// A file of steps to execute, a folder of such files, or `-` for steps of a test on standard input. Or the name of a
+    /// combination of workloads and faults; `assay list` shows which bugs each one catches, and --workload replaces its workloads.
+    #[arg(long, value_name = "FILE|NAME", allow_hyphen_values = true)]
     #[serde(with = "text")]
-    pub scenario: Option<Scenario>,
+    pub scenario: Option<ScenarioName>,
+    /// The content of that file. So a replay, a worker and a container need no copy of it.
+    #[arg(long, value_name = "TOML", hide = true, requires = "scenario")]
+    pub(crate) scenario_text: Option<String>,
     /// Time under load, such as 60s or 1m30s [default: 25s]. A profile has its own default. The load goes on until the last
     /// fault has ended.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]

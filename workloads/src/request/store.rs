@@ -55,6 +55,10 @@ pub struct Store {
     #[arg(long, value_name = "NAME=VALUE", requires = "subject", conflicts_with = "compose_file", value_parser = variable)]
     #[serde(with = "text")]
     pub env: Vec<(String, String)>,
+    /// With `--scenario -`, the test sends and records all requests itself. The store needs no adapter then, and --workload
+    /// only chooses the checks.
+    #[arg(long)]
+    pub own_client: bool,
 }
 
 /// The pods of a StatefulSet that exists.
@@ -109,7 +113,13 @@ impl Store {
     }
 
     pub(crate) fn read_system_file(&self) -> Result<Option<(SystemFile, &Path)>, Failure> {
-        stores::system_file(self.ready_store(), self.system_file.as_deref())
+        match &self.system_file {
+            Some(path) if self.own_client => match SystemFile::read_for_own_client(path) {
+                Ok(file) => Ok(Some((file, path))),
+                Err(error) => Err(Failure::Usage(format!("--system-file: {error}"))),
+            },
+            Some(_) | None => stores::system_file(self.ready_store(), self.system_file.as_deref()),
+        }
     }
 
     /// The flag that names what is tested.

@@ -3,11 +3,11 @@
 use super::counts::{self, Concurrency, Nodes};
 use super::latency::Latencies;
 use super::on::On;
+use super::scenario::ScenarioName;
 use super::settings::Settings;
 use super::stop_at::StopAt;
 use super::stores::StoreName;
 use crate::generator::Rate;
-use crate::scenario::Scenario;
 use checker::isolation::levels;
 use harness::duration;
 use program::{Model, Overrides, Topology};
@@ -51,7 +51,7 @@ texts! {
     Overrides: Overrides::load_text, Overrides::of_load;
     PathBuf: |path: &Path| path.display().to_string(), str::parse::<PathBuf>;
     Rate: ToString::to_string, counts::rate;
-    Scenario: |scenario: &Scenario| scenario.name.to_owned(), str::parse::<Scenario>;
+    ScenarioName: ToString::to_string, str::parse::<ScenarioName>;
     Settings: ToString::to_string, str::parse::<Settings>;
     StopAt: ToString::to_string, str::parse::<StopAt>;
     StoreName: ToString::to_string, str::parse::<StoreName>;

@@ -121,7 +121,8 @@ impl Request {
         self.with(|full| {
             full.load.time_limit = Some(self.time_limit());
             full.series.profile = None;
-            if let Some(scenario) = full.load.scenario.take() {
+            if let Some(scenario) = self.built_in_scenario() {
+                full.load.scenario = None;
                 full.load.workload = Some(scenario.workloads.to_owned());
                 full.faults.names = Some(scenario.faults.to_owned());
             }

@@ -3,6 +3,7 @@
 use super::secrets::Secrets;
 use super::{FOLDER, Finding, PAGE, files};
 use crate::cluster::without_colours;
+use crate::run::runner::SCENARIO;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::fs::{self, File};
@@ -26,6 +27,9 @@ pub(super) fn write(finding: &Finding<'_>, path: &Path) -> io::Result<()> {
     }
     for (name, text) in finding.request.store.ready_store().iter().flat_map(|store| store.files) {
         create(&folder.join("store").join(name))?.write_all(text.as_bytes())?;
+    }
+    if let Some(text) = finding.scenario() {
+        fs::write(folder.join(SCENARIO), secrets.hide(&text))?;
     }
     fs::copy(run.join(PAGE), folder.join(PAGE))?;
     let mut tar = tar::Builder::new(GzEncoder::new(File::create(path)?, Compression::default()));

@@ -12,6 +12,7 @@ use crate::catalogue::Entry;
 use crate::cluster::faults::PlanFile;
 use crate::report::{Anomaly, Check, Results};
 use crate::request::Request;
+use crate::run::runner::SCENARIO;
 use checker::History;
 use files::Files;
 pub(crate) use files::Lack;
@@ -61,7 +62,8 @@ impl<'a> Finding<'a> {
             results.tested_files().map(PathBuf::from).chain(files.packed.values().cloned()).collect(),
         );
         let mut plan = plan.clone();
-        let request = secrets.hide_in_request(request, &|word| base.join(word).is_file());
+        let mut request = secrets.hide_in_request(request, &|word| base.join(word).is_file());
+        request.load.scenario_text = request.load.scenario_text.map(|text| secrets.hide(&text));
         plan.header.args = request.command();
         // The rest of an outcome may quote the store, and a replay does not read it.
         for line in plan.lines.iter_mut().filter(|line| !line.outcome.is_null()) {
@@ -92,6 +94,12 @@ impl<'a> Finding<'a> {
         fs::write(&page, page::render(self, frequency))?;
         archive::write(self, &archive)?;
         Ok([page, archive])
+    }
+
+    /// The steps of the run, or those to which it was shrunk. The runs of a shrinking lie up to two folders below the first one.
+    fn scenario(&self) -> Option<String> {
+        let mut runs = self.run.ancestors().take(3).filter(|folder| folder.join(PlanFile::NAME).exists());
+        runs.find_map(|folder| fs::read_to_string(folder.join(SCENARIO)).ok())
     }
 
     /// The claim of the system file, unless a flag has made the run check something else.

@@ -51,8 +51,11 @@ pub(super) fn render(finding: &Finding<'_>, frequency: &str) -> String {
     ];
     let promise = finding.promise().map(|promise| secrets.hide_quotes(promise.trim(), ""));
     parts.extend(promise.map(|promise| format!("## Promise\n\n{}", prose(&promise.replace('\n', " ")))));
+    parts.push(format!("## Steps\n\n{}", block(&steps(finding))));
+    parts.extend(finding.scenario().map(|text| {
+        format!("`assay run --scenario FILE` executes these steps:\n\n{}", block(&secrets.hide(&text)))
+    }));
     parts.extend([
-        format!("## Steps\n\n{}", block(&steps(finding))),
         format!("## Expected\n\n{}", prose(&expected(finding))),
         format!("## Seen\n\n{}", prose(&hide_quotes(&anomaly.sentence))),
     ]);
@@ -158,7 +161,11 @@ fn replay(finding: &Finding<'_>) -> Vec<String> {
     let hidden = finding.hidden_variables().into_iter();
     let hidden = hidden
         .map(|name| format!("the value of {name}; if the store needs the real one, add --env {name}=VALUE"));
-    let others = flags_of(&finding.request.with(|request| request.store.env.clear())).into_iter();
+    let others = flags_of(&finding.request.with(|request| {
+        request.store.env.clear();
+        request.load.scenario_text = None;
+    }))
+    .into_iter();
     let others =
         others.filter(|flag| flag.value.as_ref().is_some_and(|value| value.contains(HIDDEN))).map(|flag| {
             format!("the hidden part of --{}; put it into the first line of faults.jsonl", flag.name)
@@ -172,7 +179,10 @@ fn replay(finding: &Finding<'_>) -> Vec<String> {
         prose(&format!(
             "The archive has {packed}the faults, the logs and the histories. The run had these flags:"
         )),
-        fenced(&format!("assay{}", line(&finding.plan.header.args))),
+        fenced(&format!(
+            "assay{}",
+            line(&finding.request.with(|shown| shown.load.scenario_text = None).command())
+        )),
     ]);
     parts
 }
@@ -192,7 +202,7 @@ fn steps(Finding { results, anomaly, workload, secrets, .. }: &Finding<'_>) -> S
     let phase = results.workloads.iter().find(|one| one.name == *workload).map(|one| one.phase);
     let loads = results.workloads.iter().filter(|one| phase.is_none_or(|phase| one.phase == phase));
     let clients = results.run.concurrency;
-    let mut lines = Vec::from_iter(loads.map(|load| {
+    let mut lines = Vec::from_iter(loads.filter(|load| load.rate_per_s > 0).map(|load| {
         format!("{clients} clients send {} requests per second of {}", load.rate_per_s, load.name)
     }));
     let end_s = anomaly.span_s.map_or(f64::INFINITY, |[_, end_s]| end_s);

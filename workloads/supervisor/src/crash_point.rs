@@ -1,14 +1,16 @@
-//! Kills a running server instead of its n-th call, on real time. strace would count each thread and each kind of call apart.
+//! Kills a running server instead of its n-th call, or holds it there, on real time. strace would count each thread and each kind of call apart.
 
-use crate::Failpoint;
+use crate::failpoint::{Match, Tally};
 use crate::kernel::interruptions;
 use crate::kernel::ptrace::{self, Orphan, Report, Stop, Until};
 use crate::kernel::sys::{self, Pid};
 use crate::kernel::tracee::Tracee;
+use crate::{Action, Failpoint};
 use nix::libc;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigHandler, Signal, signal};
 use std::collections::BTreeSet;
+use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -63,7 +65,12 @@ fn attach(pids: &[Pid]) -> io::Result<()> {
 
 /// Returns after the kill, after SIGTERM, or when no tracee is left. The kernel then detaches all threads.
 fn watch(failpoint: &Failpoint, report: &Path) -> io::Result<()> {
-    let mut count = 0;
+    let mut tally = Tally::default();
+    // The thread that is held at the exit of its call, and that call.
+    let mut finishing = None;
+    let mut report = fs::File::create(report)?;
+    // One write, so that the harness reads whole lines.
+    let mut tell = |line: String| report.write_all((line + "\n").as_bytes());
     while !interruptions::take_termination() {
         let (thread, stop) = match ptrace::wait() {
             Ok((tid, Report::Stopped(stop))) => (Tracee(tid), stop),
@@ -71,14 +78,24 @@ fn watch(failpoint: &Failpoint, report: &Path) -> io::Result<()> {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             Err(error) => return Err(error),
         };
-        if stop == Stop::SystemCall
-            && let Some(call) = entered_call(failpoint, thread)
-        {
-            count += 1;
-            if failpoint.when.is_none_or(|when| when == count) {
-                // The kernel skips the call of a thread that is killed at its entry.
-                sys::kill(thread.0, None, libc::SIGKILL);
-                return fs::write(report, call);
+        if stop == Stop::SystemCall {
+            if let Some((_, call)) = finishing.take_if(|(tid, _)| *tid == thread.0) {
+                tell(call)?;
+                continue;
+            }
+            match (entered_call(&mut tally, failpoint, thread), failpoint.action) {
+                (None, _) => {}
+                (Some(Match::Unaffected(line)), _) => tell(line)?,
+                (Some(Match::Hit(call)), Action::HoldAfter) => finishing = Some((thread.0, call)),
+                (Some(Match::Hit(call)), Action::HoldBefore) => {
+                    tell(call)?;
+                    continue;
+                }
+                (Some(Match::Hit(call)), Action::Kill | Action::Fail | Action::Delay(_)) => {
+                    // The kernel skips the call of a thread that is killed at its entry.
+                    sys::kill(thread.0, None, libc::SIGKILL);
+                    return tell(call);
+                }
             }
         }
         // It fails if the thread has been killed.
@@ -91,8 +108,8 @@ fn watch(failpoint: &Failpoint, report: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn entered_call(failpoint: &Failpoint, thread: Tracee) -> Option<String> {
+fn entered_call(tally: &mut Tally, failpoint: &Failpoint, thread: Tracee) -> Option<Match> {
     // The kernel presets this result at the entry. Source: ptrace(2), "Syscall-stops".
     let registers = thread.registers().ok().filter(|registers| registers.rax as i32 == -libc::ENOSYS)?;
-    failpoint.describe(thread, registers.orig_rax as i64, &ptrace::arguments(&registers))
+    tally.observe(failpoint, thread, registers.orig_rax as i64, &ptrace::arguments(&registers))
 }

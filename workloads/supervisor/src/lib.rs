@@ -75,8 +75,8 @@ pub fn supervise(job: &Job, command: Command) -> io::Result<Outcome> {
     }
 }
 
-/// A command that attaches to running processes on real time, and kills the one that makes the call of the failpoint. It writes
-/// that call to the file `report`. It has attached when it has been spawned, and SIGTERM detaches it. `None` on other processors
+/// A command that attaches to running processes on real time, and kills or holds the one that makes the call of the failpoint. It
+/// writes that call to the file `report`. It has attached when it has been spawned, and SIGTERM detaches it. `None` on other processors
 /// than x86-64.
 #[doc(hidden)]
 pub fn crash_point(failpoint: &Failpoint, pids: &[u32], report: &Path) -> Option<Command> {

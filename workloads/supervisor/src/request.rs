@@ -105,13 +105,21 @@ pub enum DiskState {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Failpoint {
     pub host: Host,
-    /// Names of calls that change a disk, or send.
+    /// Names of calls that change a disk, connect or send.
     pub calls: Vec<String>,
-    /// Files and folders, as `/proc/PID/fd` names them; empty for all.
+    /// Files and folders, as `/proc/PID/fd` names them; empty for all. The file of a `connect` is the IP address of its peer.
     pub files: Vec<PathBuf>,
+    /// A shell pattern that the whole path of the file must match too.
+    pub pattern: Option<String>,
+    /// Calls that are reported after [`Failpoint::UNAFFECTED`] if they are not hit, once for each kind of file.
+    pub reported: Vec<String>,
     /// Number of the affected call among those of all its threads, from 1; `None` for every call.
     pub when: Option<u32>,
     pub action: Action,
+}
+
+impl Failpoint {
+    pub const UNAFFECTED: &str = "unaffected ";
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -120,6 +128,10 @@ pub enum Action {
     /// With `EIO`.
     Fail,
     Kill,
+    /// The thread waits before the call until the failpoint is disarmed.
+    HoldBefore,
+    /// The same after the call.
+    HoldAfter,
 }
 
 /// Whether this process has a supervisor, also one that has released it.

@@ -28,7 +28,10 @@ fn runs_of_programs_have_verdicts_and_reports() {
         ("lin_kv_stale.py", "lin-kv", "partition", 1, "anomaly"),
         ("echo.py", "unique-ids", "none", 3, "unknown"),
     ] {
-        let flags = format!("--workload {workload} --faults {faults} --time-limit 3s --rate 100 --seed 1");
+        // The check during the load could end the run before its fault, and the replay would then have none.
+        let flags = format!(
+            "--workload {workload} --faults {faults} --time-limit 3s --rate 100 --seed 1 --no-online"
+        );
         let run = dir.run(&format!("run --program @{name} {flags}"));
         let run = run.exits(status).prints(verdict).prints("--program");
         let out = dir.join("store/latest");

@@ -3,11 +3,9 @@
 use super::data::DataFolders;
 use super::injection::{Active, FaultError, Held, Injection, Scene, merged};
 use super::shape::minority;
-use super::{Family, Planned, Trigger, View, target};
+use super::{Family, Fault, Planned, Trigger, View, target};
 use crate::NodeIndex;
 use crate::testbed::{Need, Testbed};
-use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -46,7 +44,7 @@ impl InjectedFault {
 }
 
 /// The roles of the nodes; `None` if the fault should take the nodes in turn.
-async fn view(testbed: &Testbed, planned: &Planned, is_rough: bool) -> Option<View> {
+pub(super) async fn view(testbed: &Testbed, planned: &Planned, is_rough: bool) -> Option<View> {
     let needs_roles = planned.fault.family() == Family::Custom
         || planned.fault.needs().iter().any(|need| matches!(need, Need::Leader | Need::Admin));
     match testbed.hosts().traffic() {
@@ -100,22 +98,9 @@ pub(super) async fn begin(
         }
     }
     data.observe(testbed, &held.reserved()).await;
-    let mut scene = Scene {
-        testbed: Arc::clone(testbed),
-        number: planned.number,
-        lasts: Duration::from_millis(planned.duration_ms),
-        is_last,
-        is_rough,
-        fault: planned.fault.to_string(),
-        family: planned.fault.family(),
-        named: planned.nodes.clone(),
-        has_roles: view.is_some(),
-        view: view.unwrap_or_default(),
-        rng: ChaCha8Rng::seed_from_u64(planned.choice),
-        others_active,
-        held: Arc::clone(held),
-        taken: Vec::new(),
-    };
+    let mut scene = Scene::new(testbed, planned, view, Arc::clone(held), others_active);
+    scene.is_last = is_last;
+    scene.is_rough = is_rough;
     let aimed = aim(&scene, planned, event.as_ref().map(|event| event.node));
     let is_aimed = aimed.is_some();
     scene.named = aimed.unwrap_or(scene.named);
@@ -123,7 +108,24 @@ pub(super) async fn begin(
     if let Some(node) = scene.named.first().copied().or(leader) {
         held.set_latest(node);
     }
-    let injection = match planned.fault.inject(&mut scene).await {
+    let at = event.as_ref().map(|event| event.text.clone());
+    if !planned.fault.is_prompt() {
+        drop(event.take());
+    }
+    let injection = planned.fault.inject(&mut scene).await;
+    drop(event);
+    let injected = conclude(scene, planned.fault, injection, at).await?;
+    Ok(injected.map(|injected| InjectedFault { is_aimed, ..injected }))
+}
+
+/// Undoes a fault that has failed or has no proof. `at` is the event at which it began.
+pub(super) async fn conclude(
+    mut scene: Scene,
+    fault: Fault,
+    injection: Result<Option<Injection>, FaultError>,
+    at: Option<String>,
+) -> Result<Option<InjectedFault>, FaultError> {
+    let injection = match injection {
         Ok(Some(injection)) => injection,
         Ok(None) => {
             scene.release();
@@ -135,19 +137,21 @@ pub(super) async fn begin(
                 scene.testbed.resume(node).await?;
                 scene.testbed.start_node(node).await?;
             }
-            scene.testbed.mend(planned.number).await?;
+            scene.testbed.mend(scene.number).await?;
             scene.release();
             return Err(error);
         }
     };
     let Injection { mut active, detail, act_at, proof } = injection;
     let leader = scene.view.leader.map(|leader| leader.to_string());
-    let mut value = merged(json!({"fault": planned.fault.to_string(), "leader": leader}), detail);
-    if let Some(event) = event {
-        value["at"] = event.text.into();
+    let mut value = merged(json!({"fault": fault.to_string(), "leader": leader}), detail);
+    if let Some(event) = at {
+        value["at"] = event.into();
     }
     match proof {
-        Ok(proof) => Ok(Some(InjectedFault { active, scene, is_aimed, value, proof: timed(proof, act_at) })),
+        Ok(proof) => {
+            Ok(Some(InjectedFault { active, scene, is_aimed: false, value, proof: timed(proof, act_at) }))
+        }
         Err(error) => {
             let undone = active.undo(&scene).await;
             scene.release();

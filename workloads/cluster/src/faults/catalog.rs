@@ -203,6 +203,23 @@ impl Fault {
         )
     }
 
+    /// Whether the fault takes effect without any work of the store, so that an event can wait for it.
+    #[doc(hidden)]
+    pub fn is_prompt(self) -> bool {
+        matches!(
+            self,
+            Fault::Kill(_)
+                | Fault::Pause(_)
+                | Fault::Vanish(_)
+                | Fault::Partition(_)
+                | Fault::Client(_)
+                | Fault::Cpu(_)
+                | Fault::Custom(_)
+                | Fault::Power(PowerLoss::All)
+                | Fault::Disk(DiskTrouble::PowerLoss)
+        )
+    }
+
     /// Whether no store can serve during the fault.
     pub(super) fn is_outage(self) -> bool {
         self.to_string().ends_with("-all")

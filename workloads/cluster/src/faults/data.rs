@@ -2,7 +2,7 @@
 //!
 //! Only a file that changes under load counts. A server also writes at each start, such as its process id.
 
-use super::{Family, Fault, Plan, Reach};
+use super::{Family, Fault, FaultSet, Reach};
 use crate::NodeIndex;
 use crate::linux::disk::work::{OnFiles, Stamp};
 use crate::testbed::Testbed;
@@ -39,8 +39,8 @@ async fn list(testbed: &Testbed, node: NodeIndex) -> Option<Vec<Stamp>> {
 }
 
 impl DataFolders {
-    pub(super) async fn watch(testbed: &Testbed, plan: &Plan) -> DataFolders {
-        let is_needed = plan.faults.iter().any(|planned| hits_data(planned.fault));
+    pub(super) async fn watch(testbed: &Testbed, faults: FaultSet) -> DataFolders {
+        let is_needed = faults.iter().any(hits_data);
         let members = (0..testbed.members()).filter(|_| is_needed);
         let folders = members.map(|_| Folder::Unchanged { files: None, elsewhere: None });
         let folders = DataFolders(Mutex::new(folders.collect()));

@@ -10,6 +10,9 @@ mod catalog;
 mod data;
 mod injection;
 mod kinds;
+mod ledger;
+#[doc(hidden)]
+pub mod ordered;
 mod plan;
 mod reach;
 mod rename;
@@ -40,6 +43,7 @@ pub use kinds::moment::Moment;
 pub use kinds::packet::Effect;
 pub use kinds::power::PowerLoss;
 pub use kinds::syscall::Call;
+pub use ledger::Sink;
 pub use plan::file::{PlanFile, PlanHeader, PlanLine};
 #[doc(hidden)]
 pub use plan::rough::Rough;
@@ -48,7 +52,7 @@ pub use plan::summary::{FaultRecord, Result, Summary};
 pub use plan::turns::Turns;
 #[doc(hidden)]
 pub use reach::Reach;
-pub use run::{Sink, run, run_with_recovery};
+pub use run::{run, run_with_recovery};
 pub use set::FaultSet;
 pub use shape::Shape;
 #[doc(hidden)]

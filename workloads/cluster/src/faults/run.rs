@@ -1,17 +1,14 @@
 //! Executes a plan.
 
 use super::data::DataFolders;
-use super::injection::{FaultError, Held};
+use super::injection::Held;
+use super::ledger::{Ledger, Sink};
 use super::plan::rough;
-use super::{
-    Family, Fault, FaultRecord, Plan, Planned, Reach, Result as FaultResult, Summary, begin, rename,
-};
+use super::{Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin, rename};
 use crate::task::erased;
 use crate::testbed::{Need, Testbed, lock};
 use crate::{Link, Probe, ProcessState};
-use checker::history::event::What;
 use checker::sort::SharedSort;
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,18 +16,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// Receives the nemesis's events in the order in which they happen, like the recorder's `append`.
-pub type Sink = Arc<dyn Fn(What) + Send + Sync>;
-
 /// State shared by the active faults.
 struct Shared {
-    testbed: Arc<Testbed>,
-    sink: Sink,
-    start: Instant,
+    ledger: Ledger,
     held: Arc<Held>,
-    data: DataFolders,
-    reaches: Mutex<BTreeMap<u64, Reach>>,
-    in_force: Mutex<BTreeMap<u64, Duration>>,
     is_rough: bool,
     /// In a rough plan, faults that began late end at this time.
     end_ms: u64,
@@ -71,7 +60,7 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     let mut summary = Summary::default();
     let mut stop = std::pin::pin!(stop);
     let mut ready = Some(ready);
-    let data = DataFolders::watch(&testbed, plan).await;
+    let data = DataFolders::watch(&testbed, plan.faults.iter().map(|planned| planned.fault).collect()).await;
     if let Some(ready) = ready.take_if(|_| plan.is_rough) {
         tokio::select! {
             () = ready => {}
@@ -85,18 +74,13 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
         } else {
             u64::MAX
         },
-        testbed,
-        sink,
-        start: Instant::now(),
+        ledger: Ledger::new(Arc::clone(&testbed), data, sink),
         held: Arc::default(),
-        data,
-        reaches: Mutex::default(),
-        in_force: Mutex::default(),
         last: plan.faults.last().map(|planned| planned.number),
         active: Arc::default(),
         last_end: Mutex::default(),
     });
-    let crashes_before = shared.testbed.crashes().await;
+    let crashes_before = testbed.crashes().await;
     let lanes = Arc::new(Semaphore::new(plan.overlap));
     let (stopping, _) = watch::channel(false);
     let mut under_way = JoinSet::new();
@@ -157,12 +141,10 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
         }
     }
     summary.outcomes.shared_sort_by_key(|outcome| outcome.planned.number);
-    summary.reaches.append(&mut lock(&shared.reaches));
-    summary.in_force.append(&mut lock(&shared.in_force));
+    shared.ledger.add_to(&mut summary);
     let cuts = plan.faults.iter().any(|planned| planned.fault.needs().contains(&Need::Links));
-    let errors = heal(&shared.testbed, cuts).await;
-    summary.heal_errors.extend(errors.iter().map(|error| rename::text(shared.testbed.nodes(), error)));
-    summary.crashes = shared.testbed.crashes().await;
+    summary.heal_errors.extend(heal(&testbed, cuts).await);
+    summary.crashes = testbed.crashes().await;
     summary.crashes.retain(|crash| !crashes_before.contains(crash));
     summary
 }
@@ -185,7 +167,7 @@ fn lanes_of(plan: &Plan, fault: Fault) -> usize {
 }
 
 /// Undoes all remaining faults, and checks the servers, and the links if faults have `cuts`. Returns the problems.
-async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
+pub(super) async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
     let mut errors = Vec::new();
     if let Err(error) = testbed.heal().await {
         errors.push(format!("healing: {error}"));
@@ -218,7 +200,7 @@ async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
         }
     }
     errors.extend(probes.join_all().await.into_iter().flatten());
-    errors
+    errors.iter().map(|error| rename::text(testbed.nodes(), error)).collect()
 }
 
 impl Shared {
@@ -230,7 +212,7 @@ impl Shared {
         lanes: &Arc<Semaphore>,
         ready: Option<impl Future<Output = ()>>,
     ) -> Option<OwnedSemaphorePermit> {
-        sleep_until(self.start + Duration::from_millis(planned.start_ms)).await;
+        sleep_until(self.ledger.start + Duration::from_millis(planned.start_ms)).await;
         if let Some(ready) = ready {
             ready.await;
         }
@@ -243,28 +225,21 @@ impl Shared {
             sleep_until(last_end + Duration::from_millis(plan.gap_min_ms)).await;
         }
         let needed_ms = if plan.is_rough { 0 } else { planned.duration_ms };
-        (self.now_ms().saturating_add(needed_ms) <= plan.time_limit_ms).then_some(lane)
+        (self.ledger.now_ms().saturating_add(needed_ms) <= plan.time_limit_ms).then_some(lane)
     }
 
     /// Executes one fault from start to end. The returned plan contains the actual start time and the basis for the
     /// selection of nodes.
     async fn carry_out(&self, mut planned: Planned, mut stopped: watch::Receiver<bool>) -> FaultRecord {
-        let (f, fault) = (planned.fault.family().to_string(), planned.number);
-        let (name, nodes) = (planned.fault, self.testbed.nodes());
-        let failed = |error: FaultError| {
-            let error = rename::text(nodes, &error.to_string());
-            tracing::debug!(fault, %name, error, "a fault failed");
-            (self.sink)(What::NemesisError { f: f.clone(), fault, error: error.clone() });
-            FaultResult::Failed { error }
-        };
+        let ledger = &self.ledger;
         self.active.fetch_add(1, Ordering::SeqCst);
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || active.load(Ordering::SeqCst) > 1);
-        let began_ms = self.now_ms();
+        let began_ms = ledger.now_ms();
         let is_last = self.last == Some(planned.number);
         let result = match begin::begin(
-            &self.testbed,
-            (&self.held, &self.data),
+            &ledger.testbed,
+            (&self.held, &ledger.data),
             &planned,
             is_last,
             self.is_rough,
@@ -272,37 +247,18 @@ impl Shared {
         )
         .await
         {
-            Err(error) => failed(error),
+            Err(error) => ledger.fail(&planned, &error),
             Ok(None) => FaultResult::Skipped,
-            Ok(Some(mut injected)) => {
+            Ok(Some(injected)) => {
                 injected.note(&mut planned);
-                let hit = injected.nodes();
                 planned.start_ms = began_ms;
-                let start_ms = self.now_ms();
-                let [value, proof] =
-                    [&injected.value, &injected.proof].map(|found| rename::value(nodes, found.clone()));
-                (self.sink)(What::NemesisStart { f: f.clone(), fault, value, proof });
-                let proved_at = Instant::now();
-                let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(start_ms));
+                let entry = ledger.open(&planned, injected);
+                let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(entry.start_ms));
                 tokio::select! {
                     () = sleep(Duration::from_millis(duration_ms)) => {}
                     _ = stopped.wait_for(|&stopped| stopped) => {}
                 }
-                lock(&self.in_force).insert(fault, proved_at.elapsed());
-                let undone = begin::undo(&mut injected).await;
-                self.data.skip_changes(&self.testbed, &hit).await;
-                match undone {
-                    Ok(mut proof) => {
-                        if let Some(reach) = self.data.reach(name, &hit).await {
-                            reach.add_to(&mut proof);
-                        }
-                        let proof = rename::value(nodes, proof);
-                        lock(&self.reaches).extend(Reach::in_proof(&proof).map(|reach| (fault, reach)));
-                        (self.sink)(What::NemesisEnd { f, fault, proof });
-                        FaultResult::Proved { start_ms, end_ms: self.now_ms() }
-                    }
-                    Err(error) => failed(error),
-                }
+                ledger.close(&planned, entry).await
             }
         };
         self.begin_pause();
@@ -312,9 +268,5 @@ impl Shared {
 
     fn begin_pause(&self) {
         *lock(&self.last_end) = Some(Instant::now());
-    }
-
-    fn now_ms(&self) -> u64 {
-        self.start.elapsed().as_millis() as u64
     }
 }

@@ -75,6 +75,18 @@ pub(super) fn draw(shape: Shape, nodes: usize, leader: Option<NodeIndex>, rng: &
     }
 }
 
+/// The partition of a shape whose victims, or whose bridge, are `named`. `rest` are the other nodes.
+pub(super) fn around(shape: Shape, named: &[NodeIndex], rest: &[NodeIndex], rng: &mut ChaCha8Rng) -> Cut {
+    let order = [named, rest].concat();
+    match shape {
+        Shape::One | Shape::Leader | Shape::Minority | Shape::Flapping => split(named, rest),
+        Shape::Ring => ring(&order),
+        Shape::Bridge => bridge(&order),
+        Shape::OneWay => one_way(&order, rng.random(), Block::Payload),
+        Shape::OneWayPackets => one_way(&order, rng.random(), Block::Packets),
+    }
+}
+
 fn bring_forward(order: &mut [NodeIndex], node: Option<NodeIndex>) {
     if let Some(position) = order.iter().position(|&other| Some(other) == node) {
         order.swap(0, position);

@@ -1,6 +1,6 @@
 //! What the nemesis needs to know of a store.
 
-use super::Launch;
+use super::{Launch, Script};
 use crate::{ClusterError, Node, NodeIndex};
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,20 @@ pub trait Database: Send + Sync + Debug {
     /// Asks the nodes for their roles; `None` if the store cannot tell.
     async fn view(&self) -> Option<View> {
         None
+    }
+
+    /// Whether a node leads. Unlike [`Database::view`], it need not wait for the other nodes.
+    #[doc(hidden)]
+    async fn leads(&self, node: NodeIndex) -> bool {
+        self.view().await.is_some_and(|view| view.leader == Some(node))
+    }
+
+    /// The user's shell command for a node, with the variables that the store's own scripts have.
+    #[doc(hidden)]
+    fn script(&self, node: &Node, text: &str) -> Script {
+        let variables = [("NODE", node.name.clone()), ("DATA", node.data.display().to_string())];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();
+        Script { text: text.to_owned(), variables, folder: ".".into(), ..Script::default() }
     }
 
     /// Whether a path in a data folder is a log: a file that the server appends to and syncs.

@@ -80,7 +80,15 @@ impl Failpoint {
             Tampering::Kill => Action::Kill,
         };
         let calls = self.calls.split(',').map(str::to_owned).collect();
-        supervisor::Failpoint { host: address(node), calls, files: files.to_vec(), when: self.when, action }
+        supervisor::Failpoint {
+            host: address(node),
+            calls,
+            files: files.to_vec(),
+            pattern: None,
+            reported: Vec::new(),
+            when: self.when,
+            action,
+        }
     }
 
     /// The arguments for strace.
@@ -168,25 +176,10 @@ impl Testbed {
             let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };
             return Err(doing()(std::io::Error::other(format!("it has no {what}"))));
         }
-        let supervised = failpoint.for_supervisor(index, &files);
-        if is_virtual {
-            let tracer = Tracer::Supervisor(ask(&Request::Arm(supervised))?);
-            return Ok(Armed { tracer, files, pid, pids });
+        if is_virtual || is_crash_point {
+            return self.arm_own_tracer(index, failpoint.for_supervisor(index, &files)).await;
         }
-        let trace = node.log.with_extension(format!("strace-{pid}"));
-        // Removes the trace of an earlier failpoint in this process, which has already been evaluated.
-        let _ = fs::remove_file(&trace);
-        if let Some(command) = supervisor::crash_point(&supervised, &pids, &trace).filter(|_| is_crash_point)
-        {
-            let process =
-                Command::from(command).process_group(0).kill_on_drop(true).spawn().map_err(doing())?;
-            return Ok(Armed {
-                tracer: Tracer::CrashPoint { process: Box::new(process), report: trace },
-                files,
-                pid,
-                pids,
-            });
-        }
+        let trace = self.fresh_trace(index, pid);
         let mut command = Command::new("strace");
         command.args(["-f", "-y", "-o"]).arg(&trace);
         for pid in &pids {
@@ -228,8 +221,40 @@ impl Testbed {
         Ok(Armed { tracer: Tracer::Strace { process: Box::new(strace), trace }, files, pid, pids })
     }
 
+    /// Activates a failpoint without strace. On virtual time it also applies to later processes of the node.
+    pub(crate) async fn arm_own_tracer(
+        &self,
+        index: NodeIndex,
+        failpoint: supervisor::Failpoint,
+    ) -> Result<Armed, ClusterError> {
+        let doing = || ClusterError::io(format!("attaching a tracer to {}", self.node(index).name));
+        let files = failpoint.files.clone();
+        let pids = self.pids(index).await;
+        let pid = pids.first().copied().unwrap_or_default();
+        if self.hosts().has_virtual_time() {
+            return Ok(Armed {
+                tracer: Tracer::Supervisor(ask(&Request::Arm(failpoint))?),
+                files,
+                pid,
+                pids,
+            });
+        }
+        let report = self.fresh_trace(index, pid);
+        let command = supervisor::crash_point(&failpoint, &pids, &report)
+            .ok_or_else(|| doing()(std::io::Error::other("that needs an x86-64 processor")))?;
+        let process = Command::from(command).process_group(0).kill_on_drop(true).spawn().map_err(doing())?;
+        Ok(Armed { tracer: Tracer::CrashPoint { process: Box::new(process), report }, files, pid, pids })
+    }
+
+    /// Removes the trace of an earlier failpoint in this process, which has already been evaluated.
+    fn fresh_trace(&self, index: NodeIndex, pid: u32) -> PathBuf {
+        let trace = self.node(index).log.with_extension(format!("strace-{pid}"));
+        let _ = fs::remove_file(&trace);
+        trace
+    }
+
     /// Tracers compare the names of /proc, which have no links and dots.
-    fn real_data_folder(&self, index: NodeIndex) -> PathBuf {
+    pub(crate) fn real_data_folder(&self, index: NodeIndex) -> PathBuf {
         let data = &self.node(index).data;
         data.canonicalize().unwrap_or_else(|_| data.clone())
     }

@@ -7,6 +7,8 @@ mod child;
 mod clocks;
 mod database;
 mod failpoint;
+#[doc(hidden)]
+pub mod gate;
 mod handle;
 mod hosts;
 mod launch;

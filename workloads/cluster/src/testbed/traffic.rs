@@ -1,11 +1,12 @@
 //! The messages between nodes, on hosts that carry each one. Their types and the likely leader are learned from them, and
 //! rules of faults delay, repeat or drop them.
 
+use super::gate::Gate;
 use crate::{Link, NodeIndex};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
@@ -24,7 +25,6 @@ const LEAD: f64 = 1.15;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Types {
     All,
-    Named(String),
     /// About half of the types. Equal seeds choose the same ones in every run.
     Some {
         seed: u64,
@@ -36,7 +36,6 @@ impl Types {
     fn contains(&self, name: &str, is_rare: bool) -> bool {
         match self {
             Types::All => true,
-            Types::Named(wanted) => wanted == name,
             Types::Some { seed, only_rare } => {
                 (is_rare || !only_rare)
                     && (seed & u64::from(crc32c::crc32c(name.as_bytes()))).count_ones() % 2 == 1
@@ -88,7 +87,10 @@ pub struct Treatment {
 
 /// The carrier of the messages reports each one here, and does as the answer says.
 #[derive(Debug, Default)]
-pub struct Traffic(Mutex<MessageCounts>);
+pub struct Traffic {
+    counts: Mutex<MessageCounts>,
+    pub gate: Arc<Gate>,
+}
 
 #[derive(Debug, Default)]
 struct MessageCounts {
@@ -105,7 +107,7 @@ struct MessageCounts {
 
 impl Traffic {
     fn lock(&self) -> MutexGuard<'_, MessageCounts> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Takes note of a message of the type `name`. `is_cut` says that a partition blocks its link.
@@ -152,6 +154,14 @@ impl Traffic {
     /// The node that was last seen at the centre of the traffic.
     pub fn likely_leader(&self) -> Option<NodeIndex> {
         self.lock().leader
+    }
+
+    /// Makes the next guess rest on later messages only.
+    pub fn forget_leader(&self) {
+        let state = &mut *self.lock();
+        state.leader = None;
+        state.window.clear();
+        state.window_start = None;
     }
 
     pub(crate) fn set_rule(&self, fault: u64, rule: Rule) {
@@ -244,11 +254,11 @@ mod tests {
     }
 
     #[test]
-    fn rule_hits_its_type_and_direction_until_its_end() {
+    fn rule_hits_its_direction_until_its_end() {
         let traffic = Traffic::default();
         let lasts = Duration::from_secs(1);
         let rule = Rule {
-            types: Types::Named("vote".into()),
+            types: Types::All,
             from: Some(NodeIndex(0)),
             to: None,
             percent: 100,
@@ -261,7 +271,6 @@ mod tests {
             |link, name, may_repeat| traffic.on_send(link, name, false, may_repeat, Instant::now()).repeat;
         assert!(repeat(link(0, 1), "vote", true).is_some_and(|delay| delay <= lasts));
         assert_eq!(repeat(link(1, 0), "vote", true), None);
-        assert_eq!(repeat(link(0, 1), "ping", true), None);
         assert_eq!(repeat(link(0, 1), "vote", false), None);
         assert_eq!(traffic.remove_rule(7), [("vote".to_owned(), 1)].into());
         assert_eq!(repeat(link(0, 1), "vote", true), None);

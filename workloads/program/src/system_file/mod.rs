@@ -51,6 +51,7 @@ pub struct SystemFile {
     pub image: Option<String>,
     pub(crate) prepare: Option<String>,
     pub(crate) start: String,
+    #[serde(default)]
     pub(crate) adapter: String,
     #[serde(default)]
     pub(crate) start_in_turn: bool,

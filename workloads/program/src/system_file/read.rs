@@ -24,6 +24,17 @@ impl SystemFile {
     /// # Errors
     /// If the file cannot be read, or has a mistake. The text names the line, and the nearest known word after a typo.
     pub fn read(path: &Path) -> Result<SystemFile, SystemError> {
+        let file = SystemFile::read_for_own_client(path)?;
+        if file.adapter.is_empty() {
+            let remedy = "name the command of the adapter, which `assay init` shows in an example";
+            return Err(SystemError(format!("{}: missing field `adapter`; {remedy}", path.display())));
+        }
+        Ok(file)
+    }
+
+    /// The same for a test with its own client, which needs no adapter.
+    #[doc(hidden)]
+    pub fn read_for_own_client(path: &Path) -> Result<SystemFile, SystemError> {
         let error = |why: &dyn std::fmt::Display| SystemError(format!("{}: {why}", path.display()));
         let mut file: SystemFile = toml_file::read(path, "`assay init FILE` writes a system file")?;
         let SecondPass { nodes, workloads } = toml_file::read(path, "")?;

@@ -4,7 +4,7 @@ use super::mix::Mix;
 use crate::message::{Body, body};
 use crate::wide;
 use checker::history::event::OpError;
-use harness::Completion;
+use harness::{Completion, Impossible, Wanted};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
@@ -121,6 +121,11 @@ pub(crate) trait Sender: Send {
     /// Returns a write that a healthy store accepts, however often it is called and whatever the answers were.
     fn any_write(&mut self) -> Request {
         self.last_write()
+    }
+
+    /// See [`Load::create`](harness::Load::create).
+    fn create(&mut self, _wanted: &Wanted) -> Option<Result<Request, Impossible>> {
+        None
     }
 
     /// Calls one of the next three methods.

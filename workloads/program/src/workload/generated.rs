@@ -6,7 +6,7 @@ use crate::model::Model;
 use checker::Options;
 use checker::history::event::OpError;
 use checker::user_model::{Failure, GENERATOR_FAILED, Session};
-use harness::Completion;
+use harness::{Completion, Impossible, Wanted};
 use rand_chacha::ChaCha8Rng;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -79,37 +79,41 @@ impl State {
             (_, count) => self.has_drained |= stage == "drain" && count > 0,
         }
         let mut reads = reads.into_iter().flatten();
-        let mut requests = Vec::new();
-        for body in bodies {
-            let name =
-                body.get("type").and_then(Value::as_str).filter(|name| (1..=100).contains(&name.len()));
-            let Some(name) = name.filter(|_| !body.contains_key("msg_id")) else {
-                return Err(wrong(&format!(
-                    "generated {:.200}; a request has a short `type` and no `msg_id`",
-                    json!(body).to_string()
-                )));
-            };
-            let f = match self.types.iter().find(|known| **known == name) {
-                Some(known) => *known,
-                None if self.types.len() == TYPES_MAX => {
-                    return Err(wrong(&format!("has more than {TYPES_MAX} types of requests")));
-                }
-                None => {
-                    let name: &'static str = name.to_owned().leak();
-                    self.types.push(name);
-                    name
-                }
-            };
-            let key = body.get("key").map(|key| key.as_str().map_or_else(|| key.to_string(), str::to_owned));
-            requests.push(Request {
-                read_only: reads.next().unwrap_or(false),
-                is_verbatim: true,
-                result: |_, answer| Some(content(answer)),
-                ..Request::new(f, key, content(&body), body.into())
-            });
-        }
-        Ok(requests)
+        let request = |body| {
+            let created = request(&mut self.types, body, reads.next().unwrap_or(false));
+            created.map_err(|Impossible(why)| wrong(&format!("generated {why}")))
+        };
+        bodies.into_iter().map(request).collect()
     }
+}
+
+/// `types` has those of all earlier requests.
+fn request(types: &mut Vec<&'static str>, body: Body, read_only: bool) -> Result<Request, Impossible> {
+    let name = body.get("type").and_then(Value::as_str).filter(|name| (1..=100).contains(&name.len()));
+    let Some(name) = name.filter(|_| !body.contains_key("msg_id")) else {
+        return Err(Impossible(format!(
+            "{:.200}; a request has a short `type` and no `msg_id`",
+            json!(body).to_string()
+        )));
+    };
+    let f = match types.iter().find(|known| **known == name) {
+        Some(known) => *known,
+        None if types.len() == TYPES_MAX => {
+            return Err(Impossible(format!("more than {TYPES_MAX} types of requests")));
+        }
+        None => {
+            let name: &'static str = name.to_owned().leak();
+            types.push(name);
+            name
+        }
+    };
+    let key = body.get("key").map(|key| key.as_str().map_or_else(|| key.to_string(), str::to_owned));
+    Ok(Request {
+        read_only,
+        is_verbatim: true,
+        result: |_, answer| Some(content(answer)),
+        ..Request::new(f, key, content(&body), body.into())
+    })
 }
 
 fn content(body: &Body) -> Value {
@@ -131,6 +135,10 @@ impl Sender for Generated {
 
     fn last_write(&mut self) -> Request {
         self.generate("write").remove(0)
+    }
+
+    fn create(&mut self, wanted: &Wanted) -> Option<Result<Request, Impossible>> {
+        Some(request(&mut self.0.get_mut().types, wanted.body.clone()?, false))
     }
 
     fn learn(&mut self, request: &Request, completion: &Completion) {

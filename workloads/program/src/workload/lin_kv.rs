@@ -1,6 +1,7 @@
 //! `lin-kv`: a linearizable key-value store.
 
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
+use harness::{Impossible, Wanted};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -16,7 +17,13 @@ pub(super) const LIN_KV: ProtocolWorkload = ProtocolWorkload {
     settings: &["keys", "uses-per-key", "value-bytes"],
     create: |mix| {
         let source = Source::new(mix.shape(LIN_KV.weights));
-        Box::new(LinKv { source, mix: mix.clone(), last: BTreeMap::new(), unsealed: None })
+        Box::new(LinKv {
+            source,
+            mix: mix.clone(),
+            last: BTreeMap::new(),
+            unsealed: None,
+            named: BTreeMap::new(),
+        })
     },
 };
 
@@ -32,6 +39,8 @@ struct LinKv {
     last: BTreeMap<u64, (Value, Option<Value>)>,
     /// The key that is sealed next, with its only write.
     unsealed: Option<(u64, Value)>,
+    /// The keys of a scenario, by its names for them.
+    named: BTreeMap<String, u64>,
 }
 
 impl LinKv {
@@ -87,6 +96,19 @@ impl Sender for LinKv {
 
     fn last_write(&mut self) -> Request {
         write(self.source.keys.fresh(), self.value())
+    }
+
+    fn create(&mut self, wanted: &Wanted) -> Option<Result<Request, Impossible>> {
+        let key = *self.named.entry(wanted.key.clone()?).or_insert_with(|| self.source.keys.fresh());
+        Some(match (wanted.kind.as_str(), self.last.get(&key).cloned()) {
+            ("read", _) => Ok(read(key)),
+            ("write", _) => Ok(write(key, self.value())),
+            ("cas", Some((from, _))) => Ok(cas(key, from, self.value())),
+            ("cas", None) => Ok(cas(key, self.value(), self.value())),
+            (other, _) => {
+                Err(Impossible(format!("a key of lin-kv takes read, write and cas, but no `{other}`")))
+            }
+        })
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {

@@ -1,7 +1,7 @@
 //! A search for bugs: many short and rough runs, each drawn from its seed.
 //!
 //! ```text
-//! calm runs -> rounds side by side, until a finding or the time limit -> replay and shrink each finding
+//! calm runs -> rounds side by side, until a finding or the time limit -> replay and shrink each finding -> its scenario
 //! ```
 
 mod budget;
@@ -15,6 +15,7 @@ mod render;
 mod survey;
 
 use crate::campaigns::shrink::run::{Effort, Shrinker};
+use crate::campaigns::shrink::scenario;
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
 use crate::report::{self, DoubtKind, StatusLine};
@@ -90,6 +91,14 @@ impl Search {
         for finding in outcome.findings.iter_mut().filter(|_| !budget.is_zero()) {
             if let Err(failure) = self.shrink(finding, budget) {
                 say(&format!("{} is not shrunk: {failure}", finding.kind));
+            }
+            if finding.came_again > 0 && !self.stop.is_stopped() {
+                say(&format!("writing {} as a scenario, and trying that", finding.kind));
+                let [smallest, first] = [&finding.smallest, &finding.first].map(|run| self.out.join(run));
+                match scenario::write(&smallest, &first, Pool::new(self.width, &self.stop), budget / 2) {
+                    Ok(reliability) => finding.scenario = reliability,
+                    Err(failure) => say(&format!("{} has no scenario: {failure}", finding.kind)),
+                }
             }
             if self.hands_over && !self.stop.is_stopped() {
                 say(&format!("looking for {} on virtual time, where it would repeat exactly", finding.kind));

@@ -2,6 +2,7 @@
 
 use super::growth::{Growth, Step};
 use super::named::{Counts, Named};
+use crate::campaigns::shrink::scenario::Reliability;
 use crate::report::{self, Check, Conclusion, Results, figures};
 use crate::run::runner::ASSERTIONS;
 use serde::{Deserialize, Serialize};
@@ -58,6 +59,9 @@ pub(super) struct Finding {
     /// Whether it repeats exactly, as a sentence; and for a search in real time, the run that shows it on virtual time.
     pub(super) exactness: Option<String>,
     pub(super) exact: Option<PathBuf>,
+    /// Set if the folder of the first run has a scenario that shows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) scenario: Option<Reliability>,
     /// The faults of the smallest run, and their number in the first.
     pub(super) faults: Vec<String>,
     pub(super) faults_at_first: usize,
@@ -265,6 +269,7 @@ impl Finding {
             came_again: 0,
             exactness: results.exactness().map(|(_, note)| note),
             exact: None,
+            scenario: None,
             faults_at_first: faults.len(),
             faults,
             operations: results.total().total(),

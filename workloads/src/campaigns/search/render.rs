@@ -3,6 +3,7 @@
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut};
+use crate::run::runner::SCENARIO;
 use crate::words::quote;
 use checker::render::visible;
 use checker::sort::SharedSort;
@@ -201,6 +202,11 @@ impl Finding {
         ]);
         rows.extend(self.exactness.clone().map(|note| ("replay", note)));
         rows.extend(self.exact.as_ref().map(|run| ("exactly", replay(&out.join(run)))));
+        let scenario = out.join(&self.first).join(SCENARIO);
+        rows.extend(
+            self.scenario
+                .map(|tried| ("scenario", format!("{}, which {}", scenario.display(), tried.sentence()))),
+        );
         rows
     }
 }

@@ -5,6 +5,7 @@
 //! crashes.
 
 mod profiles;
+mod suite;
 
 use crate::cluster::faults::FaultSet;
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED};
@@ -17,6 +18,7 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+pub(crate) use suite::Suite;
 
 /// Number of the latest valid runs of a soak that are kept completely. Of older ones, only the results are kept.
 const KEPT_WHOLE: usize = 3;

@@ -3,7 +3,7 @@
 use super::Series;
 use crate::failure::Failure;
 use crate::report::Conclusion;
-use crate::request::Request;
+use crate::request::{Request, ScenarioName};
 use crate::run::runner::Stop;
 use crate::run::setup::Setting;
 use crate::run::trial::{Order, Pool};
@@ -33,7 +33,7 @@ impl Request {
     pub(crate) fn of_scenario(&self, scenario: Scenario, plant: Option<&str>) -> Request {
         self.with(|run| {
             run.series.profile = None;
-            run.load.scenario = Some(scenario);
+            run.load.scenario = Some(ScenarioName::BuiltIn(scenario));
             run.server.plant = plant.map(String::from);
             // A planted bug may need several faults before it shows.
             run.load.time_limit = Some(self.time_limit() * if plant.is_some() { 2 } else { 1 });

@@ -1,4 +1,6 @@
 //! Reduces a failure to the parts that it needs.
 
 pub(crate) mod run;
+pub(crate) mod scenario;
 pub(crate) mod simulation;
+mod steps;

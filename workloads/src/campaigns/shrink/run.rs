@@ -5,13 +5,14 @@
 //! anomaly of the same kind. Faults are removed in halves, then in quarters, and so on down to single ones (Zeller and
 //! Hildebrandt, delta debugging).
 
+use super::scenario;
 use crate::cluster::faults::{PlanFile, PlanLine};
 use crate::failure::Failure;
 use crate::generator::Rate;
 use crate::report::{Conclusion, DoubtKind, Results, StatusLine, WorkloadResult};
 use crate::request::Concurrency;
 use crate::run::replay;
-use crate::run::runner::Stop;
+use crate::run::runner::{SCENARIO, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
 use harness::duration;
 use std::collections::BTreeSet;
@@ -66,7 +67,15 @@ pub(crate) fn shrink(
     }
     shrinker.fewer_faults()?;
     shrinker.less_of_the_rest()?;
-    shrinker.conclude()
+    let mut text = shrinker.conclude()?;
+    let run = shrinker.folder.parent().unwrap_or(&shrinker.folder);
+    let pool = Pool::new(effort.width, &Stop::default());
+    if let Some((smallest, _)) = shrinker.smallest()
+        && let Some(reliability) = scenario::write(smallest, run, pool, effort.budget / 2)?
+    {
+        text += &format!("scenario    {}, which {}\n", run.join(SCENARIO).display(), reliability.sentence());
+    }
+    Ok(text)
 }
 
 impl Candidate {
@@ -358,8 +367,8 @@ impl Shrinker {
     }
 
     /// Describes the result.
-    fn conclude(self) -> Result<String, Failure> {
-        let Shrinker { whole, best, .. } = &self;
+    fn conclude(&self) -> Result<String, Failure> {
+        let Shrinker { whole, best, .. } = self;
         let over = self.is_over();
         let Some((run, results)) = &self.smallest else {
             return Err(Failure::Unknown("nothing failed".into()));

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// The flags of `run` that the help shows, each with its text here.
-const SHOWN: [(&str, &str); 16] = [
+const SHOWN: [(&str, &str); 17] = [
     ("program", "Search a program that speaks Maelstrom's protocol"),
     ("system_file", "Search the store that this file describes; `assay init` writes one"),
     ("store", "Search assay, etcd, or a ready store of `assay list`"),
@@ -30,6 +30,7 @@ const SHOWN: [(&str, &str); 16] = [
     ("time_limit", "Time for all rounds [default: 5m]"),
     ("on", "Spread the rounds over workers: local:N, ssh:A,B,C or kubernetes:N"),
     ("seed", "Seed of all random choices [default: a new one]"),
+    ("scenario", "Begin each round with the steps of this file, and draw what they leave open"),
     ("virtual_time", "Search on a virtual clock, so that findings repeat exactly"),
     ("disk_model", "What a power loss on virtual time may lose [default: ext4]"),
     ("out", "Folder for the results [default: store/search/TIME]"),
@@ -115,6 +116,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             cluster::virtual_time::choose();
         }
         let tested = setup::open(request, &mut Vec::new())?;
+        request.steps(&tested, &Default::default(), seed)?;
         let space = setup::space(request, &*tested, &args.vary)?;
         print_notes(&[unused, Resolved::of_search(request, &*tested, &space)?.check(&given)?].concat());
         let width = setup::width(request, &*tested, args.jobs.map(usize::from))?;

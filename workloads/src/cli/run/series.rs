@@ -1,12 +1,13 @@
-//! The profiles `regression` and `soak`: several consecutive runs.
+//! The profiles `regression` and `soak`, and folders of scenarios: several consecutive runs.
 
 use super::typed;
-use crate::campaigns::series::{Profiled, Series};
+use crate::campaigns::series::{Profiled, Series, Suite};
 use crate::campaigns::workers::{self, Crew, Site};
 use crate::cli::output::tell_ci;
 use crate::cli::{Failure, Format, colour, interrupt, log, out, print, print_json};
 use crate::request::{Profile, Request};
 use crate::run::setup::{self, Setting, fresh_seed};
+use std::path::Path;
 
 pub(super) fn regression(request: &Request, setting: &Setting) -> Result<u8, Failure> {
     let runs = Profiled { request, setting, seed: request.seed.unwrap_or(1) };
@@ -42,6 +43,16 @@ pub(super) fn soak_on_workers(request: &Request, site: &Site, program: &str) -> 
     workers::soak(&mut crew, &of_worker.flags(), seed, &mut series, &stop)
         // Only an empty folder is removed.
         .inspect_err(|_| drop(std::fs::remove_dir(&out)))?;
+    end(series, request)
+}
+
+pub(super) fn suite(request: &Request, folder: &Path, program: &str) -> Result<u8, Failure> {
+    let seed = request.seed.unwrap_or_else(fresh_seed);
+    let suite = Suite::read(folder, request, seed)?;
+    let again = setup::command(program, &typed::with_seed("run", seed)?);
+    let mut series = Series::new("scenarios", again, out::make(request.output.out.as_deref(), "scenarios")?);
+    log();
+    suite.run(&mut series, &interrupt::catch(|_| {})?)?;
     end(series, request)
 }
 

@@ -30,7 +30,7 @@ pub fn judge(history: &History, options: &Options, result: &mut WorkloadResult, 
     conclude(&report(history, options, None, false), result, out);
 }
 
-/// See [`RunSpec::may_be_brief`].
+/// See [`RunSpec::needs_few_operations`].
 pub(super) fn report(
     history: &History,
     options: &Options,
@@ -61,10 +61,14 @@ pub(super) fn judge_guarded(
 ) {
     let judged = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
         let mut judged = workload.clone();
-        let mut all = report(history, options, spec.model.as_ref(), spec.may_be_brief);
+        let mut all = report(history, options, spec.model.as_ref(), spec.needs_few_operations());
         for level in further {
-            let one =
-                report(history, &Options { model: Some(level), ..options.clone() }, None, spec.may_be_brief);
+            let one = report(
+                history,
+                &Options { model: Some(level), ..options.clone() },
+                None,
+                spec.needs_few_operations(),
+            );
             all.verdict = all.verdict.merge(one.verdict);
             all.results.extend(one.results);
         }

@@ -5,6 +5,7 @@ use super::online::Online;
 use super::spec::RunSpec;
 use super::store::{Running, Workload};
 use crate::cluster::faults::{Plan, PlanFile};
+use crate::generator::Rate;
 use crate::recorder::Recorder;
 use crate::report::{Progress, Tally};
 use checker::history::event::{Header, VERSION, What};
@@ -57,6 +58,8 @@ impl Phases<'_> {
         };
         let stop = &self.interrupt.child_token();
         let weights: u64 = workloads.iter().map(|workload| workload.weight).sum();
+        let steps = spec.scenario.as_ref().map(|scenario| &scenario.steps);
+        let has_load = !self.duration.is_zero() || steps.is_none_or(|steps| steps.has_load);
         let mut parts = Vec::new();
         let mut jobs = Vec::new();
         let mut checks = Vec::new();
@@ -90,7 +93,7 @@ impl Phases<'_> {
                 name: workload.name,
                 lasts: workload.lasts,
                 history,
-                rate,
+                rate: if has_load { rate } else { Rate::ZERO },
                 tally,
                 online: None,
             });
@@ -100,7 +103,13 @@ impl Phases<'_> {
         let show = self.show(number, &parts);
         let duration = self.duration;
         let interrupt = self.interrupt;
-        let outcome = Phase { driver: store, jobs, plan, duration, show, interrupt, stop }.run().await;
+        let outcome =
+            Phase { driver: store, jobs, plan, duration, show, interrupt, stop }.run_after(steps).await;
+        if let Some((scenario, played)) = spec.scenario.as_ref().zip(outcome.played.as_ref())
+            && let Err(error) = scenario.write(played, &spec.out)
+        {
+            tracing::warn!(%error, "the steps cannot be written");
+        }
         self.plan_file.carried_out(number, &outcome.faults);
         self.write_plan();
         store.conclude(number, outcome.is_settled).await;

@@ -1,5 +1,6 @@
 //! The settings of a run that apply to every store.
 
+use super::steps::Steps;
 use crate::cluster::Delays;
 use crate::cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
 use crate::generator::Rate;
@@ -35,6 +36,8 @@ pub(crate) struct RunSpec {
     pub rough: Option<Duration>,
     /// The event at which each fault begins: `message:TYPE` or `log:TEXT`.
     pub fault_at: Option<Trigger>,
+    /// The steps that come before the load and the faults of the plan.
+    pub scenario: Option<Steps>,
     /// Whether a search deletes the folder unless there is something to see. A valid run then writes only its results.
     pub is_round: bool,
     pub recorded: Recorded,
@@ -91,7 +94,13 @@ impl RunSpec {
     /// On virtual time, a run without some of its faults must begin exactly as with them.
     pub(crate) fn faults_to_prepare(&self) -> Vec<Fault> {
         let possible = self.faults.iter().filter(|_| self.schedule.is_some());
-        possible.chain(self.faults_to_inject()).collect()
+        let of_steps = self.scenario.iter().flat_map(|scenario| scenario.steps.faults.iter());
+        possible.chain(self.faults_to_inject()).chain(of_steps).collect()
+    }
+
+    /// Whether a single write and a single read are enough for a verdict. Steps choose their requests on purpose.
+    pub(super) fn needs_few_operations(&self) -> bool {
+        self.may_be_brief || self.scenario.is_some()
     }
 
     pub(crate) fn faults_to_inject(&self) -> Vec<Fault> {

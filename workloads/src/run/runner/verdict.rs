@@ -6,7 +6,8 @@
 //! 4. Every answer followed the protocol, late ones too, and every check of every history passed.
 //! 5. No node ended by itself.
 //!
-//! In a rough run, one fault with effect is enough for the first, and a small share of the load for the second.
+//! In a rough run, one fault with effect is enough for the first, and a small share of the load for the second. A
+//! scenario must also reach each of its steps.
 
 use super::cause::{Causes, Deadline, Rank};
 use super::collected::{Collected, Part};
@@ -14,7 +15,7 @@ use super::judge::{CHECK_LIMIT, judge_guarded};
 use super::online::OnlineOutcome;
 use super::spec::RunSpec;
 use super::store::Store;
-use super::{crashes, effect, old_data, overload, successes, writes};
+use super::{crashes, effect, old_data, overload, steps, successes, writes};
 use crate::report::{self, Conclusion, Doubt, DoubtKind, FaultResult, Results, Service, WorkloadResult};
 use checker::History;
 use harness::{Gap, GapKind, Sent};
@@ -112,14 +113,20 @@ pub(super) fn judge_all(
         results.availability = results.availability.plus(service.availability(not_begun));
         possible += service.possible(not_begun);
         results.notes.extend_from_slice(&outcome.slow_recoveries);
+        results.left_out.extend(outcome.played.iter().flat_map(|played| played.skipped.clone()));
     }
     if !stopped && !collected.phases.is_empty() {
         effect::report(spec, &collected, results);
-        let doubts = report::too_little(results, possible, spec.rough.is_some());
-        doubts.into_iter().for_each(|doubt| results.doubt(doubt));
+        // Without a load after them, steps may keep the store from serving for all their time.
+        if !spec.time_limit.is_zero() {
+            let doubts = report::too_little(results, possible, spec.rough.is_some());
+            doubts.into_iter().for_each(|doubt| results.doubt(doubt));
+        }
     }
-    for check in collected.checks {
-        for reason in check.reasons.iter().filter(|_| check.name == crashes::CHECK) {
+    let of_steps = collected.phases.iter().filter_map(|(_, phase)| phase.played.as_ref()).map(steps::check);
+    for check in collected.checks.into_iter().chain(of_steps) {
+        for reason in check.reasons.iter().filter(|_| [crashes::CHECK, steps::CHECK].contains(&&*check.name))
+        {
             causes.rank(&format!("{}: {reason}", check.name), Rank::Process);
         }
         results.verdict = results.verdict.max(check.verdict);
@@ -150,7 +157,8 @@ fn judge_history(
         results.doubt(Doubt::new(DoubtKind::NoStore, format!("{}: {found}", workload.name)));
         return false;
     }
-    let missing = writes::missing(history, spec.may_be_brief).filter(|_| spec.has_built_in_checks());
+    let missing =
+        writes::missing(history, spec.needs_few_operations()).filter(|_| spec.has_built_in_checks());
     let is_judged = missing.is_none() || !collected.is_foreign;
     if is_judged {
         let options =

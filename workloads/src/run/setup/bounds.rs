@@ -16,6 +16,7 @@ impl Request {
             ));
         }
         self.resolve_scenario()?;
+        self.resolve_steps()?;
         // Before the first of several runs. Workloads that only a file names are checked when they start.
         let of_protocol = self.workload().split([',', '+']).filter(|_| self.store.speaks_protocol());
         for workload in of_protocol.filter_map(|name| name.trim().parse().ok()) {
@@ -45,7 +46,9 @@ impl Request {
         if !(1..=1000).contains(&processes) {
             return refuse(format!("--concurrency {processes}: choose 1 to 1000 processes"));
         }
-        if [self.deadline(), self.time_limit(), self.load.impatient.unwrap_or(Duration::MAX)]
+        // Steps need no load after them.
+        let time_limit = if self.has_steps() { Duration::MAX } else { self.time_limit() };
+        if [self.deadline(), time_limit, self.load.impatient.unwrap_or(Duration::MAX)]
             .contains(&Duration::ZERO)
         {
             return refuse("--time-limit, --deadline and --impatient must be longer than 0".into());

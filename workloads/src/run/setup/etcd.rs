@@ -136,7 +136,7 @@ impl StoreUnderTest for EtcdApi {
 
     fn check_faults(&self, request: &Request, asked: &FaultSet) -> Result<(), Failure> {
         if self.deployment.placement().is_none() && !asked.is_empty() {
-            let remedy = match request.load.scenario {
+            let remedy = match request.built_in_scenario() {
                 Some(_) => "choose the workloads with --workload instead of --scenario",
                 None => "leave --faults out",
             };
@@ -172,7 +172,7 @@ impl StoreUnderTest for EtcdApi {
 
     fn folder_name(&self, request: &Request) -> Result<String, Failure> {
         let workloads = request.workloads()?;
-        Ok(match request.load.scenario {
+        Ok(match request.built_in_scenario() {
             Some(scenario) => scenario.name.to_string(),
             None if workloads == WorkloadName::ALL.into() => "all".to_string(),
             None => workloads.iter().map(|workload| workload.name()).collect::<Vec<_>>().join("+"),

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 impl Request {
     /// The names that the user gave.
     pub(crate) fn fault_names(&self) -> Option<&str> {
-        self.load.scenario.map(|scenario| scenario.faults).or(self.faults.names.as_deref())
+        self.built_in_scenario().map(|scenario| scenario.faults).or(self.faults.names.as_deref())
     }
 
     /// The event of `--fault-at`.

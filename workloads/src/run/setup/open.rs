@@ -16,7 +16,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// Must be called before any thread starts, since the process may move into namespaces.
 pub(crate) fn open(request: &Request, notes: &mut Vec<String>) -> Result<Arc<dyn StoreUnderTest>, Failure> {
     let tested: Arc<dyn StoreUnderTest> = if request.store.speaks_protocol() {
-        Arc::new(behind_protocol(request, notes)?)
+        Arc::new(behind_protocol(request, notes)?.with_own_client(request.store.own_client))
     } else {
         Arc::new(with_etcd_api(request, notes)?)
     };

@@ -32,6 +32,10 @@ impl StoreUnderTest for Subject {
         Subject::members(self)
     }
 
+    fn node_names(&self) -> Vec<String> {
+        self.nodes().to_vec()
+    }
+
     fn properties(&self) -> Properties<'_> {
         let file = self.system_file().map(|(file, _)| file);
         let is_routed = self.is_program();

@@ -34,7 +34,7 @@ impl Request {
         pinned.maelstrom.log_net_recv = false;
         pinned.maelstrom.log_stderr = false;
 
-        pinned.load.workload = self.load.scenario.is_none().then(|| self.workload().to_owned());
+        pinned.load.workload = self.built_in_scenario().is_none().then(|| self.workload().to_owned());
         pinned.load.time_limit = Some(self.time_limit());
         pinned.load.deadline = Some(self.deadline());
         // Each run of a series draws the missing parts of the load from its own seed.

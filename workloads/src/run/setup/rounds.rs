@@ -113,6 +113,7 @@ pub(crate) fn calm(user: &Request, workload: &Workload, length: Duration, seed: 
         run.faults.rough = None;
         run.faults.fault_time = None;
         run.faults.fault_at = None;
+        run.remove_steps();
     })
 }
 
@@ -182,6 +183,8 @@ impl Space {
         draw_load(&mut round, workload, ease, rng);
         round.hosts.nodes = size.map(Nodes::Count).or(round.hosts.nodes);
         round.checks.must_recover = true;
+        round.load.scenario.clone_from(&user.load.scenario);
+        round.load.scenario_text.clone_from(&user.load.scenario_text);
         if !faults.is_empty() {
             round.faults.names = Some(faults.names().join(","));
             round.faults.overlap = Some(overlap);

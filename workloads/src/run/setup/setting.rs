@@ -2,12 +2,12 @@
 
 use super::repeat::command;
 use super::store::{Draft, StoreUnderTest};
-use crate::cluster::faults::{Family, PlanFile};
+use crate::cluster::faults::{Family, FaultSet, PlanFile};
 use crate::failure::Failure;
 use crate::report::{Results, Tolerance};
 use crate::request::{Request, model};
 use crate::run::replay::plan_file;
-use crate::run::runner::{self, RunSpec, Store};
+use crate::run::runner::{self, RunSpec, Steps, Store};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -69,7 +69,13 @@ impl Setting {
         };
         let store = tested.prepare(&mut draft, seed)?;
         let Draft { ref request, mut notes, left_out, baseline, model } = draft;
-        let (faults, required) = request.faults(tested, &mut notes)?;
+        let (mut faults, mut required) = request.faults(tested, &mut notes)?;
+        let scenario = request.steps(&self.tested, &faults, seed)?;
+        // A test begins these faults itself.
+        if request.is_driven_by_test() {
+            faults = FaultSet::default();
+            required = FaultSet::default();
+        }
         let mut repeated = request.clone();
         repeated.remove_misleading(&tested.scope(request)?, &faults);
         let pinned = repeated.in_full().pinned(tested, seed);
@@ -81,6 +87,7 @@ impl Setting {
             fault_time: request.faults.fault_time,
             rough: request.faults.rough,
             fault_at: request.trigger(tested)?,
+            scenario: scenario.map(|steps| Steps { steps, text: request.load.scenario_text.clone() }),
             is_round: request.series.is_of_search,
             recorded: runner::Recorded::All,
             delays: tested.delays(request)?,
@@ -104,6 +111,7 @@ impl Setting {
             may_be_brief: request.maelstrom.is_strict,
             online: !request.checks.no_online
                 && !request.clock.virtual_time
+                && !request.has_steps()
                 && model.as_ref().is_none_or(program::Model::keeps_built_in),
             model: model.as_ref().map(model::tried).transpose()?,
             quiet: false,
@@ -123,7 +131,17 @@ impl Setting {
 
     /// The command that repeats the run or the series.
     pub(crate) fn command(&self, request: &Request, seed: u64) -> String {
-        command(&self.program, &request.pinned(&*self.tested, seed).command())
+        let mut pinned = request.pinned(&*self.tested, seed);
+        pinned.load.scenario_text = None;
+        // These would suggest a load that the run does not have.
+        if request.time_limit().is_zero() {
+            pinned.load.time_limit = None;
+            pinned.load.rate = request.load.rate;
+            pinned.load.concurrency = request.load.concurrency;
+            pinned.load.deadline = request.load.deadline;
+            pinned.faults.names.take_if(|names| names == "none");
+        }
+        command(&self.program, &pinned.command())
     }
 }
 

@@ -48,7 +48,8 @@ pub(crate) fn space(
     space.choices.push(DEADLINES_MS.map(Duration::from_millis).map(Choice::Deadline).to_vec());
     add_variables(&tested.properties(), varied, &mut space)?;
     let usual = tested.add_choices(request, &mut space)?;
-    if request.given_nodes().is_some() {
+    // Steps are written for one number of nodes.
+    if request.given_nodes().is_some() || request.has_steps() {
         space.sizes.clear();
     }
     add_faults(request, tested, usual, &mut space)?;

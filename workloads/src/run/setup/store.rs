@@ -19,6 +19,10 @@ use std::time::Duration;
 pub(crate) trait StoreUnderTest: Any + Send + Sync {
     /// Number of nodes that serve clients.
     fn members(&self) -> usize;
+    /// The names of all nodes, those first.
+    fn node_names(&self) -> Vec<String> {
+        (1..=self.members()).map(|number| format!("n{number}")).collect()
+    }
     fn properties(&self) -> Properties<'_>;
     /// Sets the store, its hosts and the number of its nodes as they were chosen, and removes what it does not use.
     fn pin(&self, request: &mut Request);

@@ -12,7 +12,7 @@ impl Request {
     /// The workloads for etcd's API: those that a flag names, or else those of the workload file, or else all.
     pub(crate) fn workloads(&self) -> Result<BTreeSet<WorkloadName>, Failure> {
         let tables = self.tables(None)?.names();
-        let named = self.load.scenario.map_or(self.workload(), |scenario| scenario.workloads);
+        let named = self.built_in_scenario().map_or(self.workload(), |scenario| scenario.workloads);
         let (flag, names): (_, Vec<&str>) = match named {
             "all" if tables.is_empty() => return Ok(WorkloadName::ALL.into()),
             "all" => ("--workload-file", tables.clone()),
@@ -58,9 +58,11 @@ impl Request {
     pub(crate) fn resolve_scenario(&mut self) -> Result<(), Failure> {
         let speaks_protocol = self.store.speaks_protocol();
         let names_workloads = self.workload() != "all";
-        let Some(scenario) = self.load.scenario.take_if(|_| speaks_protocol || names_workloads) else {
+        let Some(scenario) = self.built_in_scenario() else { return Ok(()) };
+        if !speaks_protocol && !names_workloads {
             return Ok(());
-        };
+        }
+        self.load.scenario = None;
         // For programs and adapters, these names stand for one fault each.
         let family = |name| match name {
             "kill" | "pause" | "partition" => format!("{name}-*"),

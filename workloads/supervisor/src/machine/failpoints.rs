@@ -1,9 +1,13 @@
-//! Delays a server's system call, lets it fail, or kills the process instead.
+//! Delays a server's system call, holds it, lets it fail, or kills the process instead.
 
 use super::state::{Call, Machine};
 use crate::Action;
+use crate::failpoint::Match;
 use nix::libc;
 use std::io;
+
+/// A day, in ns. The harness disarms the failpoint much earlier.
+const HOLD: i64 = 24 * 3600 * 1_000_000_000;
 
 impl Machine {
     /// Applies the failpoints to a new call. Returns the error with which it fails.
@@ -16,19 +20,31 @@ impl Machine {
             else {
                 continue;
             };
-            let Some(description) = failpoint.describe(call.memory(), call.number, &call.args) else {
-                continue;
+            // The thread can show no effect of a call before it makes the next one.
+            let finished = armed.finishing.take_if(|(tid, _)| *tid == call.tid);
+            let action = if finished.is_some() { Action::HoldBefore } else { failpoint.action };
+            let description = match finished {
+                Some((_, description)) => description,
+                None => match armed.tally.observe(failpoint, call.memory(), call.number, &call.args) {
+                    Some(Match::Hit(description)) => description,
+                    Some(Match::Unaffected(line)) => {
+                        armed.hits.push(line);
+                        continue;
+                    }
+                    None => continue,
+                },
             };
-            armed.count += 1;
-            if failpoint.when.is_some_and(|when| when != armed.count) {
-                continue;
+            if !matches!(action, Action::HoldAfter) {
+                armed.hits.push(description.clone());
             }
-            armed.hits.push(description);
-            match failpoint.action {
-                Action::Delay(delay) => {
-                    call.delayed_until = call.began + delay.as_nanos() as i64;
-                    armed.delayed.insert(call.tid);
-                }
+            let mut delay = |ns: i64| {
+                call.delayed_until = call.began + ns;
+                armed.delayed.insert(call.tid);
+            };
+            match action {
+                Action::Delay(time) => delay(time.as_nanos() as i64),
+                Action::HoldBefore => delay(HOLD),
+                Action::HoldAfter => armed.finishing = Some((call.tid, description)),
                 Action::Fail => return Ok(Some(libc::EIO)),
                 Action::Kill => return self.signal(call.pid, libc::SIGKILL).map(|()| None),
             }

@@ -9,7 +9,6 @@ use nix::libc;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
@@ -85,12 +84,7 @@ impl Machine {
                 }
             }
             Request::Arm(failpoint) => {
-                self.failpoints.push(Armed {
-                    failpoint: Some(failpoint),
-                    count: 0,
-                    delayed: BTreeSet::new(),
-                    hits: Vec::new(),
-                });
+                self.failpoints.push(Armed { failpoint: Some(failpoint), ..Armed::default() });
                 return Ok(json!(self.failpoints.len() - 1));
             }
             Request::Disarm(number) => self.disarm(number),

@@ -5,6 +5,7 @@ use super::disk::Disk;
 use super::file_times::FileTimes;
 use super::net::{Interface, Network};
 use super::watchdog::Watchdog;
+use crate::failpoint::Tally;
 use crate::kernel::descriptor::Descriptor;
 use crate::kernel::ptrace;
 use crate::kernel::sys::{self, Inode, Pid, fail};
@@ -167,10 +168,13 @@ impl Timer {
     }
 }
 
+#[derive(Default)]
 pub struct Armed {
     /// `None` after it was disarmed.
     pub failpoint: Option<Failpoint>,
-    pub count: u32,
+    pub tally: Tally,
+    /// The thread that is held at its next call, and the call that was hit.
+    pub finishing: Option<(Pid, String)>,
     pub delayed: BTreeSet<Pid>,
     pub hits: Vec<String>,
 }

@@ -52,8 +52,12 @@ impl Definition for Message {
     async fn inject(scene: &mut Scene, trouble: MessageTrouble) -> Result<Option<Injection>, FaultError> {
         let drawn = draw(scene, trouble);
         // An ordinary run has few faults, and each must take effect.
-        let wider =
-            (!scene.is_rough).then(|| Rule { types: Types::All, from: None, to: None, ..drawn.clone() });
+        let wider = (!scene.is_rough).then(|| Rule {
+            types: Types::All,
+            from: None,
+            to: scene.named.first().copied(),
+            ..drawn.clone()
+        });
         let traffic = traffic(scene)?;
         for rule in [drawn].into_iter().chain(wider) {
             let name = |node: Option<NodeIndex>| node.map_or("all".to_owned(), |node| node.to_string());
@@ -81,7 +85,7 @@ impl Active for Message {
     }
 }
 
-fn traffic(scene: &Scene) -> Result<&Traffic, FaultError> {
+pub(super) fn traffic(scene: &Scene) -> Result<&Traffic, FaultError> {
     let traffic = scene.testbed.hosts().traffic();
     traffic.ok_or_else(|| FaultError::NotProved("these hosts do not see single messages".to_owned()))
 }
@@ -93,6 +97,7 @@ fn draw(scene: &mut Scene, trouble: MessageTrouble) -> Rule {
     let offset = if rng.random() { 0 } else { rng.random_range(0..nodes) };
     let node = Some(NodeIndex((scene.view.leader.map_or(0, |leader| leader.0) + offset) % nodes));
     let (from, to) = [(None, None), (None, None), (node, None), (None, node)][rng.random_range(0..4)];
+    let (from, to) = scene.named.first().map_or((from, to), |node| (None, Some(*node)));
     let types = if rng.random() {
         Types::All
     } else {

@@ -9,6 +9,7 @@ pub(super) mod custom;
 pub(super) mod delete;
 pub(super) mod disk;
 pub(super) mod file;
+pub(super) mod intercept;
 pub(super) mod kill;
 pub(super) mod lag;
 pub(super) mod lost_disk;

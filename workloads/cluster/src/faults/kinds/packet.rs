@@ -128,13 +128,14 @@ impl Definition for Packet {
     async fn inject(scene: &mut Scene, effect: Effect) -> Result<Option<Injection>, FaultError> {
         let all: Vec<NodeIndex> = scene.testbed.indexes().collect();
         let whole = scene.rng.random();
-        let nodes = match whole {
-            true => all.clone(),
-            false => {
-                // The node need not be reserved, because its process is not affected.
-                let leader = scene.view.leader.filter(|_| scene.rng.random());
-                vec![leader.or_else(|| all.choose(&mut scene.rng).copied()).unwrap_or(NodeIndex(0))]
-            }
+        let nodes = if !scene.named.is_empty() {
+            scene.named.clone()
+        } else if whole {
+            all.clone()
+        } else {
+            // The node need not be reserved, because its process is not affected.
+            let leader = scene.view.leader.filter(|_| scene.rng.random());
+            vec![leader.or_else(|| all.choose(&mut scene.rng).copied()).unwrap_or(NodeIndex(0))]
         };
         let pairs = all.iter().flat_map(|&a| all.iter().map(move |&b| Link::new(a, b)));
         let links: BTreeSet<Link> = pairs

@@ -87,19 +87,29 @@ impl Definition for Partition {
 
     async fn inject(scene: &mut Scene, shape: Shape) -> Result<Option<Injection>, FaultError> {
         let nodes = scene.testbed.nodes().len();
-        let Cut { links, groups } = match scene.named.as_slice() {
+        let cut = match scene.named.as_slice() {
             [] => shape::draw(shape, nodes, scene.view.leader, &mut scene.rng),
             named => {
                 let rest: Vec<_> = scene.testbed.indexes().filter(|node| !named.contains(node)).collect();
-                shape::split(named, &rest)
+                shape::around(shape, named, &rest, &mut scene.rng)
             }
         };
+        Partition::cut(scene, cut, shape == Shape::Flapping).await
+    }
+}
+
+impl Partition {
+    pub(in crate::faults) async fn cut(
+        scene: &Scene,
+        Cut { links, groups }: Cut,
+        flaps: bool,
+    ) -> Result<Option<Injection>, FaultError> {
         let number = scene.number;
         let act_at = std::time::Instant::now();
         let (active, proof) = start(&scene.testbed, number, links.clone()).await?;
         let named: Vec<_> = links.keys().map(Link::to_string).collect();
         let groups: Vec<_> = groups.iter().map(|group| names(group)).collect();
-        let flapping = (shape == Shape::Flapping && proof.is_ok()).then(|| flap(scene, links));
+        let flapping = (flaps && proof.is_ok()).then(|| flap(scene, links));
         let mut detail = json!({"groups": groups, "links": named});
         if !scene.named.is_empty() {
             detail["nodes"] = json!(names(&scene.named));

@@ -66,7 +66,9 @@ impl PlanFile {
     /// Replaces the plan of a phase with its results.
     pub fn carried_out(&mut self, phase: usize, summary: &Summary) {
         self.lines.retain(|line| line.phase != phase);
-        for FaultRecord { planned, result } in &summary.outcomes {
+        for FaultRecord { planned, result } in
+            summary.outcomes.iter().filter(|record| !record.planned.is_ordered)
+        {
             let outcome = serde_json::to_value(result).unwrap_or_default();
             self.lines.push(PlanLine { phase, planned: planned.clone(), outcome });
         }
@@ -138,16 +140,7 @@ mod tests {
     fn planned(number: u64, start_ms: u64) -> Planned {
         let view = Some(View { leader: Some(NodeIndex(2)), lagging: None });
         let fault = Fault::Kill(Target::Leader);
-        Planned {
-            trigger: None,
-            number,
-            fault,
-            start_ms,
-            duration_ms: 900,
-            choice: u64::MAX,
-            view,
-            nodes: Vec::new(),
-        }
+        Planned { number, view, ..Planned::new(fault, start_ms, 900, u64::MAX) }
     }
 
     #[test]

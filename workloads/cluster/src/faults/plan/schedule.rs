@@ -96,6 +96,9 @@ pub struct Planned {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trigger: Option<Trigger>,
+    /// Whether a step of a scenario has ordered it. A repetition takes it from there, and not from the plan.
+    #[serde(skip)]
+    pub(crate) is_ordered: bool,
 }
 
 impl Planned {
@@ -109,6 +112,7 @@ impl Planned {
             view: None,
             nodes: Vec::new(),
             trigger: None,
+            is_ordered: false,
         }
     }
 

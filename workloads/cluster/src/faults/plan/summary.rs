@@ -73,6 +73,16 @@ pub struct Summary {
 }
 
 impl Summary {
+    /// Adds the results of other faults of the same phase.
+    #[doc(hidden)]
+    pub fn merge(&mut self, mut other: Summary) {
+        self.outcomes.append(&mut other.outcomes);
+        self.heal_errors.append(&mut other.heal_errors);
+        self.crashes.append(&mut other.crashes);
+        self.reaches.append(&mut other.reaches);
+        self.in_force.append(&mut other.in_force);
+    }
+
     /// Number of proved faults per family.
     pub fn proved(&self) -> BTreeMap<Family, usize> {
         let mut counts = BTreeMap::new();

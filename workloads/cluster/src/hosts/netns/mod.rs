@@ -9,6 +9,7 @@
 //! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I).
 
 mod enter;
+mod forward;
 mod lab;
 mod payload;
 mod rules;
@@ -22,6 +23,8 @@ pub use enter::outer_pid;
 #[doc(hidden)]
 pub use enter::set_apart;
 pub use enter::{available, enter};
+#[doc(hidden)]
+pub use forward::Forwarding;
 pub(crate) use lab::{Clients, Lab, raise_loopback};
 pub(crate) use payload::available as payload_available;
 pub(crate) use shaper::{Shaper, available as packets_available};

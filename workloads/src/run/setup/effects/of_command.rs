@@ -18,6 +18,7 @@ pub(crate) fn check_command(request: &Request, given: &Given) -> Result<Vec<Stri
         check(of_api, request, given, request)?,
         check(STORE, request, given, request)?,
         check(HOSTS, request, given, request)?,
+        check(STEPS, request, given, request)?,
         check(OTHER_FLAGS, request, given, request)?,
     ]
     .concat())
@@ -188,6 +189,27 @@ const HOSTS: &[Rule] = &[
         .because("as in Maelstrom, Jepsen's flags for hosts and logs are only accepted"),
 ];
 
+const STEPS: &[Rule] = &[
+    Rule::impossible("--endpoints --profile")
+        .when(Request::has_steps)
+        .because("steps need one run of a store that Assay starts; leave it out"),
+    Rule::impossible("--virtual-time --time-limit --rate --rough --test-count --keep-cluster --replay")
+        .when(Request::is_driven_by_test)
+        .because("the test sets the pace of its run; leave it out, or write the steps into a file"),
+    Rule::impossible("--cluster")
+        .when(|request| {
+            request.is_driven_by_test()
+                && request.hosts.cluster == Cluster::Compose
+                && !request.store.has_system_file()
+        })
+        .because(
+            "the harness would run in a container, without the test's pipes; use --cluster netns or local",
+        ),
+    Rule::impossible("--own-client")
+        .when(|request| !request.is_driven_by_test() || !request.store.has_system_file())
+        .because("it is for `--scenario -` with a --system-file or a ready --store"),
+];
+
 const OTHER_FLAGS: &[Rule] = &[
     Rule::impossible("--keep-cluster")
         .when(|request| !chooses_hosts(request) || !request.running.endpoints.is_empty())
@@ -223,10 +245,12 @@ const OTHER_FLAGS: &[Rule] = &[
 
 const SEARCH: &[Rule] = &[
     Rule::impossible(
-        "--profile --scenario --replay --baseline --availability --nemesis-interval \
-         --test-count --keep-cluster",
+        "--profile --replay --baseline --availability --nemesis-interval --test-count --keep-cluster",
     )
     .because("a search plans and judges its own rounds; leave it out, or use `assay run`"),
+    Rule::impossible("--scenario")
+        .when(|request| !request.has_steps() || request.is_driven_by_test())
+        .because("a search plans its own rounds, or begins them with a file of steps; leave it out, or use `assay run`"),
     Rule::impossible("--dry-run --log-net-send --log-net-recv --log-stderr")
         .because("a search does not print its rounds; leave it out, or use `assay run`"),
     Rule::harmless("--must-recover").because("every round has it"),

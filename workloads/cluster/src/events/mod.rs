@@ -1,0 +1,13 @@
+//! Events of a running cluster, and the wait for one. Scenarios and `--fault-at` act at them.
+//!
+//! A message, a connection and a call to the disk do not go on until their [`Sighting`] is dropped.
+
+mod calls;
+mod kinds;
+mod logs;
+mod watch;
+
+pub use calls::{DiskCall, without_numbers};
+pub use kinds::Kinds;
+pub use logs::Logs;
+pub use watch::{Awaited, Event, Sighting, Watch};

@@ -1,0 +1,195 @@
+//! The wait for one event.
+
+use super::calls::{Calls, Tracers, describe};
+use super::{DiskCall, Kinds, Logs};
+use crate::testbed::gate::{Caught, Counts, Filter, Pattern, Point, Standstill};
+use crate::testbed::{Need, Testbed};
+use crate::{Ability, Armed, ClusterError, NodeIndex};
+use futures_util::future::select_all;
+use parking_lot::Mutex;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+const LEADER_POLL: Duration = Duration::from_millis(30);
+/// Maximum length of a quoted line, in characters.
+const QUOTE_CHARS: usize = 120;
+
+/// Something that happens at a node.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Event {
+    /// The node leads.
+    Leader,
+    /// The node sends a message to a peer, or receives one from it.
+    Message { point: Point, pattern: Pattern },
+    /// The node connects to a peer.
+    Connect { is_after: bool },
+    /// The node changes a file whose path ends with this shell pattern.
+    Disk { is_after: bool, call: DiskCall, file: Option<String> },
+    /// The node logs a line that contains this text.
+    Log(String),
+}
+
+impl Event {
+    pub fn need(&self) -> Option<Need> {
+        match self {
+            Event::Leader => Some(Need::Leader),
+            Event::Message { .. } => Some(Need::Messages),
+            Event::Connect { .. } | Event::Disk { .. } => Some(Need::Hosts(Ability::Syscalls)),
+            Event::Log(_) => None,
+        }
+    }
+}
+
+/// The `nth` such event at one of the nodes `at`, counted from 1. Calls are counted for each node apart.
+#[derive(Clone, Debug)]
+pub struct Awaited {
+    pub event: Event,
+    pub at: Vec<NodeIndex>,
+    /// The possible other ends of a message or a connection.
+    pub peers: Vec<NodeIndex>,
+    pub nth: u32,
+}
+
+impl Awaited {
+    /// The next such event at any node.
+    pub fn anywhere(event: Event, testbed: &Testbed) -> Awaited {
+        Awaited { event, at: testbed.indexes().collect(), peers: testbed.indexes().collect(), nth: 1 }
+    }
+}
+
+/// An event that has come.
+#[derive(Debug)]
+pub struct Sighting {
+    pub node: NodeIndex,
+    pub peer: Option<NodeIndex>,
+    pub text: String,
+    _standstill: Option<Standstill>,
+    tracer: Option<Armed>,
+}
+
+impl Sighting {
+    pub(crate) fn new(node: NodeIndex, text: String) -> Sighting {
+        Sighting { node, peer: None, text, _standstill: None, tracer: None }
+    }
+
+    pub(crate) fn of_line(node: NodeIndex, line: &str) -> Sighting {
+        Sighting::new(node, format!("log of {node}: {}", line.chars().take(QUOTE_CHARS).collect::<String>()))
+    }
+
+    /// Lets a held call go on, and waits until another tracer can attach.
+    pub async fn release_call(&mut self) {
+        if let Some(tracer) = self.tracer.take() {
+            // A tracer that does not end is killed when it is dropped.
+            let _ = tracer.disarm().await;
+        }
+    }
+}
+
+/// A wait that misses no message or call from [`Watch::begin`] on.
+pub struct Watch<'a> {
+    testbed: &'a Testbed,
+    awaited: Awaited,
+    messages: Option<(oneshot::Receiver<Caught>, Arc<Mutex<Counts>>)>,
+    tracers: Option<Tracers>,
+    lines: Kinds,
+}
+
+impl<'a> Watch<'a> {
+    /// # Errors
+    /// If a tracer cannot attach, or the hosts do not carry messages.
+    pub async fn begin(testbed: &'a Testbed, awaited: Awaited) -> Result<Watch<'a>, ClusterError> {
+        let Awaited { event, at, peers, nth } = &awaited;
+        let mut messages = None;
+        let mut tracers = None;
+        match event {
+            Event::Leader | Event::Log(_) => {}
+            Event::Message { point, pattern } => {
+                let traffic = testbed.hosts().traffic();
+                let traffic = traffic
+                    .ok_or_else(|| ClusterError::Spec("these hosts do not see single messages".to_owned()))?;
+                let [from, to] = if is_at_sender(*point) { [at, peers] } else { [peers, at] };
+                let filter = Filter { pattern: pattern.clone(), from: from.clone(), to: to.clone() };
+                messages = Some(traffic.gate.watch(*point, filter, *nth));
+            }
+            Event::Connect { is_after } => {
+                tracers =
+                    Some(Tracers::attach(testbed, at, Calls::Connect { peers }, *is_after, *nth).await?);
+            }
+            Event::Disk { is_after, call, file } => {
+                let calls = Calls::Disk { call: *call, file: file.as_deref() };
+                tracers = Some(Tracers::attach(testbed, at, calls, *is_after, *nth).await?);
+            }
+        }
+        Ok(Watch { testbed, awaited, messages, tracers, lines: Kinds::default() })
+    }
+
+    /// The caller must bound the time. Lines count from the position of `logs`.
+    pub async fn wait(&mut self, logs: &mut Logs) -> Sighting {
+        let testbed = self.testbed;
+        match (&self.awaited.event, &mut self.messages, &mut self.tracers) {
+            (Event::Message { point, .. }, Some((caught, _)), _) => {
+                let Ok(Caught { link, name, standstill }) = caught.await else { return pending().await };
+                let [node, peer] =
+                    if is_at_sender(*point) { [link.from, link.to] } else { [link.to, link.from] };
+                let sighting = Sighting::new(node, format!("message {name} {link}"));
+                Sighting { peer: Some(peer), _standstill: Some(standstill), ..sighting }
+            }
+            (_, _, Some(tracers)) => {
+                let (node, report, tracer) = tracers.wait().await;
+                let (call, peer) = describe(testbed, node, &report);
+                let to = peer.map(|peer| format!(" to {peer}")).unwrap_or_default();
+                Sighting {
+                    peer,
+                    tracer: Some(tracer),
+                    ..Sighting::new(node, format!("{call}{to} at {node}"))
+                }
+            }
+            (Event::Log(text), ..) => {
+                let mut remaining = self.awaited.nth;
+                loop {
+                    let (node, line) = logs.next_line().await;
+                    remaining -= u32::from(self.awaited.at.contains(&node) && line.contains(text));
+                    if remaining == 0 {
+                        return Sighting::of_line(node, &line);
+                    }
+                    self.lines.add_line(&line);
+                }
+            }
+            _ => leader(testbed, &self.awaited.at).await,
+        }
+    }
+
+    /// Returns the other events of the awaited sort. Calls have no counts.
+    pub async fn end(self) -> Kinds {
+        let mut kinds = self.lines;
+        if let Some((_, counts)) = self.messages {
+            counts.lock().iter().for_each(|(kind, count)| kinds.add(kind, *count));
+        }
+        if let Some(tracers) = self.tracers {
+            kinds.merge(tracers.detach(self.testbed).await);
+        }
+        kinds
+    }
+}
+
+fn is_at_sender(point: Point) -> bool {
+    matches!(point, Point::BeforeSend | Point::AfterSend)
+}
+
+async fn leader(testbed: &Testbed, candidates: &[NodeIndex]) -> Sighting {
+    if candidates.is_empty() {
+        return pending().await;
+    }
+    let leads = |&node: &NodeIndex| {
+        Box::pin(async move {
+            while !testbed.database().leads(node).await {
+                sleep(LEADER_POLL).await;
+            }
+            Sighting::new(node, format!("{node} leads"))
+        })
+    };
+    select_all(candidates.iter().map(leads)).await.0
+}

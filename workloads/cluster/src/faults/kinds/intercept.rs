@@ -1,0 +1,51 @@
+//! A rule of a scenario holds, drops or copies chosen messages between the nodes of a program.
+//!
+//! Proof: the number of the store's own messages that the rule has hit, by type and link.
+
+use super::message::{MessageTrouble, traffic};
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, names};
+use crate::faults::{Fault, Reach};
+use crate::testbed::gate::{Handling, Interception};
+use serde_json::json;
+use std::time::Instant;
+
+#[derive(Debug)]
+struct Intercepting;
+
+impl Handling {
+    /// The fault of the catalogue with this effect.
+    pub fn fault(self) -> Fault {
+        Fault::Message(match self {
+            Handling::Hold => MessageTrouble::Hold,
+            Handling::Drop => MessageTrouble::Drop,
+            Handling::Copy => MessageTrouble::Repeat,
+        })
+    }
+}
+
+pub(in crate::faults) fn inject(
+    scene: &Scene,
+    interception: Interception,
+) -> Result<Option<Injection>, FaultError> {
+    let filter = &interception.filter;
+    let detail = json!({"type": filter.pattern.name, "from": names(&filter.from), "to": names(&filter.to)});
+    traffic(scene)?.gate.add_rule(scene.number, interception);
+    // The end of the fault adds the hits, or marks it as one that missed.
+    let proof = Ok(json!({}));
+    Ok(Some(Injection { active: Box::new(Intercepting), detail, act_at: Instant::now(), proof }))
+}
+
+impl Active for Intercepting {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            let hits = traffic(scene)?.gate.remove_rule(scene.number);
+            let reach = match hits.values().sum::<u64>() {
+                0 => Reach::Missed("no such message was sent; `assay events` lists the types".to_owned()),
+                count => Reach::Touched(format!("it has hit {count} of the store's messages")),
+            };
+            let mut proof = json!({"messages": hits});
+            reach.add_to(&mut proof);
+            Ok(proof)
+        })
+    }
+}

@@ -1,0 +1,167 @@
+//! Operations of a workload that the steps of a scenario ask for, one by one.
+
+use crate::{Clients, Completion, Flag, Load, Process};
+use checker::history::event::{OpError, ProcessId};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use serde_json::{Map, Value};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// The processes of a load that runs beside the steps stay below this number.
+const FIRST_PROCESS: ProcessId = 500_000;
+/// Maximum number of operations that are drawn in search of a wanted one.
+const DRAWS_MAX: usize = 500;
+/// The functions that stand for `write` in a workload without [`Load::last_write`].
+const WRITES: [&str; 5] = ["write", "put", "add", "txn", "transfer"];
+
+/// A request in the words of a step.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Wanted {
+    /// `write`, `read`, `any`, or a function of the workload.
+    pub kind: String,
+    /// The scenario's own name for a key.
+    pub key: Option<String>,
+    /// The whole request, for a workload of a model.
+    pub body: Option<Map<String, Value>>,
+}
+
+impl Wanted {
+    pub(crate) fn of_kind(kind: &str) -> Wanted {
+        Wanted { kind: kind.to_owned(), ..Wanted::default() }
+    }
+}
+
+/// Why a workload has no such request, with the remedy.
+#[derive(Clone, Debug)]
+pub struct Impossible(pub String);
+
+/// An operation that begins when it is first polled.
+pub(crate) type Call = BoxFuture<'static, io::Result<Completion>>;
+
+/// The clients of any workload.
+pub trait Orders: Send + Sync {
+    /// A read without a key is a call for each object that was written. `abort` ends the calls with an unknown outcome.
+    fn calls(
+        self: Arc<Self>,
+        wanted: &Wanted,
+        node: usize,
+        deadline: Duration,
+        abort: &Flag,
+    ) -> Result<Vec<Call>, Impossible>;
+}
+
+pub(crate) struct Ordered<L: Load> {
+    clients: Arc<Clients<L>>,
+    /// A node's requests share a process as long as they can, so that the guarantees of sessions apply to them.
+    idle: Mutex<Vec<Process<L>>>,
+    processes: AtomicU64,
+    /// The drawn key that each name stands for.
+    keys: Mutex<BTreeMap<String, Option<String>>>,
+}
+
+impl<L: Load> Ordered<L> {
+    pub(crate) fn new(clients: Arc<Clients<L>>) -> Ordered<L> {
+        let processes = AtomicU64::new(clients.settings.first_process + FIRST_PROCESS);
+        Ordered { clients, idle: Mutex::default(), processes, keys: Mutex::default() }
+    }
+
+    fn operations(&self, wanted: &Wanted) -> Result<Vec<L::Op>, Impossible> {
+        let load = &self.clients.load;
+        if let Some(created) = load.create(wanted) {
+            return created.map(|op| vec![op]);
+        }
+        if wanted.body.is_some() {
+            return Err(Impossible(
+                "only a model's workload takes whole requests; name a kind, such as \"write\"".into(),
+            ));
+        }
+        let usual = match (wanted.kind.as_str(), &wanted.key) {
+            ("write", None) => load.last_write().into_iter().collect(),
+            ("read", None) => load.final_reads(),
+            _ => Vec::new(),
+        };
+        if usual.is_empty() { self.draw(wanted).map(|op| vec![op]) } else { Ok(usual) }
+    }
+
+    fn draw(&self, Wanted { kind, key, .. }: &Wanted) -> Result<L::Op, Impossible> {
+        let load = &self.clients.load;
+        let mut keys = self.keys.lock();
+        let mut functions = BTreeSet::new();
+        for _ in 0..DRAWS_MAX {
+            let op = load.next();
+            let drawn = L::invocation(&op);
+            functions.insert(drawn.f);
+            let is_kind = kind == "any" || kind == drawn.f || kind == "write" && WRITES.contains(&drawn.f);
+            if is_kind
+                && key
+                    .as_ref()
+                    .is_none_or(|name| *keys.entry(name.clone()).or_insert(drawn.key.clone()) == drawn.key)
+            {
+                return Ok(op);
+            }
+            load.on_abandoned(&op, &Completion::Fail(error("not_sent")));
+        }
+        Err(Impossible(match key {
+            Some(name) if keys.contains_key(name) => {
+                format!(
+                    "the workload draws no `{kind}` of the key `{name}` any more; raise `uses-per-key` in `load`"
+                )
+            }
+            _ => format!(
+                "the workload draws no `{kind}`, only {}",
+                functions.into_iter().collect::<Vec<_>>().join(", ")
+            ),
+        }))
+    }
+
+    fn process(&self, node: usize, deadline: Duration) -> Process<L> {
+        let mut idle = self.idle.lock();
+        match idle.iter().position(|process| process.node == node && process.deadline == deadline) {
+            Some(at) => idle.swap_remove(at),
+            None => self.clients.process(self.processes.fetch_add(1, Relaxed), node, deadline),
+        }
+    }
+
+    async fn call(
+        self: Arc<Self>,
+        op: L::Op,
+        node: usize,
+        deadline: Duration,
+        abort: Flag,
+    ) -> io::Result<Completion> {
+        let Clients { load, .. } = &*self.clients;
+        let mut process = self.process(node, deadline);
+        let invoked = self.clients.invoke(&process, &op)?;
+        let answered = abort.run_until_cancelled(load.execute(&op, &mut process.client)).await;
+        let completion = answered.clone().unwrap_or_else(|| Completion::Info(error("aborted")));
+        self.clients.complete(&mut process, &op, invoked, completion.clone())?;
+        match answered {
+            None => load.on_abandoned(&op, &completion),
+            Some(Completion::Info(_)) => {}
+            Some(Completion::Ok(..) | Completion::Fail(_)) => self.idle.lock().push(process),
+        }
+        Ok(completion)
+    }
+}
+
+impl<L: Load> Orders for Ordered<L> {
+    fn calls(
+        self: Arc<Self>,
+        wanted: &Wanted,
+        node: usize,
+        deadline: Duration,
+        abort: &Flag,
+    ) -> Result<Vec<Call>, Impossible> {
+        let call = |op| Box::pin(Arc::clone(&self).call(op, node, deadline, abort.clone())) as Call;
+        Ok(self.operations(wanted)?.into_iter().map(call).collect())
+    }
+}
+
+fn error(kind: &str) -> OpError {
+    OpError { kind: kind.to_owned(), text: String::new() }
+}

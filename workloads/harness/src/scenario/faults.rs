@@ -1,0 +1,242 @@
+//! The steps that begin and end faults.
+
+use super::director::{Applied, Director, limited};
+use super::nodes::{ALL, Nodes};
+use super::outcome::Miss;
+use super::step::{Break, Damage, Ending};
+use cluster::faults::ordered::{Aim, Order};
+use cluster::faults::{Family, Fault, Shape};
+use cluster::task::erased;
+use cluster::testbed::gate::{Filter, Handling, Interception};
+use cluster::{Block, Link, NodeIndex, ProcessState};
+use futures_util::future::join_all;
+use rand::RngExt;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The time by which a fault plans its course, if its step has no `for`.
+const USUAL_LENGTH: Duration = Duration::from_secs(5);
+const LAUNCH_POLL: Duration = Duration::from_millis(1);
+
+impl Director<'_> {
+    pub(super) async fn damage(&mut self, Break { damage, label, lasts }: &Break) -> Result<Value, Miss> {
+        self.await_launches().await?;
+        let lasts = lasts.map(|span| span.draw_time(&mut self.rng));
+        let mut fault = damage.fault(self.testbed.hosts().traffic().is_some());
+        let aims = self.aims(damage, &mut fault).await?;
+        let at = self.sighting.as_ref().map(|sighting| sighting.text.clone());
+        if fault.is_prompt() || matches!(damage, Damage::Intercept { .. }) {
+            self.stand_still();
+        } else {
+            self.let_go().await;
+        }
+        let seed = if let Damage::Fault { seed, .. } = damage { *seed } else { None };
+        let choice = seed.unwrap_or_else(|| self.rng.random());
+        let order = |aim| Order { fault, aim, lasts: lasts.unwrap_or(USUAL_LENGTH), choice, at: at.clone() };
+        let started = join_all(aims.into_iter().map(|aim| self.nemesis.start(order(aim)))).await;
+
+        let is_isolation = matches!(damage, Damage::Isolate(_));
+        let is_hold = matches!(damage, Damage::Intercept { handling: Handling::Hold | Handling::Copy, .. });
+        let mut numbers = Vec::new();
+        let mut hit = Vec::new();
+        let mut failure = None;
+        for one in started {
+            match one {
+                Ok(in_force) => {
+                    numbers.push(in_force.number());
+                    hit.extend_from_slice(&in_force.nodes);
+                    self.faults.push(Applied { in_force, label: label.clone(), is_isolation, is_hold });
+                }
+                Err(error) => failure = Some(error),
+            }
+        }
+        failure.map_or(Ok(()), Err)?;
+        label.iter().for_each(|label| self.roles.give(label, hit.clone()));
+        self.discard_unsent().await;
+        let is_new = |applied: &Applied| numbers.contains(&applied.in_force.number());
+        // Only now, so that no message slips through between the two isolations.
+        self.undo(|applied| is_isolation && applied.is_isolation && !is_new(applied)).await?;
+        if let Some(time) = lasts {
+            self.sleep(time).await?;
+            self.undo(is_new).await?;
+        }
+        Ok(json!({"nodes": hit.iter().map(|node| self.roles.name(*node)).collect::<Vec<_>>()}))
+    }
+
+    /// One aim for each fault of a step. A partition may get a more fitting name.
+    async fn aims(&mut self, damage: &Damage, fault: &mut Fault) -> Result<Vec<Aim>, Miss> {
+        let links = |from: &[NodeIndex], to: &[NodeIndex]| {
+            let pairs = from.iter().flat_map(|from| to.iter().map(|to| Link::new(*from, *to)));
+            let links: BTreeSet<Link> = pairs.filter(|link| link.from != link.to).collect();
+            if links.is_empty() {
+                Err(Miss::Unreached("there is no link between its nodes".to_owned()))
+            } else {
+                Ok(links)
+            }
+        };
+        Ok(match damage {
+            Damage::Fault { on: None, .. } => vec![Aim::Nodes(Vec::new())],
+            Damage::Fault { on: Some(nodes), .. } => {
+                let nodes = self.any_nodes(nodes).await?;
+                if matches!(fault.family(), Family::Partition | Family::Packet)
+                    || matches!(fault, Fault::Power(_))
+                {
+                    vec![Aim::Nodes(nodes)]
+                } else {
+                    // So that each node can be started by itself.
+                    nodes.into_iter().map(|node| Aim::Nodes(vec![node])).collect()
+                }
+            }
+            Damage::Isolate(nodes) => {
+                let side = self.any_nodes(nodes).await?;
+                links(
+                    &side,
+                    &self.testbed.indexes().filter(|node| !side.contains(node)).collect::<Vec<_>>(),
+                )?;
+                if side.len() > 1 {
+                    *fault = Fault::Partition(Shape::Minority);
+                }
+                vec![Aim::Nodes(side)]
+            }
+            Damage::Cut(one, other) => {
+                let one = self.any_nodes(one).await?;
+                let other = self.any_nodes(other).await?;
+                *fault = Fault::Partition(Shape::Bridge);
+                vec![Aim::Links(&links(&one, &other)? | &links(&other, &one)?, Block::Packets)]
+            }
+            Damage::Intercept { handling, pattern, from, to, limit } => {
+                let from = self.any_nodes(from).await?;
+                let to = self.any_nodes(to).await?;
+                let links = links(&from, &to)?;
+                vec![match fault {
+                    Fault::Partition(Shape::OneWay) => Aim::Links(links, Block::Payload),
+                    Fault::Partition(_) => Aim::Links(links, Block::Packets),
+                    _ => Aim::Messages(Interception {
+                        handling: *handling,
+                        filter: Filter { pattern: pattern.clone(), from, to },
+                        limit: limit.map_or(u32::MAX, |span| span.draw(&mut self.rng) as u32),
+                    }),
+                }]
+            }
+        })
+    }
+
+    /// A node that ends before it sends a message has sent no later one either.
+    async fn discard_unsent(&self) {
+        if let (Some(sighting), Some(traffic)) = (&self.sighting, self.testbed.hosts().traffic())
+            && self.is_before_send
+            && self.has_ended(sighting.node).await
+        {
+            traffic.gate.discard_from(sighting.node);
+        }
+    }
+
+    async fn has_ended(&self, node: NodeIndex) -> bool {
+        !matches!(self.testbed.state(node).await, ProcessState::Running { .. } | ProcessState::Paused { .. })
+    }
+
+    async fn ended_nodes(&self) -> Vec<NodeIndex> {
+        let mut ended = Vec::new();
+        for node in self.testbed.indexes() {
+            ended.extend(self.has_ended(node).await.then_some(node));
+        }
+        ended
+    }
+
+    pub(super) async fn end(&mut self, ending: Ending, names: &Nodes) -> Result<(), Miss> {
+        self.await_launches().await?;
+        let has_label = |applied: &Applied| {
+            names.0.iter().any(|name| name == ALL || applied.label.as_ref() == Some(name))
+        };
+        let of_nodes = names
+            .0
+            .iter()
+            .filter(|name| self.faults.iter().all(|applied| applied.label.as_ref() != Some(name)));
+        let of_nodes = Nodes(of_nodes.cloned().collect());
+        let mut nodes = Vec::new();
+        if ending != Ending::Release && !of_nodes.0.is_empty() {
+            nodes = self.any_nodes(&of_nodes).await?;
+        }
+        let ended = self.ended_nodes().await;
+        let is_chosen = |applied: &Applied| {
+            let hit = &applied.in_force.nodes;
+            let family = applied.in_force.fault().family();
+            let is_on_links =
+                matches!(family, Family::Partition | Family::Packet | Family::Message | Family::Client);
+            let is_kind = match ending {
+                Ending::Start => {
+                    !is_on_links && family != Family::Pause && hit.iter().any(|node| ended.contains(node))
+                }
+                Ending::Resume => family == Family::Pause,
+                Ending::Release => applied.is_hold,
+                Ending::Heal => true,
+            };
+            is_kind && (has_label(applied) || hit.iter().any(|node| nodes.contains(node)))
+        };
+        let chosen = self.faults.iter().filter(|applied| is_chosen(applied));
+        let numbers: Vec<u64> = chosen.map(|applied| applied.in_force.number()).collect();
+        if numbers.is_empty() && (ending != Ending::Heal || names.0 != [ALL]) {
+            return Err(Miss::Unreached(format!("{:?} has no such fault in force", names.0)));
+        }
+        self.stand_still();
+        if ending == Ending::Start {
+            for Applied { in_force, .. } in self.faults.extract_if(.., |applied| is_chosen(applied)) {
+                self.launching.extend(&in_force.nodes);
+                self.starts.spawn(erased(self.nemesis.end(in_force)));
+            }
+            return Ok(());
+        }
+        self.undo(is_chosen).await?;
+        if ending == Ending::Release && numbers.iter().all(|number| self.nemesis.has_missed(*number)) {
+            return Err(Miss::Unreached(
+                "nothing was held; `assay events` lists the types of messages".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Ends some faults at the same time, since a server may answer only when its peers run.
+    pub(super) async fn undo(&mut self, is_chosen: impl Fn(&Applied) -> bool) -> Result<(), Miss> {
+        let ended = self.ended_nodes().await;
+        let mut outcome = Ok(());
+        // A server that was killed in a pause must run again before the pause can end.
+        for is_second_pass in [false, true] {
+            let is_due = |applied: &mut Applied| {
+                let in_force = &applied.in_force;
+                let must_wait = in_force.fault().family() == Family::Pause
+                    && in_force.nodes.iter().any(|node| ended.contains(node));
+                is_chosen(applied) && must_wait == is_second_pass
+            };
+            let ends = self.faults.extract_if(.., is_due).map(|applied| self.nemesis.end(applied.in_force));
+            outcome = join_all(ends.collect::<Vec<_>>()).await.into_iter().fold(outcome, Result::and);
+        }
+        Ok(outcome?)
+    }
+
+    /// Waits until the servers of earlier `start` steps have processes.
+    pub(super) async fn await_launches(&mut self) -> Result<(), Miss> {
+        while let Some(&node) = self.launching.first() {
+            while let Some(started) = self.starts.try_join_next() {
+                started.map_err(std::io::Error::other)??;
+            }
+            if self.starts.is_empty() || !self.has_ended(node).await {
+                self.launching.remove(&node);
+            } else {
+                limited(self.stop, Duration::MAX, sleep(LAUNCH_POLL)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until these servers answer, as far as other faults allow that. Each has the store's time limit for a start.
+    pub(super) async fn await_starts(&mut self) -> Result<(), Miss> {
+        let mut outcome = Ok(());
+        while let Some(started) = self.starts.join_next().await {
+            outcome = outcome.and(started.map_err(std::io::Error::other)?);
+        }
+        self.launching.clear();
+        Ok(outcome?)
+    }
+}

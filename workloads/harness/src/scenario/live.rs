@@ -1,0 +1,75 @@
+//! The lines of a test on standard input, and the answers to them on standard output. `docs/own-tests.md` has the protocol.
+
+use super::VERSION;
+use super::fields::Mistake;
+use crate::Flag;
+use cluster::netns::Forwarding;
+use cluster::testbed::Testbed;
+use serde_json::{Value, json};
+use std::io::{self, BufRead, Read, Write};
+use std::thread;
+use tokio::sync::mpsc;
+
+const LINE_BYTES_MAX: u64 = 1 << 20;
+/// Number of lines that are read ahead.
+const BACKLOG: usize = 1024;
+
+pub(super) enum Input {
+    /// They act as one: no message travels between an event and the actions after it.
+    Steps(Vec<Value>),
+    Verdict,
+    Malformed(Mistake),
+}
+
+/// Reads lines up to the one that asks for the verdict. If the input ends before, the test has died, and `interrupt` is set.
+pub(super) fn read(interrupt: Flag) -> io::Result<mpsc::Receiver<Input>> {
+    let (sender, receiver) = mpsc::channel(BACKLOG);
+    thread::Builder::new().name("steps".to_owned()).spawn(move || {
+        let mut stdin = io::stdin().lock();
+        let mut line = Vec::new();
+        while let Ok(1..) = (&mut stdin).take(LINE_BYTES_MAX).read_until(b'\n', &mut line) {
+            let input = if line.len() as u64 == LINE_BYTES_MAX && !line.ends_with(b"\n") {
+                // An error shows again at the next line.
+                let _ = stdin.skip_until(b'\n');
+                Some(Input::Malformed(Mistake("the line is longer than 1 MiB".to_owned())))
+            } else {
+                parse(&line)
+            };
+            let is_last = matches!(input, Some(Input::Verdict));
+            if input.is_some_and(|input| sender.blocking_send(input).is_err()) || is_last {
+                return;
+            }
+            line.clear();
+        }
+        interrupt.cancel();
+    })?;
+    Ok(receiver)
+}
+
+/// `None` for an empty line.
+fn parse(line: &[u8]) -> Option<Input> {
+    let line = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii();
+    Some(match serde_json::from_slice::<Value>(line) {
+        _ if line.is_empty() => return None,
+        Ok(value) if value.get("verdict").is_some() => Input::Verdict,
+        Ok(Value::Array(steps)) => Input::Steps(steps),
+        Ok(step) => Input::Steps(vec![step]),
+        Err(error) => Input::Malformed(Mistake(format!("the line is no JSON: {error}"))),
+    })
+}
+
+/// A test that no longer reads has closed its other pipe too, which ends the run.
+pub(super) fn write(answer: &Value) {
+    let _ = writeln!(io::stdout(), "{answer}");
+}
+
+/// The first line. With `forwarding`, it has the address of each node's client port.
+pub(super) fn greeting(testbed: &Testbed, mut forwarding: Option<&mut Forwarding>) -> io::Result<Value> {
+    let mut nodes = Vec::new();
+    for node in testbed.nodes() {
+        let server = node.client_url.rsplit('/').next().and_then(|address| address.parse().ok());
+        let address = forwarding.as_mut().zip(server).map(|(forwarding, server)| forwarding.open(server));
+        nodes.push(json!({"name": node.name, "address": address.transpose()?}));
+    }
+    Ok(json!({"version": VERSION, "nodes": nodes}))
+}

@@ -1,0 +1,129 @@
+//! The words for nodes in a step, and the roles that earlier steps have given them.
+
+use cluster::NodeIndex;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) const ALL: &str = "all";
+/// One of the nodes that the other words choose, drawn from the seed.
+pub(super) const ANY: &str = "any";
+pub(super) const LEADER: &str = "leader";
+pub(super) const KEYWORDS: [&str; 3] = [ALL, ANY, LEADER];
+
+/// The nodes that a word names, or all if none does, without those after `!`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Nodes(pub(super) Vec<String>);
+
+impl Nodes {
+    /// Without their `!`.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|word| word.strip_prefix('!').unwrap_or(word))
+    }
+}
+
+/// The names that a step gives.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Binding {
+    /// For the node of the event.
+    pub(super) name: Option<String>,
+    /// For the other end of the event, if it has one, and then for the remaining members.
+    pub(super) others: Vec<String>,
+}
+
+/// The nodes of each name.
+pub(super) struct Roles {
+    own_names: Vec<String>,
+    members: usize,
+    given: BTreeMap<String, Vec<NodeIndex>>,
+}
+
+impl Roles {
+    pub(super) fn new(own_names: Vec<String>, members: usize) -> Roles {
+        Roles { own_names, members, given: BTreeMap::new() }
+    }
+
+    pub(super) fn name(&self, node: NodeIndex) -> &str {
+        &self.own_names[node.0]
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.given.clear();
+    }
+
+    pub(super) fn give(&mut self, role: &str, nodes: Vec<NodeIndex>) {
+        self.given.insert(role.to_owned(), nodes);
+    }
+
+    /// Among the remaining members, those without a role get one first.
+    pub(super) fn bind(
+        &mut self,
+        Binding { name, others }: &Binding,
+        node: NodeIndex,
+        peer: Option<NodeIndex>,
+    ) {
+        self.given.retain(|role, _| !others.contains(role));
+        name.iter().for_each(|name| self.give(name, vec![node]));
+        let rest = (0..self.members).map(NodeIndex).filter(|other| *other != node && Some(*other) != peer);
+        let has_role = |other: &NodeIndex| self.given.values().any(|nodes| nodes.contains(other));
+        let rest: BTreeSet<_> = rest.map(|other| (has_role(&other), other)).collect();
+        for (name, other) in
+            others.iter().zip(peer.into_iter().chain(rest.into_iter().map(|(_, other)| other)))
+        {
+            self.give(name, vec![other]);
+        }
+    }
+
+    /// `among` is the number of nodes that `all` stands for. A role without a node names none.
+    pub(super) fn select(
+        &self,
+        nodes: &Nodes,
+        among: usize,
+        leader: Option<NodeIndex>,
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<NodeIndex> {
+        let has_name = |node: NodeIndex, name: &str| {
+            name == ALL
+                || name == self.name(node)
+                || self.given.get(name).is_some_and(|nodes| nodes.contains(&node))
+                || name == LEADER && leader == Some(node)
+        };
+        let wanted: Vec<&String> =
+            nodes.0.iter().filter(|word| !word.starts_with('!') && *word != ANY).collect();
+        let is_chosen = |&node: &NodeIndex| {
+            (wanted.is_empty() || wanted.iter().any(|name| has_name(node, name)))
+                && !nodes.0.iter().filter_map(|word| word.strip_prefix('!')).any(|name| has_name(node, name))
+        };
+        let chosen: Vec<NodeIndex> = (0..among).map(NodeIndex).filter(is_chosen).collect();
+        if nodes.0.iter().any(|word| word == ANY) {
+            chosen.choose(rng).copied().into_iter().collect()
+        } else {
+            chosen
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::SeedableRng;
+
+    #[test]
+    fn words_choose_nodes_by_name_role_and_exclusion() {
+        let mut roles = Roles::new(["n1", "n2", "n3", "filer1"].map(String::from).to_vec(), 3);
+        roles.bind(&Binding { name: Some("a".into()), others: vec!["b".into()] }, NodeIndex(1), None);
+        roles.bind(&Binding { name: None, others: vec!["c".into()] }, NodeIndex(1), None);
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        for (words, expected) in [
+            ("a", vec![1]),
+            ("b c", vec![0, 2]),
+            ("!a", vec![0, 2, 3]),
+            ("all !leader !filer1", vec![0, 1]),
+            ("any !a !b !c", vec![3]),
+        ] {
+            let nodes = Nodes(words.split(' ').map(String::from).collect());
+            let chosen = roles.select(&nodes, 4, Some(NodeIndex(2)), &mut rng);
+            assert_eq!(chosen, expected.into_iter().map(NodeIndex).collect::<Vec<_>>(), "{words}");
+        }
+    }
+}

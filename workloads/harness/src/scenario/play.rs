@@ -1,0 +1,299 @@
+//! Executes a scenario from its first request to the end of its faults.
+
+use super::check::{Check, Vocabulary};
+use super::director::{Director, limited};
+use super::fields::Mistake;
+use super::live::{self, Input};
+use super::nodes::{Nodes, Roles};
+use super::outcome::{Miss, Played};
+use super::own_client::OwnClient;
+use super::parse::WITHIN;
+use super::step::Step;
+use super::waits::SKIPPED;
+use crate::ordered::Orders;
+use crate::{Flag, duration};
+use checker::history::recorder::Recorder;
+use cluster::events::Logs;
+use cluster::faults::ordered::Nemesis;
+use cluster::faults::{FaultSet, Sink, Summary};
+use cluster::netns::Forwarding;
+use cluster::testbed::Testbed;
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+/// Random stream of the steps.
+const STREAM: u64 = 0x0073_7465_7073;
+/// Time limit for the next line of a test.
+const IDLE_LIMIT: Duration = Duration::from_secs(600);
+/// Maximum length of a step's result in the trail, in characters, and maximum number of its lines.
+const TRAIL_CHARS: usize = 300;
+const TRAIL_LINES: usize = 10_000;
+
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    pub source: Source,
+    pub vocabulary: Vocabulary,
+    /// The faults for which the hosts are prepared.
+    pub faults: FaultSet,
+    /// Whether the load of the workload runs beside the steps.
+    pub has_load: bool,
+    /// The timeout of a request that names none.
+    pub deadline: Duration,
+    pub seed: u64,
+}
+
+#[derive(Clone, Debug)]
+pub enum Source {
+    /// Checked steps, which are executed `repeat` times. All faults end in between.
+    File { lines: Vec<Line>, repeat: u32 },
+    /// A test writes them to standard input.
+    Test,
+}
+
+#[derive(Clone, Debug)]
+pub struct Line {
+    /// In its file, from 1.
+    pub number: usize,
+    pub text: String,
+    pub step: Step,
+}
+
+/// The parts of a phase on which a scenario plays.
+pub(crate) struct Stage<'a> {
+    pub(crate) testbed: &'a Arc<Testbed>,
+    pub(crate) orders: Arc<dyn Orders>,
+    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) sink: Sink,
+    /// The numbers before belong to the faults of the plan.
+    pub(crate) first_fault: u64,
+    pub(crate) stop: &'a Flag,
+    pub(crate) interrupt: &'a Flag,
+}
+
+/// A scenario that has begun.
+struct Play<'a> {
+    scenario: &'a Scenario,
+    director: Director<'a>,
+    played: Played,
+    start: Instant,
+}
+
+impl Scenario {
+    /// `on_served` is called before the first step, when each member has had its time to serve a request.
+    pub(crate) async fn play(&self, stage: Stage<'_>, on_served: impl FnOnce()) -> (Played, Summary) {
+        let Stage { testbed, orders, recorder, sink, first_fault, stop, interrupt } = stage;
+        let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
+        rng.set_stream(STREAM);
+        let director = Director {
+            testbed,
+            stop,
+            rng,
+            roles: Roles::new(
+                testbed.nodes().iter().map(|node| node.name.clone()).collect(),
+                testbed.members(),
+            ),
+            logs: Logs::open(testbed),
+            sighting: None,
+            is_before_send: false,
+            standstill: None,
+            disk_calls: Default::default(),
+            nemesis: Arc::new(Nemesis::new(testbed, sink, self.faults.clone(), first_fault).await),
+            faults: Vec::new(),
+            starts: JoinSet::new(),
+            launching: Default::default(),
+            orders,
+            deadline: self.deadline,
+            open: JoinSet::new(),
+            answers: Vec::new(),
+            aborts: (0..testbed.members()).map(|_| stop.child_token()).collect(),
+            own_client: OwnClient::new(recorder),
+        };
+        let mut play = Play { scenario: self, director, played: Played::default(), start: Instant::now() };
+        if !self.vocabulary.has_own_client {
+            let limit = WITHIN.max(testbed.database().limits().start);
+            if let Err(miss) = play.director.open_with_requests(limit).await {
+                play.played.add_miss("the first step", miss);
+            }
+            on_served();
+        }
+        match &self.source {
+            Source::File { lines, repeat } => play.file(lines, *repeat).await,
+            Source::Test => {
+                if let Err(miss) = play.test(interrupt).await {
+                    play.played.add_miss("the end of the test", miss);
+                }
+            }
+        }
+        play.tidy_up().await;
+        if self.vocabulary.has_own_client {
+            match play.director.own_client.finish() {
+                Ok(lack) => play.played.doubts.extend(lack),
+                Err(miss) => play.played.add_miss("the end of the test", miss),
+            }
+        }
+        let summary = play.director.nemesis.finish().await;
+        (Played { disk_calls: play.director.disk_calls, ..play.played }, summary)
+    }
+}
+
+impl Play<'_> {
+    async fn file(&mut self, lines: &[Line], repeat: u32) {
+        for turn in 0..repeat {
+            if turn > 0 {
+                self.tidy_up().await;
+                self.director.roles.clear();
+            }
+            for Line { number, text, step } in lines {
+                if !self.played.is_complete() {
+                    return;
+                }
+                self.perform(&format!("line {number}, {text},"), step).await;
+            }
+        }
+    }
+
+    async fn test(&mut self, interrupt: &Flag) -> Result<(), Miss> {
+        let vocabulary = &self.scenario.vocabulary;
+        let mut forwarding = vocabulary.has_own_client.then(Forwarding::default);
+        let mut inputs = live::read(interrupt.clone())?;
+        live::write(&live::greeting(self.director.testbed, forwarding.as_mut())?);
+        let mut check = Check::new(vocabulary);
+        loop {
+            let steps = match limited(self.director.stop, IDLE_LIMIT, inputs.recv()).await?.flatten() {
+                Some(Input::Verdict) => return Ok(()),
+                Some(Input::Steps(values)) => self.checked(values, &mut check),
+                Some(Input::Malformed(mistake)) => Err(mistake),
+                None => {
+                    let limit = duration::format(IDLE_LIMIT);
+                    return Err(Miss::Unreached(format!(
+                        "the test has ended, or has sent no line for {limit}"
+                    )));
+                }
+            };
+            let mut answer = json!({"ok": true});
+            match steps {
+                Err(Mistake(error)) => answer = json!({"ok": false, "error": error}),
+                Ok(steps) => {
+                    for (text, step) in steps {
+                        let Value::Object(fields) =
+                            self.perform(&format!("the step {text:.200}"), &step).await
+                        else {
+                            continue;
+                        };
+                        answer.as_object_mut().expect("it is an object").extend(fields);
+                        if answer["ok"] == false {
+                            break;
+                        }
+                    }
+                }
+            }
+            self.director.let_go().await;
+            // The test's own client would otherwise meet a server that is still starting.
+            if let Err(miss) = self.director.await_starts().await {
+                answer = self.note_miss("the start of a node", miss);
+            }
+            live::write(&answer);
+        }
+    }
+
+    /// A line with a mistake has no effect, also not on the names that later lines may use.
+    fn checked(&self, values: Vec<Value>, check: &mut Check<'_>) -> Result<Vec<(String, Step)>, Mistake> {
+        let mut trial = check.clone();
+        let mut steps = Vec::new();
+        for value in values {
+            let text = value.to_string();
+            let step = Step::parse(value)?;
+            trial.step(&step)?;
+            steps.push((text, step));
+        }
+        let has_disks = self.scenario.faults.iter().any(|fault| fault.needs_disks());
+        if let Some(fault) = trial.faults.iter().find(|fault| fault.needs_disks() && !has_disks) {
+            return Err(Mistake(format!(
+                "{fault} needs disks, which are made at the start; add --faults {fault}"
+            )));
+        }
+        *check = trial;
+        Ok(steps)
+    }
+
+    /// Returns the fields of the answer to a test.
+    async fn perform(&mut self, place: &str, step: &Step) -> Value {
+        let had_faults = !self.director.faults.is_empty();
+        let result = self.dispatch(step).await;
+        if had_faults || matches!(step, Step::Break(_)) {
+            self.director.own_client.on_fault();
+        }
+        self.played.steps += u64::from(result.is_ok());
+        let answer = result.unwrap_or_else(|miss| self.note_miss(place, miss));
+        if answer.get(SKIPPED).is_some() {
+            self.played.skipped.insert(format!("{place} whose event did not come"));
+        }
+        if self.played.trail.len() < TRAIL_LINES {
+            let seconds = self.start.elapsed().as_secs_f64();
+            let shown = if answer == json!({}) { "done".to_owned() } else { answer.to_string() };
+            self.played
+                .trail
+                .push(format!("{seconds:8.3} s  {} -> {shown:.TRAIL_CHARS$}", place.trim_end_matches(',')));
+        }
+        answer
+    }
+
+    fn note_miss(&mut self, place: &str, miss: Miss) -> Value {
+        let (Miss::Unreached(why) | Miss::Violated(why)) = &miss;
+        let answer = json!({"ok": false, "error": why});
+        self.played.add_miss(place, miss);
+        answer
+    }
+
+    async fn dispatch(&mut self, step: &Step) -> Result<Value, Miss> {
+        let director = &mut self.director;
+        match step {
+            Step::Await(step) => return director.await_event(step).await,
+            Step::Answer { at, demand, binding, within } => {
+                return director.await_answer(at, demand.as_ref(), binding, *within).await;
+            }
+            Step::Sleep(span) => {
+                let time = span.draw_time(&mut director.rng);
+                director.sleep(time).await?;
+            }
+            Step::Watch(span) => {
+                let time = span.draw_time(&mut director.rng);
+                return director.watch(time).await;
+            }
+            Step::Break(step) => return director.damage(step).await,
+            Step::End(ending, names) => director.end(*ending, names).await?,
+            Step::Request(step) => return director.request(step).await,
+            Step::Abort(nodes) => director.abort(nodes).await?,
+            Step::Run { command, on, demand, within } => {
+                return director.run(command, on, demand, *within).await;
+            }
+            Step::Invoke { f, key, value, to } => {
+                let mut node = None;
+                if let Some(name) = to {
+                    node = director.any_nodes(&Nodes(vec![name.clone()])).await?.pop();
+                }
+                let node = node.map(|node| director.roles.name(node));
+                return Ok(json!({"id": director.own_client.invoke(f, key.as_deref(), value, node)?}));
+            }
+            Step::Complete { id, completion } => director.own_client.complete(*id, completion.clone())?,
+        }
+        Ok(json!({}))
+    }
+
+    /// Ends all faults and open requests. The summary of the nemesis has the faults that could not be undone.
+    async fn tidy_up(&mut self) {
+        let director = &mut self.director;
+        director.let_go().await;
+        let _ = director.await_launches().await;
+        let _ = director.undo(|_| true).await;
+        let _ = director.await_starts().await;
+        if let Err(miss) = director.await_open().await {
+            self.played.add_miss("the end of the steps", miss);
+        }
+    }
+}

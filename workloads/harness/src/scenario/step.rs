@@ -1,0 +1,133 @@
+//! The steps of a scenario.
+
+use super::demand::Demand;
+use super::fields::Span;
+use super::nodes::{Binding, Nodes};
+use crate::{Completion, Wanted};
+use cluster::events::Event;
+use cluster::faults::{Fault, Shape};
+use cluster::testbed::gate::{Handling, Pattern};
+use serde_json::Value;
+use std::time::Duration;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Step {
+    Await(Await),
+    /// Waits for an answer to a request that was left open.
+    Answer {
+        at: Nodes,
+        demand: Option<Demand>,
+        binding: Binding,
+        within: Duration,
+    },
+    Sleep(Span),
+    /// Sleeps, and lists the events meanwhile.
+    Watch(Span),
+    Break(Break),
+    /// Ends the faults with these labels, or on these nodes.
+    End(Ending, Nodes),
+    Request(Request),
+    /// The clients give up their open requests to these nodes.
+    Abort(Nodes),
+    Run {
+        command: String,
+        on: Nodes,
+        demand: Demand,
+        within: Duration,
+    },
+    /// The test's own client begins an operation.
+    Invoke {
+        f: String,
+        key: Option<String>,
+        value: Value,
+        to: Option<String>,
+    },
+    Complete {
+        id: u64,
+        completion: Completion,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Await {
+    pub(super) event: Event,
+    /// `None` for all nodes. For a leader, that is without those that are stopped or cut off.
+    pub(super) at: Option<Nodes>,
+    pub(super) peers: Nodes,
+    pub(super) nth: Span,
+    pub(super) binding: Binding,
+    pub(super) within: Duration,
+    /// Whether the scenario goes on if the event does not come.
+    pub(super) is_optional: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Break {
+    pub(super) damage: Damage,
+    pub(super) label: Option<String>,
+    /// If it is set, the step waits for this time, and then ends its faults.
+    pub(super) lasts: Option<Span>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Damage {
+    /// Without nodes, the fault chooses them. The seed decides its parameters.
+    Fault { fault: Fault, on: Option<Nodes>, seed: Option<u64> },
+    /// Separates these nodes from all others, in place of the isolation before.
+    Isolate(Nodes),
+    /// Cuts the links between two sets of nodes, in both directions.
+    Cut(Nodes, Nodes),
+    /// Affects single messages, or all bytes of the links if the hosts do not see messages.
+    Intercept { handling: Handling, pattern: Pattern, from: Nodes, to: Nodes, limit: Option<Span> },
+}
+
+impl Damage {
+    /// The fault of the catalogue that has the same needs.
+    pub(super) fn fault(&self, has_messages: bool) -> Fault {
+        match self {
+            Damage::Fault { fault, .. } => *fault,
+            Damage::Isolate(_) | Damage::Cut(..) => Fault::Partition(Shape::One),
+            Damage::Intercept { handling, pattern, limit, .. } => {
+                let is_on_bytes = !has_messages && *pattern == Pattern::default() && limit.is_none();
+                match handling {
+                    Handling::Hold if is_on_bytes => Fault::Partition(Shape::OneWay),
+                    Handling::Drop if is_on_bytes => Fault::Partition(Shape::OneWayPackets),
+                    Handling::Hold | Handling::Drop | Handling::Copy => handling.fault(),
+                }
+            }
+        }
+    }
+}
+
+/// The faults that a step ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// Those that have ended a server. The next event may fall into its start.
+    Start,
+    Resume,
+    /// Those of `hold` and `copy`.
+    Release,
+    Heal,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Request {
+    pub(super) wanted: Wanted,
+    pub(super) to: Nodes,
+    pub(super) count: Span,
+    pub(super) pace: Pace,
+    pub(super) demand: Option<Demand>,
+    /// `None` for that of the run.
+    pub(super) deadline: Option<Duration>,
+    /// Time limit for the tries of `until`.
+    pub(super) within: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pace {
+    InTurn,
+    /// All at once, and the step waits for the answers.
+    Burst,
+    /// All at once, and the scenario goes on.
+    Open,
+}

@@ -1,0 +1,117 @@
+//! The events of a store that steps can wait for: types of messages, lines of logs, and calls to the disk.
+
+use crate::cluster::events::Kinds;
+use crate::cluster::without_colours;
+use crate::report::{self, cut};
+use crate::request::{Faults, Output, Request, ScenarioName, Series};
+use crate::run::runner::DISK_CALLS;
+use checker::render::visible;
+use serde_json::{Value, json};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+
+/// Shows the store at work, while a node catches up, and while all nodes recover and elect a leader.
+const TOUR: &str = r#"rate = 50
+steps = [
+  { watch = "2s" },
+  { kill = "any", as = "down" },
+  { watch = "3s" },
+  { start = "down" },
+  { watch = "3s" },
+  { kill = "all" },
+  { start = "all" },
+  { watch = "5s" },
+]
+"#;
+const LINE_CHARS: usize = 200;
+
+#[derive(Default)]
+pub(crate) struct Events {
+    messages: Kinds,
+    log_lines: Kinds,
+    disk_calls: Kinds,
+}
+
+impl Request {
+    /// A short run of the same store that records its events.
+    pub(crate) fn of_tour(&self) -> Request {
+        self.with(|tour| {
+            tour.load.scenario = Some(ScenarioName::File("tour".into()));
+            tour.load.scenario_text = Some(TOUR.to_owned());
+            tour.load.workload = self
+                .load
+                .workload
+                .as_ref()
+                .and_then(|names| names.split([',', '+']).next())
+                .map(str::to_owned);
+            tour.load.time_limit = None;
+            tour.faults = Faults::default();
+            tour.replay = None;
+            tour.series = Series::default();
+            tour.output = Output::default();
+        })
+    }
+}
+
+impl Events {
+    /// Adds those that the folder of a run has.
+    pub(crate) fn add_run(&mut self, run: &Path) {
+        let nodes = report::read(run).map(|results| results.nodes).unwrap_or_default();
+        let is_node = |name: &String| nodes.iter().any(|node| node.name == *name);
+        let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
+        for entry in journal.iter().filter(|entry| is_node(&entry.from) && is_node(&entry.to)) {
+            let Value::Object(mut body) = entry.message["body"].clone() else { continue };
+            let Some(Value::String(name)) = body.remove("type") else { continue };
+            self.messages.add_example(name.clone(), &format!("{name}  {}", Value::from(body)), 1);
+        }
+        for log in nodes.iter().filter_map(|node| File::open(run.join(node.log.as_ref()?)).ok()) {
+            for line in BufReader::new(log).split(b'\n').map_while(Result::ok) {
+                let line = String::from_utf8_lossy(&line);
+                if !line.starts_with("--- ") && !line.trim().is_empty() {
+                    self.log_lines.add_line(&without_colours(&line));
+                }
+            }
+        }
+        fs::read_to_string(run.join(DISK_CALLS))
+            .unwrap_or_default()
+            .lines()
+            .for_each(|call| self.disk_calls.add(call, 0));
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let mut text = String::new();
+        for (heading, kinds, absence) in [
+            (
+                r#"messages, for { before = "send", type = TYPE }"#,
+                &self.messages,
+                "only a --program shows its messages",
+            ),
+            (r#"lines of logs, for { wait = "log", text = PART }"#, &self.log_lines, "the nodes wrote none"),
+            (
+                "calls to the disk, for { before = CALL, file = FILE }",
+                &self.disk_calls,
+                "no process of this machine changed its data folder",
+            ),
+        ] {
+            text += &format!("\n{heading}\n");
+            let examples = kinds.examples();
+            if examples.is_empty() {
+                text += &format!("  none: {absence}\n");
+            }
+            for (example, count) in examples {
+                let count = if count == 0 { String::new() } else { count.to_string() };
+                text += &format!("{count:>7}  {}\n", cut(&visible(example), LINE_CHARS));
+            }
+        }
+        text
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        let list = |kinds: &Kinds| {
+            let entry = |(example, count): (&str, u64)| json!({"example": example, "count": (count > 0).then_some(count)});
+            kinds.examples().into_iter().map(entry).collect::<Value>()
+        };
+        json!({"messages": list(&self.messages), "log_lines": list(&self.log_lines), "disk_calls": list(&self.disk_calls)})
+    }
+}

@@ -1,0 +1,68 @@
+//! The values of `--scenario`.
+
+use super::Request;
+use crate::scenario::Scenario;
+use std::convert::Infallible;
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+/// A scenario by its name, or the source of its steps.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum ScenarioName {
+    /// A combination of workloads and faults of `assay list`.
+    BuiltIn(Scenario),
+    /// A file of steps, a folder of such files, or the name of a ready store's own file.
+    File(PathBuf),
+    /// A test writes steps to standard input.
+    Test,
+}
+
+impl FromStr for ScenarioName {
+    type Err = Infallible;
+
+    fn from_str(text: &str) -> Result<ScenarioName, Infallible> {
+        Ok(match text.parse() {
+            Ok(scenario) => ScenarioName::BuiltIn(scenario),
+            Err(_) if text == "-" => ScenarioName::Test,
+            Err(_) => ScenarioName::File(text.into()),
+        })
+    }
+}
+
+impl fmt::Display for ScenarioName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ScenarioName::BuiltIn(scenario) => f.write_str(scenario.name),
+            ScenarioName::File(path) => path.display().fmt(f),
+            ScenarioName::Test => f.write_str("-"),
+        }
+    }
+}
+
+impl Request {
+    pub(crate) fn built_in_scenario(&self) -> Option<Scenario> {
+        match self.load.scenario {
+            Some(ScenarioName::BuiltIn(scenario)) => Some(scenario),
+            Some(ScenarioName::File(_) | ScenarioName::Test) | None => None,
+        }
+    }
+
+    /// Whether the run begins with steps, from a file or a test.
+    pub(crate) fn has_steps(&self) -> bool {
+        self.load.scenario.is_some() && self.built_in_scenario().is_none()
+    }
+
+    pub(crate) fn is_driven_by_test(&self) -> bool {
+        self.load.scenario == Some(ScenarioName::Test)
+    }
+
+    /// The same without the steps of its scenario.
+    pub(crate) fn remove_steps(&mut self) {
+        if self.has_steps() {
+            self.load.scenario = None;
+            self.load.scenario_text = None;
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! The steps of a run's scenario, and their part in its folder and its verdict.
+
+use crate::report::{Anomaly, Check, Conclusion};
+use checker::render::visible;
+use harness::scenario::{Played, Scenario};
+use std::path::Path;
+use std::{fs, io};
+
+pub(super) const CHECK: &str = "scenario";
+/// The name of the scenario in the folder of a run or a finding.
+pub(crate) const SCENARIO: &str = "scenario.toml";
+/// A line for each step, with its time and its result.
+const TRAIL: &str = "steps.txt";
+/// A line for each kind of call that `watch` steps have seen.
+pub(crate) const DISK_CALLS: &str = "disk-calls.txt";
+
+#[derive(Clone, Debug)]
+pub(crate) struct Steps {
+    pub steps: Scenario,
+    /// `None` for those of a test.
+    pub text: Option<String>,
+}
+
+impl Steps {
+    pub(super) fn write(&self, played: &Played, out: &Path) -> io::Result<()> {
+        let lines =
+            |all: Vec<&str>| all.into_iter().map(|line| format!("{}\n", visible(line))).collect::<String>();
+        fs::write(out.join(TRAIL), lines(played.trail.iter().map(String::as_str).collect()))?;
+        let calls = played.disk_calls.examples();
+        if !calls.is_empty() {
+            fs::write(out.join(DISK_CALLS), lines(calls.into_iter().map(|(call, _)| call).collect()))?;
+        }
+        self.text.iter().try_for_each(|text| fs::write(out.join(SCENARIO), text))
+    }
+}
+
+/// Whether every step was reached, and every `assert` held.
+pub(super) fn check(played: &Played) -> Check {
+    let anomaly = |sentence: &String| Anomaly {
+        kind: "failed-assert".into(),
+        sentence: sentence.clone(),
+        ..Anomaly::default()
+    };
+    let verdict = match played {
+        Played { violations, .. } if !violations.is_empty() => Conclusion::Anomaly,
+        Played { doubts, .. } if !doubts.is_empty() => Conclusion::Unknown,
+        Played { .. } => Conclusion::Valid,
+    };
+    Check {
+        name: CHECK.into(),
+        verdict,
+        reasons: played.doubts.clone(),
+        anomalies: played.violations.iter().map(anomaly).collect(),
+        counts: [("steps".to_owned(), played.steps)].into(),
+        ..Check::default()
+    }
+}

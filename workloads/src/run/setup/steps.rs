@@ -1,0 +1,154 @@
+//! Gives a run the steps of its scenario, and the settings that they ask for.
+
+use super::effects::check_command;
+use super::scenario_file::{ScenarioFile, mistake_at};
+use super::store::StoreUnderTest;
+use crate::catalogue::Entry;
+use crate::cluster::faults::{Fault, FaultSet, Shape};
+use crate::cluster::testbed::Need;
+use crate::failure::Failure;
+use crate::request::{Flag, Given, Request, ScenarioName, flags_of};
+use checker::text_file;
+use harness::scenario::{Check, Mistake, Scenario, Source, Vocabulary};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The least timeout of a request of a step. Such a request often has to outlast an election.
+const DEADLINE_MIN: Duration = Duration::from_secs(5);
+/// The workload of a store that names none.
+const WORKLOAD: &str = "lin-kv";
+
+impl Request {
+    /// The folder of `--scenario`, if it names one.
+    pub(crate) fn suite(&self) -> Option<&Path> {
+        match &self.load.scenario {
+            Some(ScenarioName::File(path)) if self.load.scenario_text.is_none() && path.is_dir() => {
+                Some(path)
+            }
+            _ => None,
+        }
+    }
+
+    /// Reads the file of the scenario, and takes those of its settings that the request lacks.
+    pub(super) fn resolve_steps(&mut self) -> Result<(), Failure> {
+        if let Some(ScenarioName::File(path)) = &self.load.scenario
+            && self.load.scenario_text.is_none()
+        {
+            self.load.scenario_text = Some(read(path, self.store.ready_store())?);
+        }
+        if let Some((name, file)) = self.scenario_file()? {
+            self.inherit(file.flags).map_err(|failure| Failure::Usage(format!("{name}: {failure}")))?;
+        }
+        if self.has_steps() && self.workload() == "all" && self.workload_of_model()?.is_none() {
+            let system = self.store.read_system_file()?.map(|(file, _)| file);
+            let listed = self.tables(system.as_ref())?.names();
+            let first = if listed.contains(&WORKLOAD) { None } else { listed.first() };
+            self.load.workload = Some(first.unwrap_or(&WORKLOAD).to_string());
+        }
+        if self.has_steps() && self.workload().contains([',', '+']) {
+            return Err(Failure::Usage(
+                "--workload: the steps of a scenario have one workload; name only that".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
+    fn scenario_file(&self) -> Result<Option<(String, ScenarioFile)>, Failure> {
+        let Some((name, text)) = self.load.scenario.as_ref().zip(self.load.scenario_text.as_ref()) else {
+            return Ok(None);
+        };
+        let name = name.to_string();
+        let file = ScenarioFile::parse(&name, text)?;
+        Ok(Some((name, file)))
+    }
+
+    fn inherit(&mut self, mut flags: Vec<Flag>) -> Result<(), Failure> {
+        let variable = |flag: &Flag| Some(flag.value.as_ref()?.split_once('=')?.0.to_owned());
+        let own = flags_of(self);
+        flags.retain(|flag| {
+            !own.iter().any(|other| {
+                other.name == flag.name && (flag.name != "env" || variable(other) == variable(flag))
+            })
+        });
+        if flags.is_empty() {
+            return Ok(());
+        }
+        let given = Given::of_flags(&flags);
+        let words = self.command().into_iter().chain(flags.into_iter().flat_map(Flag::words));
+        *self = Request { series: self.series.clone(), ..Request::of_command(&words.collect::<Vec<_>>())? };
+        check_command(self, &given).map(drop)
+    }
+
+    /// Lets a run end with its steps, unless it names faults or a time for a load after them.
+    pub(crate) fn end_with_steps(&mut self) {
+        if !self.has_steps() {
+            return;
+        }
+        if self.faults.names.get_or_insert_with(|| "none".to_owned()) == "none" || self.is_driven_by_test() {
+            self.load.time_limit.get_or_insert(Duration::ZERO);
+        }
+    }
+
+    /// The steps, checked against the store; `None` if the run has none. A test may use the faults `named`.
+    pub(crate) fn steps(
+        &self,
+        tested: &Arc<dyn StoreUnderTest>,
+        named: &FaultSet,
+        seed: u64,
+    ) -> Result<Option<Scenario>, Failure> {
+        if !self.has_steps() {
+            return Ok(None);
+        }
+        let store = Arc::clone(tested);
+        let vocabulary = Vocabulary {
+            nodes: tested.node_names(),
+            members: tested.members(),
+            lack: Arc::new(move |need| store.lack(need).map(|lack| lack.text)),
+            has_own_client: self.store.own_client,
+        };
+        let deadline = self.deadline().max(DEADLINE_MIN);
+        let Some((name, file)) = self.scenario_file()? else {
+            let can_cut = tested.lack(Need::Links).is_none();
+            let faults = named.iter().chain(can_cut.then_some(Fault::Partition(Shape::One))).collect();
+            return Ok(Some(Scenario {
+                source: Source::Test,
+                vocabulary,
+                faults,
+                has_load: false,
+                deadline,
+                seed,
+            }));
+        };
+        let mut check = Check::new(&vocabulary);
+        for line in &file.lines {
+            check.step(&line.step).map_err(|why: Mistake| mistake_at(&name, line.number, &why))?;
+        }
+        let faults = check.faults;
+        let has_load = file.has_load();
+        let source = Source::File { lines: file.lines, repeat: file.repeat };
+        Ok(Some(Scenario { source, vocabulary, faults, has_load, deadline, seed }))
+    }
+}
+
+fn read(path: &Path, store: Option<&Entry>) -> Result<String, Failure> {
+    let built_in: Vec<_> = store.into_iter().flat_map(Entry::scenarios).collect();
+    match text_file::read_configuration(path) {
+        // A carriage return would become a part of the commands.
+        Ok(text) => Ok(text.replace("\r\n", "\n")),
+        Err(_) if path.is_dir() => Err(Failure::Usage(format!(
+            "--scenario {}: only `assay run` takes a folder; name a file",
+            path.display()
+        ))),
+        Err(error) => {
+            let own = built_in.iter().find(|(name, _)| path == Path::new(name));
+            own.map(|(_, text)| (*text).to_owned()).ok_or_else(|| {
+                let names: String = built_in.iter().map(|(name, _)| format!(", `{name}`")).collect();
+                Failure::Usage(format!(
+                    "--scenario: there is no scenario `{}`: {error}; name a file of steps{names}, or a scenario of `assay list`",
+                    path.display()
+                ))
+            })
+        }
+    }
+}
