@@ -4,6 +4,8 @@ import json
 import os
 import sys
 import time
+from contextlib import closing
+from http.client import HTTPConnection
 from typing import Any
 
 from botocore.config import Config
@@ -107,6 +109,14 @@ def takes_writes() -> bool:
     return True
 
 
+def break_off_put(key: str, content_type: str) -> None:
+    url = s3.generate_presigned_url("put_object", {"Bucket": BUCKET, "Key": key, "ContentType": content_type})
+    with closing(HTTPConnection(os.environ["IP"], int(os.environ["PORT"]), timeout=10)) as connection:
+        connection.request("PUT", url, headers={"Content-Length": "5", "Content-Type": content_type, "Expect": "100-continue"})
+        if b"100 Continue" not in (answer := connection.sock.recv(1000)):
+            sys.exit(f"the server did not ask for the body: {answer!r}")
+
+
 if sys.argv[1:] == ["create"]:
     print(s3.create_bucket(Bucket=BUCKET)["ResponseMetadata"]["HTTPHeaders"].get("server", ""))
     if os.environ["VERSIONING"]:
@@ -114,6 +124,9 @@ if sys.argv[1:] == ["create"]:
     # The time limit of `setup` ends the loop.
     while not takes_writes():
         time.sleep(0.5)
+elif sys.argv[1:2] == ["break-off-puts"]:
+    for entry in list_all("list_objects_v2", "Contents"):
+        break_off_put(entry["Key"], sys.argv[2])
 elif sys.argv[1:] == ["remove"]:
     for version in list_all("list_object_versions", "Versions") + list_all("list_object_versions", "DeleteMarkers"):
         s3.delete_object(Bucket=BUCKET, Key=version["Key"], VersionId=version["VersionId"])

@@ -31,9 +31,10 @@ macro_rules! files {
 }
 
 stores! {
-    "consul";
+    "consul": "stale-mode.scenario.toml";
     "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_shifted_answers.go"
-        "confirm_shifted_answers.sh" "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go";
+        "confirm_shifted_answers.sh" "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go"
+        "exec-twice.scenario.toml" "stale-segments.scenario.toml";
     "galera": "schema.sql" "start.sh";
     "garage": "layout.py" "prepare.sh" "s3.py";
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
@@ -45,20 +46,27 @@ stores! {
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
     "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py";
-    "nomad": "confirm_locks.py";
+    "nomad": "confirm_locks.py"
+        "endless-lock.scenario.toml" "forgotten-ttl.scenario.toml"
+        "late-release.scenario.toml" "stale-mode.scenario.toml";
     "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
     "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
     "postgresql": "schema.sql";
     "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
         "confirm_leader_changed.py" "confirm_stuck_follower.py" "confirm_truncated_without_conflict.py"
-        "server.py";
+        "server.py"
+        "commit-in-snapshot.scenario.toml" "journal-cleared.scenario.toml"
+        "leader-changed.scenario.toml" "stuck-follower.scenario.toml";
     "rabbitmq": "holds.sh";
     "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
-    "redis": "torn-multi.sh";
+    "redis": "torn-multi.sh"
+        "sync-every-second.scenario.toml";
     "redis-cluster";
-    "redis-sentinel";
-    "seaweedfs": "confirm_emptied_object.py" "confirm_false_404.py" "local_cluster.py" "start.sh";
-    "zookeeper": "java.sh";
+    "redis-sentinel": "empty-primary.scenario.toml" "split-brain.scenario.toml";
+    "seaweedfs": "confirm_emptied_object.py" "confirm_false_404.py" "local_cluster.py" "start.sh"
+        "emptied-object.scenario.toml" "false-404.scenario.toml";
+    "zookeeper": "java.sh"
+        "local-read.scenario.toml";
 }
 
 impl Entry {

@@ -152,7 +152,7 @@ impl Play<'_> {
                 if !self.played.is_complete() {
                     return;
                 }
-                self.perform(&format!("line {number}, {text},"), step).await;
+                self.perform(&format!("line {number}, {},", shortened(text)), step).await;
             }
         }
     }
@@ -181,7 +181,7 @@ impl Play<'_> {
                 Ok(steps) => {
                     for (text, step) in steps {
                         let Value::Object(fields) =
-                            self.perform(&format!("the step {text:.200}"), &step).await
+                            self.perform(&format!("the step {}", shortened(&text)), &step).await
                         else {
                             continue;
                         };
@@ -296,4 +296,9 @@ impl Play<'_> {
             self.played.add_miss("the end of the steps", miss);
         }
     }
+}
+
+fn shortened(step: &str) -> String {
+    const CHARS_MAX: usize = 120;
+    format!("{step:.CHARS_MAX$}{}", if step.chars().count() > CHARS_MAX { "..." } else { "" })
 }

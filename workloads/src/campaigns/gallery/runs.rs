@@ -59,7 +59,11 @@ impl Case {
             release: variant.label(&variant.release),
             control,
             workload: variant.request.load.workload.clone().unwrap_or_default(),
-            faults: variant.request.faults.names.clone().unwrap_or_default(),
+            faults: if variant.request.has_steps() {
+                "scenario".to_owned()
+            } else {
+                variant.request.faults.names.clone().unwrap_or_default()
+            },
             ..Row::default()
         }
     }

@@ -4,6 +4,7 @@ use super::growth::{FirstTimes, Step};
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};
+use crate::run::runner::SCENARIO;
 use crate::words::counted;
 use crate::words::quote;
 use checker::render::visible;
@@ -202,6 +203,10 @@ impl Finding {
                     tr { th { "replay" } td { (visible(note)) @if let Some(exact) = &self.exact { "; see " (link(out, exact)) } } }
                 }
                 tr { th { "repeat" } td { code { (visible(&replay)) } } }
+                @if let Some(tried) = self.scenario {
+                    @let file = Path::new(".").join(&self.first).join(SCENARIO);
+                    tr { th { "scenario" } td { a href=(file.display()) { (SCENARIO) } ", which " (tried.sentence()) } }
+                }
             }
             @if !witness.is_empty() { pre { (cut(&witness, WITNESS_CHARS)) } }
         } }

@@ -35,9 +35,11 @@ impl Past<'_> {
     fn crash_point(&self) -> Option<String> {
         let (call, file) =
             DiskCall::of_report(self.result.proof[*self.nodes.first()?]["instead_of"].as_str()?)?;
-        // The others are pipes, sockets and the data folder.
-        let name =
-            file.file_name()?.to_str().filter(|name| file.is_absolute() && !name.ends_with(".data"))?;
+        let name = file.file_name()?.to_str()?;
+        // A pipe or a socket has no folder. The data folder itself matches no pattern.
+        if file.as_os_str() == name || name.ends_with(".data") {
+            return None;
+        }
         Some(format!("before = {}, file = {}", quoted(call.name), quoted(&without_numbers(name))))
     }
 
@@ -203,7 +205,7 @@ mod tests {
                 "syscall-kill-at-rename",
                 2000,
                 "n2",
-                json!({"n2": {"instead_of": "rename(/n2.data/log-17.new)"}}),
+                json!({"n2": {"instead_of": "rename(nodes/n2.data/log-17.new)"}}),
             ),
         ]) {
             let value = json!({"leader": if number == 0 { "n2" } else { "n1" }, "nodes": [node]});
