@@ -15,7 +15,7 @@ use std::time::Duration;
 /// The processes of a load that runs beside the steps stay below this number.
 const FIRST_PROCESS: ProcessId = 500_000;
 /// Maximum number of operations that are drawn in search of a wanted one.
-const DRAWS_MAX: usize = 500;
+const DRAWS_MAX: usize = 5000;
 /// The functions that stand for `write` in a workload without [`Load::last_write`].
 const WRITES: [&str; 5] = ["write", "put", "add", "txn", "transfer"];
 
@@ -60,8 +60,25 @@ pub(crate) struct Ordered<L: Load> {
     /// A node's requests share a process as long as they can, so that the guarantees of sessions apply to them.
     idle: Mutex<Vec<Process<L>>>,
     processes: AtomicU64,
+    keys: Mutex<Keys>,
+}
+
+#[derive(Default)]
+struct Keys {
     /// The drawn key that each name stands for.
-    keys: Mutex<BTreeMap<String, Option<String>>>,
+    named: BTreeMap<String, Option<String>>,
+    /// Those of earlier requests. A new name gets none of them.
+    used: BTreeSet<String>,
+}
+
+impl Keys {
+    /// Whether `drawn` is the key of this name, or becomes it now.
+    fn claim(&mut self, name: &str, drawn: &Option<String>) -> bool {
+        if !self.named.contains_key(name) && drawn.as_ref().is_none_or(|key| !self.used.contains(key)) {
+            self.named.insert(name.to_owned(), drawn.clone());
+        }
+        self.named.get(name) == Some(drawn)
+    }
 }
 
 impl<L: Load> Ordered<L> {
@@ -97,20 +114,21 @@ impl<L: Load> Ordered<L> {
             let drawn = L::invocation(&op);
             functions.insert(drawn.f);
             let is_kind = kind == "any" || kind == drawn.f || kind == "write" && WRITES.contains(&drawn.f);
-            if is_kind
-                && key
-                    .as_ref()
-                    .is_none_or(|name| *keys.entry(name.clone()).or_insert(drawn.key.clone()) == drawn.key)
-            {
+            // Such a read may be stale, which is not what a step asks for.
+            let is_weak = kind == "read" && drawn.value.get("serializable").is_some();
+            if is_kind && !is_weak && key.as_ref().is_none_or(|name| keys.claim(name, &drawn.key)) {
                 return Ok(op);
             }
             load.on_abandoned(&op, &Completion::Fail(error("not_sent")));
         }
         Err(Impossible(match key {
-            Some(name) if keys.contains_key(name) => {
+            Some(name) if keys.named.contains_key(name) => {
                 format!(
                     "the workload draws no `{kind}` of the key `{name}` any more; raise `uses-per-key` in `load`"
                 )
+            }
+            Some(_) if kind == "read" && !functions.contains("read") => {
+                "this workload reads no single key; leave out `key`".to_owned()
             }
             _ => format!(
                 "the workload draws no `{kind}`, only {}",
@@ -158,7 +176,9 @@ impl<L: Load> Orders for Ordered<L> {
         abort: &Flag,
     ) -> Result<Vec<Call>, Impossible> {
         let call = |op| Box::pin(Arc::clone(&self).call(op, node, deadline, abort.clone())) as Call;
-        Ok(self.operations(wanted)?.into_iter().map(call).collect())
+        let operations = self.operations(wanted)?;
+        self.keys.lock().used.extend(operations.iter().filter_map(|op| L::invocation(op).key));
+        Ok(operations.into_iter().map(call).collect())
     }
 }
 

@@ -143,11 +143,7 @@ enum Command {
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     let program = args.first().cloned().unwrap_or_else(|| "assay".into()).to_string_lossy().into_owned();
-    let cli = match parse(args.clone()) {
-        Ok(cli) => cli,
-        Err(error) => return refuse(&error),
-    };
-    let cli = match again(cli, &args) {
+    let cli = match parse_with_replay(&args) {
         Ok(cli) => cli,
         Err(Replay::Arguments(error)) => return refuse(&error),
         Err(Replay::Folder(text)) => return fail(&text, USAGE),
@@ -218,7 +214,7 @@ fn parse(mut args: Vec<OsString>) -> Result<Cli, clap::Error> {
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
-/// Why a run cannot be repeated.
+/// Why the arguments cannot be used.
 enum Replay {
     /// Its folder does not contain the arguments.
     Folder(String),
@@ -227,14 +223,13 @@ enum Replay {
 }
 
 /// With `--replay`, uses the arguments of the earlier run. Additional arguments are appended, and take precedence.
-fn again(cli: Cli, args: &[OsString]) -> Result<Cli, Replay> {
-    let folder = match &cli.command {
-        None => cli.run.replay(),
-        Some(Command::Run { args, .. }) => args.replay(),
-        Some(_) => None,
-    };
-    let Some(folder) = folder else { return Ok(cli) };
-    let file = replay::plan_file(folder).map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
+fn parse_with_replay(args: &[OsString]) -> Result<Cli, Replay> {
+    let typed = parse(args.to_vec());
+    // A flag such as --env needs a store, which only the recorded arguments name.
+    let lacks_recorded = |error: &clap::Error| error.kind() == ErrorKind::MissingRequiredArgument;
+    let folder = if typed.as_ref().err().is_none_or(lacks_recorded) { replayed_folder(args) } else { None };
+    let Some(folder) = folder else { return typed.map_err(Replay::Arguments) };
+    let file = replay::plan_file(&folder).map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
     let own = args.iter().skip(1).skip_while(|word| *word == "run").cloned();
     let mut recorded = file.header.args;
     // Another scenario replaces the recorded steps too.
@@ -247,6 +242,17 @@ fn again(cli: Cli, args: &[OsString]) -> Result<Cli, Replay> {
     let recorded = recorded.iter().map(|word| if word == "--system" { "--store" } else { word });
     let words = args.first().cloned().into_iter().chain(recorded.map(OsString::from)).chain(own);
     parse(words.collect()).map_err(Replay::Arguments)
+}
+
+fn replayed_folder(args: &[OsString]) -> Option<PathBuf> {
+    if !args.iter().any(|word| word.as_encoded_bytes().starts_with(b"--replay")) {
+        return None;
+    }
+    let mut args = args.to_vec();
+    rename_levels(&mut args);
+    let matches = definition().ignore_errors(true).try_get_matches_from(args).ok()?;
+    let of_run = if matches.subcommand().is_some() { matches.subcommand_matches("run")? } else { &matches };
+    of_run.get_one("replay").cloned()
 }
 
 /// Prints clap's message. Help and version are no errors; everything else is a usage error.

@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use checker::text_file;
 use clap::{Args, Command, FromArgMatches};
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Arguments of `assay run`.
 #[derive(Clone, Debug, PartialEq, Args)]
@@ -36,10 +36,6 @@ impl RunArgs {
     pub(crate) fn with_arguments(mut self, words: &[String]) -> RunArgs {
         self.request.maelstrom.arguments.extend_from_slice(words);
         self
-    }
-
-    pub(crate) fn replay(&self) -> Option<&Path> {
-        self.request.replay.as_deref()
     }
 
     /// The request, and the flags that the command line has.

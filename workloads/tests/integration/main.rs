@@ -19,6 +19,7 @@ mod ready_stores;
 mod remedies;
 mod request;
 mod run;
+mod scenario;
 mod search;
 mod share;
 #[path = "../../../tests/skip.rs"]

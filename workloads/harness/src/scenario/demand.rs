@@ -67,7 +67,10 @@ impl Demand {
             (Answer::Is(word), _) => outcome(completion) == word,
             (Answer::IsNot(word), _) => outcome(completion) != word,
             (Answer::Returns(Value::Object(fields)), Completion::Ok(result, _)) => includes(result, fields),
-            (Answer::Returns(value), Completion::Ok(result, _)) => value == result,
+            // A read of etcd's API has its revision and its version beside the value.
+            (Answer::Returns(value), Completion::Ok(result, _)) => {
+                value == result.get("value").unwrap_or(result)
+            }
             (Answer::Returns(_), Completion::Fail(_) | Completion::Info(_)) => false,
         }
     }
@@ -75,7 +78,7 @@ impl Demand {
     /// The sentence for an answer that does not meet it.
     pub(super) fn complaint(&self, node: &str, completion: &Completion) -> String {
         let seen = match completion {
-            Completion::Ok(Value::Null, _) => "`ok`".to_owned(),
+            Completion::Ok(Value::Null, _) if !matches!(self.answer, Answer::Returns(_)) => "`ok`".to_owned(),
             Completion::Ok(result, _) => format!("`ok` with {:.200}", result.to_string()),
             Completion::Fail(error) | Completion::Info(error) => {
                 format!("`{}` ({})", outcome(completion), text(error))

@@ -4,13 +4,14 @@ use super::nodes::{LEADER, Nodes, Roles};
 use super::outcome::Miss;
 use super::own_client::OwnClient;
 use super::parse::WITHIN;
-use crate::ordered::Orders;
+use crate::ordered::{Call, Orders};
 use crate::{Completion, Flag, duration};
 use cluster::NodeIndex;
 use cluster::events::{Awaited, Event, Kinds, Logs, Sighting, Watch};
 use cluster::faults::ordered::{InForce, Nemesis, NoEffect};
 use cluster::testbed::Testbed;
 use cluster::testbed::gate::Standstill;
+use parking_lot::Mutex;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 use std::io;
@@ -46,6 +47,9 @@ pub(super) struct Director<'a> {
     /// The timeout of a request that names none.
     pub(super) deadline: Duration,
     pub(super) open: JoinSet<(NodeIndex, io::Result<Completion>)>,
+    /// Open requests that leave only when the tracer of the next event has attached, and whether one is about to.
+    pub(super) unsent: Mutex<Vec<(NodeIndex, Call)>>,
+    pub(super) awaits_tracer: bool,
     /// The answers to open requests that no step has taken yet.
     pub(super) answers: Vec<(NodeIndex, Completion)>,
     /// For each member, the flag that ends its open requests.

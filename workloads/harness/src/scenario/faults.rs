@@ -178,7 +178,10 @@ impl Director<'_> {
         let chosen = self.faults.iter().filter(|applied| is_chosen(applied));
         let numbers: Vec<u64> = chosen.map(|applied| applied.in_force.number()).collect();
         if numbers.is_empty() && (ending != Ending::Heal || names.0 != [ALL]) {
-            return Err(Miss::Unreached(format!("{:?} has no such fault in force", names.0)));
+            return Err(Miss::Unreached(format!(
+                "no earlier step has left such a fault on {}",
+                names.0.join(", ")
+            )));
         }
         self.stand_still();
         if ending == Ending::Start {
@@ -191,7 +194,8 @@ impl Director<'_> {
         self.undo(is_chosen).await?;
         if ending == Ending::Release && numbers.iter().all(|number| self.nemesis.has_missed(*number)) {
             return Err(Miss::Unreached(
-                "nothing was held; `assay events` lists the types of messages".to_owned(),
+                "nothing was held; send a request meanwhile, and compare the step with `assay events`"
+                    .to_owned(),
             ));
         }
         Ok(())

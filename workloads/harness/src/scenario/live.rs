@@ -51,7 +51,7 @@ fn parse(line: &[u8]) -> Option<Input> {
     let line = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii();
     Some(match serde_json::from_slice::<Value>(line) {
         _ if line.is_empty() => return None,
-        Ok(value) if value.get("verdict").is_some() => Input::Verdict,
+        Ok(value) if value["verdict"] == true => Input::Verdict,
         Ok(Value::Array(steps)) => Input::Steps(steps),
         Ok(step) => Input::Steps(vec![step]),
         Err(error) => Input::Malformed(Mistake(format!("the line is no JSON: {error}"))),

@@ -17,10 +17,11 @@ pub(super) struct OwnClient {
     /// By their id, which is also their process.
     open: BTreeMap<u64, Invoked>,
     invoked: u64,
-    has_written: bool,
     /// For each object that was written and not read since, the number of operations that were invoked before a read counts.
     unread: BTreeMap<String, u64>,
     written: BTreeSet<String>,
+    /// The objects whose values are from before the last fault. `None` if there was none, or one of them was read since.
+    survivors: Option<BTreeSet<String>>,
 }
 
 struct Invoked {
@@ -47,9 +48,9 @@ impl OwnClient {
             recorder,
             open: BTreeMap::new(),
             invoked: 0,
-            has_written: false,
             unread: BTreeMap::new(),
             written: BTreeSet::new(),
+            survivors: None,
         }
     }
 
@@ -76,19 +77,29 @@ impl OwnClient {
         Ok(id)
     }
 
-    pub(super) fn complete(&mut self, id: u64, completion: Completion) -> Result<(), Miss> {
+    pub(super) fn is_open(&self, id: u64) -> bool {
+        self.open.contains_key(&id)
+    }
+
+    pub(super) fn complete(&mut self, id: u64, mut completion: Completion) -> Result<(), Miss> {
         let invoked = self.open.remove(&id);
         let invoked =
             invoked.ok_or_else(|| Miss::Unreached(format!("no operation with the id {id} is open")))?;
+        if let ("cas", Completion::Ok(swapped @ Value::Null, _)) = (&*invoked.f, &mut completion) {
+            *swapped = true.into();
+        }
         for (object, is_read) in invoked.objects() {
             match &completion {
                 Completion::Ok(..) if is_read => {
                     if self.unread.get(&object).is_some_and(|since| id >= *since) {
                         self.unread.remove(&object);
+                        self.survivors.take_if(|objects| objects.contains(&object));
                     }
                 }
                 Completion::Ok(..) => {
-                    self.has_written = true;
+                    if let ("write", Some(objects)) = (&*invoked.f, &mut self.survivors) {
+                        objects.remove(&object);
+                    }
                     self.unread.insert(object.clone(), self.invoked);
                     self.written.insert(object);
                 }
@@ -102,6 +113,7 @@ impl OwnClient {
     /// Earlier reads say nothing about what a fault has done.
     pub(super) fn on_fault(&mut self) {
         self.unread = self.written.iter().map(|object| (object.clone(), self.invoked)).collect();
+        self.survivors = Some(self.written.clone());
     }
 
     /// Ends the open operations with an unknown outcome, and returns the missing evidence.
@@ -112,12 +124,17 @@ impl OwnClient {
                 Completion::Info(OpError { kind: "lost".to_owned(), text: "the test has ended".to_owned() }),
             )?;
         }
-        if !self.has_written {
+        if self.written.is_empty() {
             return Ok(Some("the test has recorded no successful write".to_owned()));
         }
         let shown: Vec<String> = self.unread.keys().take(KEYS_SHOWN).map(|key| format!("`{key}`")).collect();
-        Ok((!shown.is_empty()).then(|| {
-            format!("the test has not read {} since its last write and the end of the last fault; heal, and then read all that it wrote", shown.join(", "))
-        }))
+        if !shown.is_empty() {
+            return Ok(Some(format!(
+                "the test has not read {} since its last write and the end of the last fault; heal, and then read all that it wrote",
+                shown.join(", ")
+            )));
+        }
+        let lack = "the test has read no value from before the end of the last fault; read one before a write replaces it";
+        Ok(self.survivors.is_some().then(|| lack.to_owned()))
     }
 }

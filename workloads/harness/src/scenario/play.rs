@@ -109,6 +109,8 @@ impl Scenario {
             orders,
             deadline: self.deadline,
             open: JoinSet::new(),
+            unsent: Default::default(),
+            awaits_tracer: false,
             answers: Vec::new(),
             aborts: (0..testbed.members()).map(|_| stop.child_token()).collect(),
             own_client: OwnClient::new(recorder),
@@ -148,7 +150,8 @@ impl Play<'_> {
                 self.tidy_up().await;
                 self.director.roles.clear();
             }
-            for Line { number, text, step } in lines {
+            for (at, Line { number, text, step }) in lines.iter().enumerate() {
+                self.director.look_ahead(lines[at..].iter().map(|line| &line.step));
                 if !self.played.is_complete() {
                     return;
                 }
@@ -165,6 +168,9 @@ impl Play<'_> {
         let mut check = Check::new(vocabulary);
         loop {
             let steps = match limited(self.director.stop, IDLE_LIMIT, inputs.recv()).await?.flatten() {
+                Some(Input::Verdict) if self.played.steps == 0 => {
+                    return Err(Miss::Unreached("no step of the test was executed".to_owned()));
+                }
                 Some(Input::Verdict) => return Ok(()),
                 Some(Input::Steps(values)) => self.checked(values, &mut check),
                 Some(Input::Malformed(mistake)) => Err(mistake),
@@ -179,9 +185,10 @@ impl Play<'_> {
             match steps {
                 Err(Mistake(error)) => answer = json!({"ok": false, "error": error}),
                 Ok(steps) => {
-                    for (text, step) in steps {
+                    for (at, (text, step)) in steps.iter().enumerate() {
+                        self.director.look_ahead(steps[at..].iter().map(|(_, step)| step));
                         let Value::Object(fields) =
-                            self.perform(&format!("the step {}", shortened(&text)), &step).await
+                            self.perform(&format!("the step {}", shortened(text)), step).await
                         else {
                             continue;
                         };
@@ -209,6 +216,13 @@ impl Play<'_> {
             let text = value.to_string();
             let step = Step::parse(value)?;
             trial.step(&step)?;
+            // An earlier step of the line may open it.
+            if let Step::Complete { id, .. } = step
+                && steps.is_empty()
+                && !self.director.own_client.is_open(id)
+            {
+                return Err(Mistake(format!("no operation with the id {id} is open")));
+            }
             steps.push((text, step));
         }
         let has_disks = self.scenario.faults.iter().any(|fault| fault.needs_disks());

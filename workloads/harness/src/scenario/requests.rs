@@ -4,7 +4,7 @@ use super::demand::{Demand, Force, to_json};
 use super::director::{Director, limited};
 use super::nodes::{Binding, Nodes};
 use super::outcome::Miss;
-use super::step::{Pace, Request};
+use super::step::{Pace, Request, Step};
 use crate::clients::is_service;
 use crate::open_loop::REFUSED_PAUSE;
 use crate::ordered::Call;
@@ -109,13 +109,11 @@ impl Director<'_> {
         let targets = nodes.iter().flat_map(|node| std::iter::repeat_n(*node, count as usize));
         if *pace == Pace::Open {
             for node in targets {
-                for mut call in self.calls(wanted, node, deadline)? {
-                    // The request leaves now, before the next step acts.
-                    let early = (&mut call).now_or_never();
-                    self.open.spawn(erased(async move {
-                        (node, if let Some(ended) = early { ended } else { call.await })
-                    }));
-                }
+                let calls = self.calls(wanted, node, deadline)?;
+                self.unsent.get_mut().extend(calls.into_iter().map(|call| (node, call)));
+            }
+            if !self.awaits_tracer {
+                self.send_unsent();
             }
             return Ok(json!({}));
         }
@@ -138,6 +136,22 @@ impl Director<'_> {
             }
         }
         Ok(last_answers(answers))
+    }
+
+    /// Notes whether the `coming` steps are open requests, and then an event that they may cause before a tracer sees it.
+    pub(super) fn look_ahead<'s>(&mut self, mut coming: impl Iterator<Item = &'s Step>) {
+        let next = coming.find(|step| !matches!(step, Step::Request(Request { pace: Pace::Open, .. })));
+        self.awaits_tracer = matches!(next, Some(Step::Await(step)) if self.needs_tracer(&step.event));
+    }
+
+    pub(super) fn send_unsent(&mut self) {
+        for (node, mut call) in self.unsent.get_mut().drain(..) {
+            // The request leaves now, before the next step acts.
+            let early = (&mut call).now_or_never();
+            self.open.spawn(erased(async move {
+                (node, if let Some(ended) = early { ended } else { call.await })
+            }));
+        }
     }
 
     pub(super) async fn await_answer(
@@ -190,6 +204,7 @@ impl Director<'_> {
     /// Waits until every open request has ended, which each does at its deadline.
     pub(super) async fn await_open(&mut self) -> Result<(), Miss> {
         self.answers.clear();
+        self.send_unsent();
         while let Some(ended) = self.open.join_next().await {
             ended.map_err(io::Error::other)?.1?;
         }

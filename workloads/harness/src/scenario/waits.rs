@@ -34,6 +34,7 @@ impl<'a> Director<'a> {
         }
         let nth = nth.draw(&mut self.rng) as u32;
         let mut watch = self.begin_watch(Awaited { event: event.clone(), at, peers, nth }).await?;
+        self.send_unsent();
         self.let_go().await;
         let found = limited(self.stop, *within, watch.wait(&mut self.logs)).await;
         let others = watch.end().await;
@@ -55,11 +56,14 @@ impl<'a> Director<'a> {
         Ok(answer)
     }
 
+    pub(super) fn needs_tracer(&self, event: &Event) -> bool {
+        !self.testbed.hosts().has_virtual_time()
+            && matches!(event, Event::Disk { .. } | Event::Connect { .. })
+    }
+
     async fn begin_watch(&mut self, awaited: Awaited) -> Result<Watch<'a>, Miss> {
-        // On real time, a process must run before a tracer can attach, and has only one.
-        if !self.testbed.hosts().has_virtual_time()
-            && matches!(awaited.event, Event::Disk { .. } | Event::Connect { .. })
-        {
+        // A process must run before a tracer can attach, and has only one.
+        if self.needs_tracer(&awaited.event) {
             self.await_launches().await?;
             if let Some(sighting) = &mut self.sighting {
                 sighting.release_call().await;

@@ -220,11 +220,11 @@ impl Series {
         let took = duration::format(Duration::from_secs(self.duration_s as u64));
         screen.always("");
         screen.always(format!(
-            "{}  {}, {} operations, {} faults, {took}",
+            "{}  {}, {} operations, {}, {took}",
             report::paint(self.verdict, colour),
             counted(self.runs.len(), "run"),
             self.runs.iter().map(|done| done.operations).sum::<u64>(),
-            self.runs.iter().map(|done| done.faults).sum::<usize>(),
+            counted(self.runs.iter().map(|done| done.faults).sum::<usize>(), "fault"),
         ));
         let mut reasons = self.reasons.iter().map(|reason| format!("  {reason}"));
         screen.add(Priority::Always, reasons.next());
@@ -327,10 +327,11 @@ impl Done {
             None => "",
         };
         let memory = self.resident_kib.map_or(String::new(), |kib| format!(", {} MiB", kib / 1024));
-        let Done { name, verdict, operations, faults, duration_s, .. } = self;
+        let Done { name, verdict, operations, duration_s, .. } = self;
+        let faults = counted(self.faults, "fault");
         let availability = report::percent(self.availability);
         format!(
-            "{name:<28} {verdict}{as_expected}: {operations} operations, {faults} faults, \
+            "{name:<28} {verdict}{as_expected}: {operations} operations, {faults}, \
              availability {availability}, {duration_s:.1} s{memory}"
         )
     }
