@@ -381,6 +381,7 @@ impl Phase<'_> {
             return (Played { doubts, ..Played::default() }, Summary::default());
         };
         let stage = Stage {
+            driver: self.driver,
             testbed,
             orders,
             recorder: Arc::clone(self.jobs[0].recorder()),

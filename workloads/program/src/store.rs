@@ -152,6 +152,7 @@ impl Store {
         if !adapters.is_empty() {
             network.calls.refuse_repeats();
         }
+        network.replace_journal(layout.hosts.traffic().map(|_| Journal::new()));
         carrier.spawn(erased(async move { network.carry().await }));
         let testbed = Arc::new(Testbed::new(layout, database));
         Ok(Store {
@@ -187,7 +188,7 @@ impl Store {
         true
     }
 
-    /// The clients of the workload. From now on, the messages of a program go into the journal.
+    /// The clients of the workload.
     pub fn job(&self, settings: Settings) -> Arc<dyn Job> {
         self.job_at(0, settings)
     }
@@ -197,7 +198,6 @@ impl Store {
     pub fn job_at(&self, at: usize, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = at as u64 * PROCESSES_EACH;
         settings.has_bursts = self.subject.channel().has_bursts;
-        self.connections.network.replace_journal(self.testbed.hosts().traffic().map(|_| Journal::new()));
         self.job_of(at, self.new_workload(at), settings)
     }
 
@@ -207,9 +207,10 @@ impl Store {
         if self.subject.channel().has_adapters { self.subject.members() } else { 0 }
     }
 
-    /// The requests of the workload, for a benchmark.
+    /// The requests of the workload, for a benchmark. It ends the journal of messages.
     #[doc(hidden)]
     pub fn generator(&self) -> Generator {
+        self.connections.network.replace_journal(None);
         Generator::of(&self.workloads[0], self.seed, &self.connections.ids)
     }
 

@@ -8,4 +8,5 @@ pub(crate) mod search;
 pub(crate) mod series;
 pub(crate) mod shrink;
 pub(crate) mod suites;
+pub(crate) mod turns;
 pub(crate) mod workers;

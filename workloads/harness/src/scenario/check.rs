@@ -64,16 +64,18 @@ impl<'a> Check<'a> {
             }
             Step::End(_, names) => self
                 .nodes(&Nodes(names.0.iter().filter(|name| !self.labels.contains(*name)).cloned().collect())),
-            Step::Request(_) | Step::Abort(_) if self.vocabulary.has_own_client => Err(Mistake(
-                "with --own-client, the test sends the requests; record them with `invoke`".to_owned(),
-            )),
+            Step::Request(_) | Step::Abort(_) | Step::Recovery(_) if self.vocabulary.has_own_client => {
+                Err(Mistake(
+                    "with --own-client, the test sends the requests; record them with `invoke`".to_owned(),
+                ))
+            }
             Step::Invoke { .. } | Step::Complete { .. } if !self.vocabulary.has_own_client => {
                 Err(Mistake("only a test with --own-client records operations; use `request`".to_owned()))
             }
             Step::Request(request) => self.nodes(&request.to),
             Step::Abort(nodes) | Step::Run { on: nodes, .. } => self.nodes(nodes),
             Step::Invoke { to, .. } => self.nodes(&Nodes(to.iter().cloned().collect())),
-            Step::Complete { .. } => Ok(()),
+            Step::Complete { .. } | Step::Recovery(_) => Ok(()),
         }
     }
 

@@ -23,7 +23,7 @@ pub use check::{Check, Vocabulary};
 pub use fields::Mistake;
 pub use outcome::Played;
 pub(crate) use play::Stage;
-pub use play::{Line, Scenario, Source};
+pub use play::{Line, SOME_SKIPPED, Scenario, Source};
 pub use step::Step;
 
 /// Version of scenario files, and of the protocol of steps.

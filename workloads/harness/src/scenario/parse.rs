@@ -114,7 +114,8 @@ fn wait(fields: &mut Fields) -> Result<Step, Mistake> {
                 within: within(fields)?,
             });
         }
-        other => return Err(Mistake::unknown("event", other, ["leader", "log", "answer"])),
+        "recovery" => return Ok(Step::Recovery(within(fields)?)),
+        other => return Err(Mistake::unknown("event", other, ["leader", "log", "answer", "recovery"])),
     };
     Ok(Step::Await(Await {
         event,

@@ -11,7 +11,7 @@ use super::parse::WITHIN;
 use super::step::Step;
 use super::waits::SKIPPED;
 use crate::ordered::Orders;
-use crate::{Flag, duration};
+use crate::{Driver, Flag, duration};
 use checker::history::recorder::Recorder;
 use cluster::events::Logs;
 use cluster::faults::ordered::Nemesis;
@@ -30,6 +30,8 @@ use tokio::time::Instant;
 const STREAM: u64 = 0x0073_7465_7073;
 /// Time limit for the next line of a test.
 const IDLE_LIMIT: Duration = Duration::from_secs(600);
+/// The part that the verdict of an optional scenario does not cover.
+pub const SOME_SKIPPED: &str = "the steps that steps.txt lists as skipped";
 /// Maximum length of a step's result in the trail, in characters, and maximum number of its lines.
 const TRAIL_CHARS: usize = 300;
 const TRAIL_LINES: usize = 10_000;
@@ -42,6 +44,8 @@ pub struct Scenario {
     pub faults: FaultSet,
     /// Whether the load of the workload runs beside the steps.
     pub has_load: bool,
+    /// Whether the steps go on after one that is not reached.
+    pub is_optional: bool,
     /// The timeout of a request that names none.
     pub deadline: Duration,
     pub seed: u64,
@@ -65,6 +69,7 @@ pub struct Line {
 
 /// The parts of a phase on which a scenario plays.
 pub(crate) struct Stage<'a> {
+    pub(crate) driver: &'a dyn Driver,
     pub(crate) testbed: &'a Arc<Testbed>,
     pub(crate) orders: Arc<dyn Orders>,
     pub(crate) recorder: Arc<Recorder>,
@@ -78,6 +83,7 @@ pub(crate) struct Stage<'a> {
 /// A scenario that has begun.
 struct Play<'a> {
     scenario: &'a Scenario,
+    driver: &'a dyn Driver,
     director: Director<'a>,
     played: Played,
     start: Instant,
@@ -86,7 +92,7 @@ struct Play<'a> {
 impl Scenario {
     /// `on_served` is called before the first step, when each member has had its time to serve a request.
     pub(crate) async fn play(&self, stage: Stage<'_>, on_served: impl FnOnce()) -> (Played, Summary) {
-        let Stage { testbed, orders, recorder, sink, first_fault, stop, interrupt } = stage;
+        let Stage { driver, testbed, orders, recorder, sink, first_fault, stop, interrupt } = stage;
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         rng.set_stream(STREAM);
         let director = Director {
@@ -115,7 +121,8 @@ impl Scenario {
             aborts: (0..testbed.members()).map(|_| stop.child_token()).collect(),
             own_client: OwnClient::new(recorder),
         };
-        let mut play = Play { scenario: self, director, played: Played::default(), start: Instant::now() };
+        let mut play =
+            Play { scenario: self, driver, director, played: Played::default(), start: Instant::now() };
         if !self.vocabulary.has_own_client {
             let limit = WITHIN.max(testbed.database().limits().start);
             if let Err(miss) = play.director.open_with_requests(limit).await {
@@ -243,10 +250,22 @@ impl Play<'_> {
             self.director.own_client.on_fault();
         }
         self.played.steps += u64::from(result.is_ok());
-        let answer = result.unwrap_or_else(|miss| self.note_miss(place, miss));
-        if answer.get(SKIPPED).is_some() {
-            self.played.skipped.insert(format!("{place} whose event did not come"));
-        }
+        // Further faults before a recovery could exceed the store's promise.
+        let may_skip = self.scenario.is_optional
+            && !matches!(step, Step::Recovery(_))
+            && !self.director.stop.is_cancelled();
+        let answer = match result {
+            Ok(answer) if answer.get(SKIPPED).is_some() => {
+                self.played.skipped.insert(format!("{place} whose event did not come"));
+                answer
+            }
+            Ok(answer) => answer,
+            Err(Miss::Unreached(why)) if may_skip => {
+                self.played.skipped.insert(SOME_SKIPPED.to_owned());
+                json!({SKIPPED: why})
+            }
+            Err(miss) => self.note_miss(place, miss),
+        };
         if self.played.trail.len() < TRAIL_LINES {
             let seconds = self.start.elapsed().as_secs_f64();
             let shown = if answer == json!({}) { "done".to_owned() } else { answer.to_string() };
@@ -271,6 +290,7 @@ impl Play<'_> {
             Step::Answer { at, demand, binding, within } => {
                 return director.await_answer(at, demand.as_ref(), binding, *within).await;
             }
+            Step::Recovery(within) => director.await_recovery(self.driver, *within).await?,
             Step::Sleep(span) => {
                 let time = span.draw_time(&mut director.rng);
                 director.sleep(time).await?;

@@ -8,7 +8,7 @@ use super::step::{Pace, Request, Step};
 use crate::clients::is_service;
 use crate::open_loop::REFUSED_PAUSE;
 use crate::ordered::Call;
-use crate::{Completion, Wanted, duration};
+use crate::{Completion, Driver, Wanted, duration};
 use checker::history::event::OpError;
 use cluster::NodeIndex;
 use cluster::task::erased;
@@ -95,6 +95,20 @@ impl Director<'_> {
             Ok(())
         };
         try_join_all((0..self.testbed.members()).map(NodeIndex).map(serve)).await.map(drop)
+    }
+
+    pub(super) async fn await_recovery(&mut self, driver: &dyn Driver, within: Duration) -> Result<(), Miss> {
+        let end = Instant::now() + within;
+        self.let_go().await;
+        self.await_starts().await?;
+        self.open_with_requests(within).await?;
+        let mut lack = "a node served no request".to_owned();
+        while Instant::now() < end {
+            let Err(why) = driver.recovered().await else { return Ok(()) };
+            lack = why;
+            self.sleep(REFUSED_PAUSE).await?;
+        }
+        Err(Miss::Unreached(format!("the store did not recover within {}: {lack}", duration::format(within))))
     }
 
     pub(super) async fn request(&mut self, step: &Request) -> Result<Value, Miss> {

@@ -20,6 +20,8 @@ pub enum Step {
         binding: Binding,
         within: Duration,
     },
+    /// Waits, for at most this time, until each member serves and the store says that it has recovered.
+    Recovery(Duration),
     Sleep(Span),
     /// Sleeps, and lists the events meanwhile.
     Watch(Span),

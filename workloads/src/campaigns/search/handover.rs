@@ -7,16 +7,9 @@ use crate::run::replay;
 use crate::run::trial::{self, Order, Pool};
 use crate::words::counted;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
-/// Replays the faults of the finding's runs under new schedules. `out` is the folder of the search.
-pub(super) fn hand_over(
-    finding: &mut Finding,
-    out: &Path,
-    mut pool: Pool<()>,
-    budget: Duration,
-) -> Result<(), Failure> {
-    let start = Instant::now();
+/// Replays the faults of the finding's runs under new schedules, until the pool stops. `out` is the folder of the search.
+pub(super) fn hand_over(finding: &mut Finding, out: &Path, mut pool: Pool<()>) -> Result<(), Failure> {
     let runs = [&finding.smallest, &finding.first].map(|run| out.join(run));
     let replays = [replay::request(&runs[0])?, replay::request(&runs[1])?];
     let order = |(schedule, replay): (u64, &Request)| Order {
@@ -28,9 +21,13 @@ pub(super) fn hand_over(
         limit: trial::OVERHEAD,
         tag: (),
     };
-    let mut orders = (1..).zip(replays.iter().cycle()).take_while(|_| start.elapsed() < budget).map(order);
+    let mut orders = (1..).zip(replays.iter().cycle()).map(order);
     let mut tries = 0;
     while let Some((order, trial)) = pool.next(|| orders.next()) {
+        if pool.is_stopped() {
+            trial::remove(&order.out);
+            continue;
+        }
         let results = trial.inspect_err(|_| trial::remove(&order.out))?.results;
         if results.anomalies().any(|(.., anomaly)| anomaly.kind == finding.kind)
             && let Some((true, note)) = results.exactness()

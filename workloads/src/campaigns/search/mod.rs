@@ -8,6 +8,7 @@ mod budget;
 mod doubt;
 mod growth;
 mod handover;
+mod kinds;
 mod named;
 mod outcome;
 mod page;
@@ -24,11 +25,12 @@ use crate::run::runner::Stop;
 use crate::run::setup::rounds::Space;
 use crate::run::trial::{self, Order, Pool, Width};
 use crate::run::virtual_time::plan_folder;
-use budget::Budget;
+use budget::{Budget, Pace};
 use doubt::NoVerdict;
+use kinds::{Habits, Kind, Planner};
 use named::Named;
-use outcome::Finding;
 pub(crate) use outcome::Outcome;
+use outcome::{Finding, add};
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -39,6 +41,7 @@ const EASE_MAX: u32 = 3;
 /// The search gives up after this number of rounds in a row without a verdict.
 const UNKNOWN_MAX: u32 = 5;
 const REPLAYS: u32 = 8;
+const CUT_OFF: &str = "the rounds that had not ended at --time-limit";
 
 pub(crate) struct Search {
     /// The user's settings, which hold for every round.
@@ -48,8 +51,8 @@ pub(crate) struct Search {
     /// For all findings together.
     pub(crate) shrink_time: Duration,
     pub(crate) keeps_going: bool,
-    /// Whether findings are then looked for on virtual time, for half of `shrink_time`.
-    pub(crate) hands_over: bool,
+    /// Whether a search on real time may use virtual time too: for long rounds, and to repeat a finding exactly.
+    pub(crate) tries_virtual_time: bool,
     pub(crate) width: Width,
     pub(crate) out: PathBuf,
     pub(crate) stop: Stop,
@@ -63,6 +66,7 @@ struct Round {
     /// Whether an earlier attempt had no fault at all. The same seed would draw the same futile ones first.
     met_no_fault: bool,
     longest: Duration,
+    kind: Kind,
 }
 
 impl Search {
@@ -78,63 +82,87 @@ impl Search {
             out: &self.out,
             width: self.width,
             stop: &self.stop,
+            end: start + self.time_limit,
+            tries_virtual_time: self.tries_virtual_time,
         }
         .run();
         outcome.named = Named::of(&self.space);
         match surveyed {
-            Ok(pace) if outcome.findings.is_empty() || self.keeps_going => self.rounds(outcome, start, pace),
+            Ok((pace, habits)) if outcome.findings.is_empty() || self.keeps_going => {
+                self.rounds(outcome, start, pace, habits);
+            }
             Ok(_) => {}
             Err(Failure::Unknown(why)) => outcome.doubt(why),
             Err(usage @ Failure::Usage(_)) => return Err(usage),
         }
         let budget = self.shrink_time / outcome.findings.len().max(1) as u32;
         for finding in outcome.findings.iter_mut().filter(|_| !budget.is_zero()) {
-            if let Err(failure) = self.shrink(finding, budget) {
-                say(&format!("{} is not shrunk: {failure}", finding.kind));
-            }
-            if finding.came_again > 0 && !self.stop.is_stopped() {
-                say(&format!("writing {} as a scenario, and trying that", finding.kind));
-                let [smallest, first] = [&finding.smallest, &finding.first].map(|run| self.out.join(run));
-                match scenario::write(&smallest, &first, Pool::new(self.width, &self.stop), budget / 2) {
-                    Ok(reliability) => finding.scenario = reliability,
-                    Err(failure) => say(&format!("{} has no scenario: {failure}", finding.kind)),
-                }
-            }
-            if self.hands_over && !self.stop.is_stopped() {
-                say(&format!("looking for {} on virtual time, where it would repeat exactly", finding.kind));
-                let pool = Pool::new(self.width.on_virtual_time(), &self.stop);
-                if let Err(failure) = handover::hand_over(finding, &self.out, pool, budget / 2) {
-                    let why = failure.to_string();
-                    finding.exactness =
-                        Some(format!("not exact: {}", why.lines().next().unwrap_or_default()));
-                }
-            }
+            self.work_out(finding, budget);
         }
         self.note_gaps(outcome);
         outcome.left_out = self.space.left_out;
         Ok(())
     }
 
-    /// `pace` is the real time of a calm run for each second of its load.
-    fn rounds(&self, outcome: &mut Outcome, start: Instant, pace: f64) {
+    /// Shrinks a finding, writes its scenario, and looks for an exact run. Each part may use what the earlier ones have left.
+    fn work_out(&self, finding: &mut Finding, budget: Duration) {
+        let end = Instant::now() + budget;
+        let left = || end.saturating_duration_since(Instant::now());
+        if let Err(failure) = self.shrink(finding, budget / 2) {
+            say(&format!("{} is not shrunk: {failure}", finding.kind));
+        }
+        let hands_over = self.tries_virtual_time && finding.exactness.is_none();
+        if finding.came_again > 0 && !self.stop.is_stopped() {
+            say(&format!("writing {} as a scenario, and trying that", finding.kind));
+            let [smallest, first] = [&finding.smallest, &finding.first].map(|run| self.out.join(run));
+            let share = if hands_over { left() / 2 } else { left() };
+            match scenario::write(&smallest, &first, Pool::new(self.width, &self.stop), share) {
+                Ok(reliability) => finding.scenario = reliability,
+                Err(failure) => say(&format!("{} has no scenario: {failure}", finding.kind)),
+            }
+        }
+        if hands_over && !self.stop.is_stopped() {
+            say(&format!("looking for {} on virtual time, where it would repeat exactly", finding.kind));
+            let mut pool = Pool::new(self.width.on_virtual_time(), &self.stop);
+            pool.end_at(end);
+            if let Err(failure) = handover::hand_over(finding, &self.out, pool) {
+                let why = failure.to_string();
+                finding.exactness = Some(format!("not exact: {}", why.lines().next().unwrap_or_default()));
+            }
+        }
+    }
+
+    fn rounds(&self, outcome: &mut Outcome, start: Instant, pace: Pace, habits: Habits) {
         let mut pool = Pool::new(self.width, &self.stop);
-        let mut budget = Budget::new(start, self.time_limit, self.request.clock.virtual_time.then_some(pace));
+        let mut budget = Budget::new(start + self.time_limit, pace);
+        let mut planner = Planner::new(&self.request, &self.space, habits);
         let mut numbers = 1..;
-        let mut again = Vec::new();
+        let mut again: Vec<Round> = Vec::new();
         let mut unknown_in_a_row = 0;
         let mut status = StatusLine::default();
         while let Some((Order { request, out, tag: round, .. }, trial)) = pool.next(|| {
-            let round = again.pop().filter(|_| budget.allows_retry()).or_else(|| {
-                let longest = budget.longest_round(numbers.start == 1)?;
-                Some(Round { number: numbers.next()?, ease: 0, met_no_fault: false, longest })
-            })?;
-            let order = self.order(round, outcome);
-            Some(Order { limit: budget.limit(order.limit, round.number == 1), ..order })
+            // Until a round has a verdict, the time limit holds back no retry.
+            let is_needed = outcome.coverage.rounds == 0 && !again.is_empty();
+            let longest = if is_needed { Duration::MAX } else { budget.longest_round(numbers.start == 1)? };
+            let round = match again.pop() {
+                Some(round) => Round { longest, ..round },
+                None => Round {
+                    number: numbers.next()?,
+                    ease: 0,
+                    met_no_fault: false,
+                    longest,
+                    kind: Kind::Mixed,
+                },
+            };
+            Some(self.order(round, outcome, &mut planner, budget.left()))
         }) {
             outcome.duration_s = start.elapsed().as_secs_f64();
-            let is_cut_off = budget.has_cut_off_rounds()
+            let is_cut_off = pool.is_stopped()
                 && trial.as_ref().ok().is_none_or(|trial| has_doubt(&trial.results, DoubtKind::Interrupted));
-            trial.iter().for_each(|trial| budget.note(trial.took, request.time_limit()));
+            if let (Ok(trial), Kind::Mixed) = (&trial, round.kind) {
+                budget.note(trial.took, request.time_limit());
+            }
+            planner.learn(&request, &out);
             let met_no_fault = trial.as_ref().is_ok_and(|trial| {
                 trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
             });
@@ -150,15 +178,20 @@ impl Search {
             let is_kept = match judged {
                 Ok(results) => {
                     unknown_in_a_row = 0;
-                    outcome.add_round(&results, &out)
+                    pool.end_at(start + self.time_limit);
+                    outcome.add_round(&results, &out, round.kind.name())
                 }
-                Err(_) if self.stop.is_stopped() || is_cut_off => false,
+                Err(_) if self.stop.is_stopped() => false,
+                Err(_) if is_cut_off => {
+                    add(&mut outcome.coverage.left_out, [(CUT_OFF.to_owned(), 1)]);
+                    false
+                }
                 Err(NoVerdict { kind, sentence, may_repeat }) => {
                     let is_last = !may_repeat || round.ease == EASE_MAX;
                     again.extend((!is_last).then_some(Round {
                         ease: round.ease + 1,
                         met_no_fault: round.met_no_fault || met_no_fault,
-                        longest: Duration::MAX,
+                        kind: Kind::Mixed,
                         ..round
                     }));
                     unknown_in_a_row += u32::from(is_last);
@@ -176,7 +209,13 @@ impl Search {
         StatusLine::clear();
     }
 
-    fn order(&self, round: Round, outcome: &Outcome) -> Order<Round> {
+    fn order(
+        &self,
+        mut round: Round,
+        outcome: &Outcome,
+        planner: &mut Planner<'_>,
+        left: Duration,
+    ) -> Order<Round> {
         let narrowed = self.space.with_sure_faults().filter(|_| round.met_no_fault);
         let space = narrowed.as_ref().unwrap_or(&self.space);
         let due = if round.met_no_fault {
@@ -184,13 +223,17 @@ impl Search {
         } else {
             outcome.named.due(round.number, &outcome.coverage.faults)
         };
-        let request = space.draw(
+        let mut request = space.draw(
             &self.request,
             outcome.seed.wrapping_add(round.number),
             round.ease,
             round.longest,
             &due,
         );
+        // The first round gives the search a result, however little time it has.
+        if round.number > 1 && round.ease == 0 && due.is_empty() {
+            round.kind = planner.specialise(&mut request, left);
+        }
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.out.join(format!("round-{:04}{attempt}", round.number));
         Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: round }
@@ -207,6 +250,7 @@ impl Search {
         let file = PlanFile::read(&plan_folder(&first)).map_err(Failure::Unknown)?;
         let effort = Effort { tries: 2, budget, width: self.width };
         let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);
+        shrinker.keep_time();
         shrinker.status = Some(StatusLine::default());
         (finding.came_again, finding.replays) = match results.exactness() {
             // The round has replayed itself.
@@ -220,11 +264,12 @@ impl Search {
         if let Some((run, results)) = shrinker.smallest()
             && let Some(small) = Finding::of(results, run.strip_prefix(&self.out).unwrap_or(run).to_owned())
         {
-            let Finding { kind, sentence, witness, smallest, faults, operations, .. } = small;
+            let Finding { kind, sentence, witness, check, smallest, faults, operations, .. } = small;
             *finding = Finding {
                 kind,
                 sentence,
                 witness,
+                check,
                 smallest,
                 faults,
                 operations,

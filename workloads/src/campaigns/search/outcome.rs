@@ -5,6 +5,7 @@ use super::named::{Counts, Named};
 use crate::campaigns::shrink::scenario::Reliability;
 use crate::report::{self, Check, Conclusion, Results, figures};
 use crate::run::runner::ASSERTIONS;
+use harness::scenario::SOME_SKIPPED;
 use serde::{Deserialize, Serialize};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +47,9 @@ pub(super) struct Finding {
     pub(super) kind: String,
     pub(super) sentence: String,
     pub(super) witness: String,
+    /// The check that has found it.
+    #[serde(default)]
+    pub(super) check: String,
     pub(super) rounds: u64,
     /// The end of the first of them, in s from the start of the search; `None` for a calm run before the rounds.
     #[serde(default)]
@@ -87,6 +91,9 @@ pub(crate) struct Coverage {
     pub(super) leader_changes: u64,
     /// Rounds.
     pub(crate) workloads: Counts,
+    /// Rounds, by their kind.
+    #[serde(default)]
+    pub(super) kinds: Counts,
     /// Proved faults.
     pub(crate) faults: Counts,
     /// For each family with a fault that missed the store, the first such observation.
@@ -134,8 +141,9 @@ impl Outcome {
     }
 
     /// Adds a round with a verdict that has just ended. Returns whether it has the first anomaly of its kind.
-    pub(super) fn add_round(&mut self, results: &Results, run: &Path) -> bool {
+    pub(super) fn add_round(&mut self, results: &Results, run: &Path, kind: &str) -> bool {
         self.coverage.add_round(results, self.duration_s);
+        add(&mut self.coverage.kinds, [(kind.to_owned(), 1)]);
         let found_s = Some(self.duration_s);
         self.name_store(&results.run.system, &results.run.started);
         Finding::of(results, name(run)).is_some_and(|finding| self.group(Finding { found_s, ..finding }))
@@ -254,13 +262,28 @@ fn name(run: &Path) -> PathBuf {
 }
 
 impl Finding {
+    /// What must be true of the store for the finding to be a bug, a sentence each.
+    pub(super) fn assumptions(&self) -> Vec<String> {
+        let mut all = Vec::from_iter(
+            (!self.check.is_empty()).then(|| format!("the store must pass the check `{}`", self.check)),
+        );
+        if self.faults.iter().any(|fault| fault == "message-repeat") {
+            all.push(
+                "a message may come twice, unlike in Maelstrom; if not, add --without message-repeat"
+                    .to_owned(),
+            );
+        }
+        all
+    }
+
     pub(super) fn of(results: &Results, folder: PathBuf) -> Option<Finding> {
-        let (.., anomaly) = results.clearest_anomaly()?;
+        let (_, check, anomaly) = results.clearest_anomaly()?;
         let faults: Vec<String> = proved_faults(results).collect();
         Some(Finding {
             kind: anomaly.kind.clone(),
             sentence: anomaly.sentence.clone(),
             witness: anomaly.text.clone(),
+            check: check.name.clone(),
             rounds: 1,
             found_s: None,
             first: folder.clone(),
@@ -301,7 +324,11 @@ impl Coverage {
                 self.misses.entry(family.to_owned()).or_insert_with(|| seen.to_owned());
             }
         }
-        add(&mut self.left_out, results.left_out.iter().map(|part| (part.clone(), 1)));
+        // Drawn steps promise no particular situation.
+        add(
+            &mut self.left_out,
+            results.left_out.iter().filter(|part| *part != SOME_SKIPPED).map(|part| (part.clone(), 1)),
+        );
         add(&mut self.message_types, figures::message_types(results));
         let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
         for check in assertions {
@@ -327,6 +354,7 @@ impl Coverage {
         self.operations += other.operations;
         self.leader_changes += other.leader_changes;
         add(&mut self.workloads, other.workloads);
+        add(&mut self.kinds, other.kinds);
         add(&mut self.faults, other.faults);
         add(&mut self.message_types, other.message_types);
         add(&mut self.left_out, other.left_out);

@@ -191,6 +191,7 @@ impl Finding {
                     @if self.rounds > 1 { ", and in " (counted(self.rounds - 1, "later round")) }
                 } }
                 tr { th { "faults" } td { @if faults.is_empty() { "none" } @else { (visible(&faults)) } } }
+                @for sentence in self.assumptions() { tr { th { "assumes" } td { (visible(&sentence)) } } }
                 @if self.smallest != self.first {
                     tr { th { "shrunk" } td {
                         "to " (self.faults.len()) " of " (counted(self.faults_at_first, "fault")) ", and " (counted(self.operations, "operation"))

@@ -109,6 +109,7 @@ impl Outcome {
                 .map(|(name, count)| (name.split('-').next().unwrap_or(name).to_owned(), *count)),
         );
         let mut rows = vec![
+            ("rounds", list(&covered.kinds)),
             ("workloads", list(&covered.workloads)),
             ("faults", list(&families)),
             ("messages", list(&covered.message_types)),
@@ -197,6 +198,7 @@ impl Finding {
         }
         rows.extend([
             ("faults", faults),
+            ("assumes", self.assumptions().join(", and ")),
             ("report", run.join(report::PAGE).display().to_string()),
             ("repeat", replay(&run)),
         ]);

@@ -1,8 +1,11 @@
 //! Calm runs before the rounds. They show that the store starts, and remove from the space what it was not built for: a
 //! failure there would be a false alarm.
 
+use super::budget::Pace;
 use super::doubt::malformed;
+use super::kinds::{Election, Habits};
 use super::outcome::Outcome;
+use super::say;
 use crate::cluster::faults::{Family, Fault, Target};
 use crate::failure::Failure;
 use crate::report::{Conclusion, DoubtKind, Results, figures};
@@ -11,9 +14,10 @@ use crate::run::runner::Stop;
 use crate::run::setup::rounds::{Choice, Space, VALUE_BYTES, calm, set_load};
 use crate::run::trial::{self, Order, Pool, Trial, Width};
 use checker::sort::SharedSort;
+use harness::duration;
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// Times of the load. A store that served too little gets the next one, since its first election may take long.
@@ -22,6 +26,8 @@ const LENGTHS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(6), 
 const GUESS_TIMES: u32 = 3;
 /// A variant gets twice the time of the plain runs, and this.
 const VARIANT_EXTRA: Duration = Duration::from_secs(10);
+/// A shorter search has hardly any long round, for which it would need virtual time.
+const VIRTUAL_TIME_MIN: Duration = Duration::from_secs(100);
 
 pub(super) struct Survey<'a> {
     pub(super) request: &'a Request,
@@ -30,6 +36,9 @@ pub(super) struct Survey<'a> {
     pub(super) out: &'a Path,
     pub(super) width: Width,
     pub(super) stop: &'a Stop,
+    /// The end of the search's time.
+    pub(super) end: Instant,
+    pub(super) tries_virtual_time: bool,
 }
 
 /// A way to run the store that it may not support.
@@ -38,20 +47,22 @@ enum Variant {
     Size(usize),
     /// Values are strings in the workload of this index.
     Strings(usize),
+    VirtualTime,
 }
 
 impl Survey<'_> {
-    /// Adds the findings of these runs to the outcome. Returns the real seconds that they took for each second of load.
+    /// Adds the findings of these runs to the outcome.
     ///
     /// # Errors
     /// If the store does not serve without faults.
-    pub(super) fn run(&mut self) -> Result<f64, Failure> {
+    pub(super) fn run(&mut self) -> Result<(Pace, Habits), Failure> {
         let start = Instant::now();
-        let (length, took) = self.plain_runs()?;
+        let mut habits = Habits { election: None, runs_on_virtual_time: self.request.clock.virtual_time };
+        let (length, took) = self.plain_runs(&mut habits)?;
         if self.outcome.findings.is_empty() {
-            self.variants(length, start.elapsed() * 2 + VARIANT_EXTRA);
+            self.variants(length, start.elapsed() * 2 + VARIANT_EXTRA, &mut habits);
         }
-        Ok(took.div_duration_f64(length))
+        Ok((Pace::of(took, length, self.request.clock.virtual_time), habits))
     }
 
     fn order<T>(&self, name: &str, workload: usize, length: Duration, tag: T) -> Order<T> {
@@ -69,12 +80,18 @@ impl Survey<'_> {
 
     /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed, and the real
     /// time of such a run.
-    fn plain_runs(&mut self) -> Result<(Duration, Duration), Failure> {
+    fn plain_runs(&mut self, habits: &mut Habits) -> Result<(Duration, Duration), Failure> {
         let guesses = self.space.guesses_workloads;
         let mut pool = Pool::new(self.width, self.stop);
-        let mut failure = None;
+        // The run without a verdict that had the most answers: their number, its folder, and its description.
+        let mut failure: Option<(u64, PathBuf, String)> = None;
+        let mut candidates = Vec::from_iter(0..if guesses { self.space.workloads.len() } else { 1 });
         for length in LENGTHS {
-            let mut waiting = 0..if guesses { self.space.workloads.len() } else { 1 };
+            if failure.is_some() {
+                say(&format!("the store served too little; trying it for {}", duration::format(length)));
+            }
+            let mut waiting = candidates.clone().into_iter();
+            let mut answered = Vec::new();
             let mut served = Vec::new();
             let mut longest = Duration::ZERO;
             while let Some((order, trial)) = pool.next(|| {
@@ -106,18 +123,32 @@ impl Survey<'_> {
                 if (has_not_started || is_malformed) && !self.stop.is_stopped() {
                     return Err(Failure::Unknown(text));
                 }
-                if let Some((earlier, _)) = failure.replace((order.out, text)) {
-                    trial::remove(&earlier);
-                }
+                let answers = results.total().ok;
+                answered.extend((answers > 0).then_some(order.tag));
+                let worse = match &failure {
+                    Some((most, ..)) if *most > answers => Some(order.out),
+                    _ => failure.replace((answers, order.out, text)).map(|(_, folder, _)| folder),
+                };
+                worse.iter().for_each(|folder| trial::remove(folder));
             }
             if !served.is_empty() || self.stop.is_stopped() {
-                failure.iter().for_each(|(folder, _)| trial::remove(folder));
+                failure.iter().for_each(|(_, folder, _)| trial::remove(folder));
+                habits.election = served.iter().find_map(|(order, results)| election(&order.out, results));
                 return self.accept(served).map(|()| (length, longest));
             }
+            // A store that has answered some workloads is not just slow to start. One that has not may need the time.
+            if !answered.is_empty() {
+                candidates = answered;
+                if guesses && Instant::now() >= self.end {
+                    break;
+                }
+            }
         }
-        let (_, text) = failure.expect("each run is served or a failure");
+        let (.., text) = failure.expect("each run is served or a failure");
         Err(if guesses {
-            Failure::Usage(format!("name a --workload; with each one, {text}"))
+            Failure::Usage(format!(
+                "name a --workload; none got a verdict. With the one that got the most answers, {text}"
+            ))
         } else {
             Failure::Unknown(text)
         })
@@ -165,7 +196,7 @@ impl Survey<'_> {
         Ok(())
     }
 
-    fn variants(&mut self, length: Duration, limit: Duration) {
+    fn variants(&mut self, length: Duration, limit: Duration, habits: &mut Habits) {
         let space = &*self.space;
         let mut waiting = VecDeque::new();
         for size in BTreeSet::from_iter(space.sizes.iter().copied().filter(|size| *size != space.sizes[0])) {
@@ -188,10 +219,16 @@ impl Survey<'_> {
             set_load(&mut order.request, VALUE_BYTES, 12);
             waiting.push_back(order);
         }
+        if self.tries_virtual_time && self.end.saturating_duration_since(Instant::now()) >= VIRTUAL_TIME_MIN {
+            let mut order = self.order("virtual-time", 0, length, Variant::VirtualTime);
+            order.request.clock.virtual_time = true;
+            waiting.push_back(order);
+        }
         let mut pool = Pool::new(self.width, self.stop);
         while let Some((order, trial)) = pool.next(|| Some(Order { limit, ..waiting.pop_front()? })) {
             let why = match trial {
                 Ok(trial) if trial.results.verdict == Conclusion::Valid => {
+                    habits.runs_on_virtual_time |= matches!(order.tag, Variant::VirtualTime);
                     trial::remove(&order.out);
                     continue;
                 }
@@ -208,6 +245,7 @@ impl Survey<'_> {
                 Err(failure) => failure.to_string(),
             };
             match order.tag {
+                Variant::VirtualTime => trial::remove(&order.out),
                 Variant::Size(size) => {
                     self.space.sizes.retain(|other| *other != size);
                     self.space.leave_out(format!("--nodes {size}"), why);
@@ -233,6 +271,11 @@ fn is_served(results: &Results, is_guess: bool) -> bool {
 
 pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
     results.doubts.iter().any(|doubt| doubt.kind == kind)
+}
+
+fn election(run: &Path, results: &Results) -> Option<Election> {
+    let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).ok()?;
+    Election::of(&journal, &Vec::from_iter(results.nodes.iter().map(|node| node.name.clone())))
 }
 
 /// Whether a node of a program has left anything in its data folder.

@@ -6,11 +6,12 @@
 //! Hildebrandt, delta debugging).
 
 use super::scenario;
+use crate::campaigns::turns::Turn;
 use crate::cluster::faults::{PlanFile, PlanLine};
 use crate::failure::Failure;
 use crate::generator::Rate;
 use crate::report::{Conclusion, DoubtKind, Results, StatusLine, WorkloadResult};
-use crate::request::Concurrency;
+use crate::request::{Concurrency, Request};
 use crate::run::replay;
 use crate::run::runner::{SCENARIO, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
@@ -33,6 +34,8 @@ const AFTERMATH: Duration = Duration::from_secs(2);
 struct Candidate {
     workloads: Vec<String>,
     lines: Vec<PlanLine>,
+    /// The steps, if a search has drawn them.
+    turns: Vec<Turn>,
     time: Duration,
     rate: u64,
     processes: u64,
@@ -65,8 +68,7 @@ pub(crate) fn shrink(
             shrinker.trials
         )));
     }
-    shrinker.fewer_faults()?;
-    shrinker.less_of_the_rest()?;
+    shrinker.reduce()?;
     let mut text = shrinker.conclude()?;
     let run = shrinker.folder.parent().unwrap_or(&shrinker.folder);
     let pool = Pool::new(effort.width, &Stop::default());
@@ -89,6 +91,7 @@ fn whole(results: &Results, file: &PlanFile) -> Candidate {
     Candidate {
         workloads: results.workloads.iter().map(|workload| workload.name.clone()).collect(),
         lines: file.lines.iter().filter(|line| line.outcome["result"] != "not_reached").cloned().collect(),
+        turns: Request::of_command(&file.header.args).map(|request| request.turns()).unwrap_or_default(),
         time: Duration::from_secs_f64(results.run.time_limit_s),
         rate: results.run.rate_per_s,
         processes: results.run.concurrency as u64,
@@ -124,7 +127,7 @@ fn alone(whole: &Candidate, results: &Results, workload: &WorkloadResult) -> Can
         lines: lines.map(first).collect(),
         time: whole.time / phases,
         rate: workload.rate_per_s.max(1),
-        processes: whole.processes,
+        ..whole.clone()
     }
 }
 
@@ -209,11 +212,38 @@ impl Shrinker {
         Ok((failures, replays))
     }
 
+    /// Also interrupts the runs in progress when the budget ends.
+    pub(crate) fn keep_time(&mut self) {
+        self.pool.end_at(self.end);
+    }
+
     /// Shrinks a run that is known to fail again.
     pub(crate) fn shrink(&mut self) -> Result<(), Failure> {
         self.try_each(&self.starts.clone())?;
+        self.reduce()
+    }
+
+    fn reduce(&mut self) -> Result<(), Failure> {
+        if !self.best.turns.is_empty() {
+            return self.fewer_turns();
+        }
         self.fewer_faults()?;
         self.less_of_the_rest()
+    }
+
+    /// Removes turns as long as the run still fails. The first one stays, since it gives the roles.
+    fn fewer_turns(&mut self) -> Result<(), Failure> {
+        let mut chunk = self.best.turns.len() / 2;
+        while chunk > 0 && !self.is_over() {
+            let (opening, turns) = self.best.turns.split_at(1);
+            let candidate =
+                |rest: Vec<Turn>| Candidate { turns: [opening, &rest].concat(), ..self.best.clone() };
+            let candidates: Vec<Candidate> = without_each(turns, chunk).map(candidate).collect();
+            if !self.try_each(&candidates)? {
+                chunk /= 2;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn smallest(&self) -> Option<&(PathBuf, Results)> {
@@ -227,11 +257,7 @@ impl Shrinker {
         while !self.best.lines.is_empty() && !self.is_over() {
             let lines = &self.best.lines;
             let chunk = lines.len().div_ceil(parts);
-            // Later faults are tried first, because the anomaly often happens before them.
-            let without_part = (0..lines.len())
-                .step_by(chunk)
-                .rev()
-                .map(|start| [&lines[..start], &lines[lines.len().min(start + chunk)..]].concat());
+            let without_part = without_each(lines, chunk);
             let names: BTreeSet<_> =
                 lines.iter().map(|line| line.planned.fault).filter(|_| parts == 2).collect();
             let without_name = names
@@ -332,6 +358,10 @@ impl Shrinker {
             request.load.time_limit = Some(candidate.time);
             request.load.rate = Some(Rate::new(candidate.rate).unwrap_or(Rate::ZERO));
             request.load.concurrency = Some(Concurrency::InAll(candidate.processes as usize));
+            if !candidate.turns.is_empty() {
+                request.load.rate = Request::of_command(&self.header)?.load.rate;
+                request.set_turns(&candidate.turns);
+            }
             all.push((at, request, candidate.time + trial::OVERHEAD));
         }
         let (folder, earlier) = (self.folder.clone(), self.trials);
@@ -408,6 +438,12 @@ impl Shrinker {
     }
 }
 
+/// The items without each chunk. Later ones are left out first, because the anomaly often happens before them.
+fn without_each<T: Clone>(items: &[T], chunk: usize) -> impl Iterator<Item = Vec<T>> {
+    let starts = (0..items.len()).step_by(chunk).rev();
+    starts.map(move |start| [&items[..start], &items[items.len().min(start + chunk)..]].concat())
+}
+
 fn whole_seconds(time: Duration) -> Duration {
     Duration::from_secs(time.as_secs())
 }
@@ -436,6 +472,7 @@ mod tests {
         let whole = Candidate {
             workloads: vec!["kv".into(), "set".into()],
             lines: vec![line(1, 5), line(2, 7), line(2, 9)],
+            turns: Vec::new(),
             time: Duration::from_secs(30),
             rate: 300,
             processes: 9,

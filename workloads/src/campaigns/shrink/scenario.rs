@@ -3,7 +3,8 @@
 //! A seed repeats a run only as long as the store's code stays the same. Steps wait for roles and events, so they reach the same
 //! situation after a change. If the failure needs luck besides, the scenario repeats its steps.
 
-use super::steps::{self, quoted};
+use super::steps;
+use crate::campaigns::turns::{Turn, quoted};
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
 use crate::report::{self, DoubtKind, Results};
@@ -35,7 +36,7 @@ impl Reliability {
     }
 }
 
-/// Writes the scenario of the run in `smallest` into `folder`. Returns `None` if the run has a scenario already, or if none
+/// Writes the scenario of the run in `smallest` into `folder`. Returns `None` if the run has a scenario of the user, or if none
 /// failed in time.
 pub(crate) fn write(
     smallest: &Path,
@@ -48,10 +49,19 @@ pub(crate) fn write(
     let plan = PlanFile::read(smallest).map_err(Failure::Unknown)?;
     let request = Request::of_command(&plan.header.args)?;
     let Some((.., anomaly)) = results.clearest_anomaly() else { return Ok(None) };
-    if request.has_steps() || results.workloads.len() != 1 || !request.running.endpoints.is_empty() {
+    let drawn: Vec<String> = request.turns().iter().flat_map(Turn::steps).map(str::to_owned).collect();
+    if request.has_steps() && drawn.is_empty()
+        || results.workloads.len() != 1
+        || !request.running.endpoints.is_empty()
+    {
         return Ok(None);
     }
-    let mut variants = vec![steps::of_run(&results, &plan, true), steps::of_run(&results, &plan, false)];
+    pool.end_at(end);
+    let mut variants = if drawn.is_empty() {
+        vec![steps::of_run(&results, &plan, true), steps::of_run(&results, &plan, false)]
+    } else {
+        vec![drawn]
+    };
     variants.dedup();
     let mut best = (Reliability::default(), String::new());
     for (number, (repeat, steps)) in
@@ -61,12 +71,11 @@ pub(crate) fn write(
         let order = |seed: u32| Order {
             request: of_scenario(&request, &text, seed),
             out: folder.join(format!("shrink/scenario-{number}-{seed}")),
-            // A run that began in time may take as long again.
-            limit: end.saturating_duration_since(Instant::now()) + budget,
+            limit: budget,
             tag: (),
         };
         fs::create_dir_all(folder.join("shrink"))?;
-        let mut orders = (1..=SEEDS).take_while(|_| Instant::now() < end).map(order);
+        let mut orders = (1..=SEEDS).map(order);
         let mut reliability = Reliability::default();
         while let Some((order, trial)) = pool.next(|| orders.next()) {
             if let Ok(trial) = trial
@@ -115,6 +124,7 @@ fn text(request: &Request, about: &str, steps: &[String], repeat: u32) -> String
         let value = value.map(|value| if value.parse::<u32>().is_ok() { value } else { quoted(&value) });
         lines.push(format!("{name} = {}", value.as_deref().unwrap_or("true")));
     }
+    lines.extend(request.has_steps().then(|| "optional = true".to_owned()));
     // A file that is meant to be committed must hold no password.
     let variables = request.store.env.iter().filter(|(name, value)| !may_be_secret(name, value));
     let variables: BTreeMap<_, _> = variables.map(|(name, value)| (quoted(name), quoted(value))).collect();

@@ -1,5 +1,6 @@
 //! Writes the faults of a run as steps, in terms of roles and events instead of nodes and times of that run.
 
+use crate::campaigns::turns::quoted;
 use crate::cluster::events::{DiskCall, without_numbers};
 use crate::cluster::faults::{Family, Fault, PlanFile, Shape, Target};
 use crate::report::{FaultResult, Results};
@@ -50,11 +51,6 @@ impl Past<'_> {
         let end = if link.split_once("->")?.0 == node { "send" } else { "receive" };
         Some(format!("after = {}, type = {}", quoted(end), quoted(name)))
     }
-}
-
-/// JSON's strings are also those of TOML.
-pub(super) fn quoted(text: &str) -> String {
-    Value::from(text).to_string()
 }
 
 /// Returns the content of each step's table. `waits_for_messages` keeps the messages at which faults began.

@@ -47,14 +47,17 @@ pub(crate) struct SearchArgs {
     /// Let each round draw the value of a variable of the store; may be repeated.
     #[arg(long, value_name = "NAME=A,B", value_parser = values, help_heading = "Search")]
     pub(crate) vary: Vec<(String, Vec<String>)>,
+    /// Leave these faults or families out of the store's promise, separated by commas.
+    #[arg(long, value_name = "FAULTS", help_heading = "Search")]
+    pub(crate) without: Option<String>,
     /// Go on after a finding, and group the findings by kind.
     #[arg(long, help_heading = "Search")]
     pub(crate) keep_going: bool,
     /// Most rounds side by side [default: as cores and memory allow].
     #[arg(long, value_name = "N", help_heading = "Search")]
     pub(crate) jobs: Option<NonZeroUsize>,
-    /// Further time to replay and shrink the findings.
-    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration::parse, help_heading = "Search")]
+    /// Further time to replay and shrink the findings, and to write them as scenarios.
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = duration::parse, help_heading = "Search")]
     pub(crate) shrink_time: Duration,
     /// Arguments for a --program.
     #[arg(last = true, value_name = "ARGUMENT", requires = "program", help_heading = "Search")]
@@ -86,6 +89,7 @@ impl SearchArgs {
     fn own_flags(&self) -> Vec<String> {
         let varied = self.vary.iter().map(|(name, values)| format!("--vary={name}={}", values.join(",")));
         varied
+            .chain(self.without.iter().map(|names| format!("--without={names}")))
             .chain(self.keep_going.then(|| "--keep-going".to_owned()))
             .chain(self.jobs.map(|jobs| format!("--jobs={jobs}")))
             .chain([format!("--shrink-time={}", duration::format(self.shrink_time))])
@@ -117,7 +121,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         }
         let tested = setup::open(request, &mut Vec::new())?;
         request.steps(&tested, &Default::default(), seed)?;
-        let space = setup::space(request, &*tested, &args.vary)?;
+        let space = setup::space(request, &*tested, &args.vary, args.without.as_deref())?;
         print_notes(&[unused, Resolved::of_search(request, &*tested, &space)?.check(&given)?].concat());
         let width = setup::width(request, &*tested, args.jobs.map(usize::from))?;
         let stop = interrupt::catch(|_| {
@@ -132,7 +136,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             time_limit,
             shrink_time: args.shrink_time,
             keeps_going: args.keep_going,
-            hands_over: !request.clock.virtual_time && tested.properties().runs_side_by_side,
+            tries_virtual_time: !request.clock.virtual_time && tested.properties().runs_side_by_side,
             width,
             out: out.clone(),
             stop,

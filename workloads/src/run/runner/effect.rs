@@ -182,7 +182,7 @@ impl Fates {
 pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Results) {
     let Fates { proved, skipped, failed, mut missed } = Fates::of(collected, results);
     let proved = FaultSet::from_iter(proved);
-    let is_strict = spec.rough.is_none();
+    let is_strict = !spec.is_rough();
     // Maelstrom's challenges ask for availability in partitions, also of nodes that only use its services.
     let may_be_silent =
         spec.may_be_brief || results.workloads.iter().all(|one| UNCOORDINATED.contains(&&*one.name));
@@ -229,8 +229,11 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, results: &mut Result
         );
     }
     // Shrinking may have removed all faults from the plan of a replay.
-    if !is_strict && planned.is_empty() && spec.replay.is_none() {
+    if spec.rough.is_some() && planned.is_empty() && spec.replay.is_none() {
         report(true, "a rough run needs a fault; name some with --faults".to_owned());
+    }
+    if spec.has_optional_steps() && proved.is_empty() {
+        report(true, "no fault of the optional steps took effect; see steps.txt".to_owned());
     }
     let is_untold = |fault: &Fault| !proved.contains(*fault) && !missing.contains(&fault.family());
     for fault in FaultSet::from_iter(skipped).iter().filter(is_untold) {

@@ -87,7 +87,7 @@ impl Phases<'_> {
                 (rate.per_s(), spec.concurrency.max(workload.processes_min));
             (settings.deadline, settings.impatient) = (spec.deadline, spec.impatient);
             // A search gains more from another round.
-            settings.late_limit = if spec.rough.is_some() { Duration::ZERO } else { LATE_LIMIT };
+            settings.late_limit = if spec.is_rough() { Duration::ZERO } else { LATE_LIMIT };
             jobs.push(store.job(workload, &base, settings));
             parts.push(Part {
                 name: workload.name,

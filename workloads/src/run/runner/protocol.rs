@@ -207,7 +207,7 @@ impl RunningProtocol {
     }
 
     fn is_rough(&self) -> bool {
-        self.spec.rough.is_some()
+        self.spec.is_rough()
     }
 }
 
@@ -218,11 +218,10 @@ impl Driver for RunningProtocol {
     }
 
     fn final_limit(&self, had_faults: bool) -> Duration {
-        self.store.final_limit(had_faults).max(if self.is_rough() {
-            ROUGH_FINAL_LIMIT
-        } else {
-            Duration::ZERO
-        })
+        // A peer that doubles its pauses may try again only as long after the end of a fault as that has lasted.
+        let backoff = self.spec.fault_time.unwrap_or_default();
+        let least = if self.is_rough() { ROUGH_FINAL_LIMIT + backoff } else { Duration::ZERO };
+        self.store.final_limit(had_faults).max(least)
     }
 
     fn recovery_limit(&self) -> Option<Duration> {
@@ -365,7 +364,7 @@ impl Running for RunningProtocol {
 fn never_succeeded(workload: &WorkloadResult, spec: &RunSpec) -> Option<String> {
     let calls_min = if spec.may_be_brief { 5 } else { 50 };
     // Among dense faults, the value to compare with may always be out of date.
-    let mut expected = workload.counts.iter().filter(|(f, _)| spec.rough.is_none() || *f != "cas");
+    let mut expected = workload.counts.iter().filter(|(f, _)| !spec.is_rough() || *f != "cas");
     let (f, counts) = expected.find(|(_, counts)| counts.ok == 0 && counts.total() >= calls_min)?;
     Some(format!("none of {} calls of `{f}` succeeded", counts.total()))
 }

@@ -87,6 +87,15 @@ pub(crate) struct RunSpec {
 }
 
 impl RunSpec {
+    /// Whether faults come without regard to the store's service, and some of them may miss it.
+    pub(super) fn is_rough(&self) -> bool {
+        self.rough.is_some() || self.has_optional_steps()
+    }
+
+    pub(super) fn has_optional_steps(&self) -> bool {
+        self.scenario.as_ref().is_some_and(|scenario| scenario.steps.is_optional)
+    }
+
     pub(super) fn has_built_in_checks(&self) -> bool {
         self.model.as_ref().is_none_or(program::Model::keeps_built_in)
     }

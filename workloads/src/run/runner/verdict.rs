@@ -96,7 +96,7 @@ pub(super) fn judge_all(
         service.impacts(&mut faults);
         for gap in &outcome.gaps {
             match gap.kind {
-                GapKind::FaultFailed if spec.rough.is_some() && !is_left_active(gap, &faults) => {
+                GapKind::FaultFailed if spec.is_rough() && !is_left_active(gap, &faults) => {
                     results.notes.push(gap.sentence.clone());
                 }
                 _ => {

@@ -17,7 +17,11 @@ const SPECIAL_CASES: [(&str, &str); 7] = [
     ),
     ("pause-minority", "pause-one"),
     ("pause-one", "pause-leader"),
-    ("partition-minority", "partition-one"),
+    // A store cannot tell a partition that heals from late packets, nor choose which of its links fail.
+    (
+        "partition-minority",
+        "partition-one,partition-bridge,partition-flapping,partition-one-way,packet-delay,message-hold",
+    ),
     ("partition-one", "partition-leader"),
     (
         "disk-power-loss",

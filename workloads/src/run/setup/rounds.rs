@@ -51,7 +51,14 @@ pub(crate) struct Space {
     pub(crate) guesses_durability: bool,
     /// Numbers of nodes, the store's own first; empty if it has no other.
     pub(crate) sizes: Vec<usize>,
+    /// The number of nodes of a round that draws none.
+    pub(crate) members: usize,
     pub(crate) overlap_max: usize,
+    /// Whether steps can wait for a server that leads, and for its calls to the disk.
+    pub(crate) tells_leader: bool,
+    pub(crate) shows_calls: bool,
+    /// Whether the workloads get a verdict from the requests of steps alone.
+    pub(crate) takes_steps_alone: bool,
     /// Mean times between faults.
     pub(crate) gaps: Vec<Duration>,
     /// The parts of a search that the store does not get, by the reason.

@@ -34,6 +34,7 @@ pub(crate) struct ScenarioFile {
     pub(crate) flags: Vec<Flag>,
     pub(crate) lines: Vec<Line>,
     pub(crate) repeat: u32,
+    pub(crate) is_optional: bool,
 }
 
 #[derive(Deserialize)]
@@ -58,7 +59,7 @@ impl ScenarioFile {
             |error: toml::de::Error| Failure::Usage(format!("{name}: {}", error.to_string().trim_end()));
         let line_at = |offset: usize| 1 + text[..offset].matches('\n').count();
         let keys: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(malformed)?;
-        let mut file = ScenarioFile { flags: Vec::new(), lines: Vec::new(), repeat: 1 };
+        let mut file = ScenarioFile { flags: Vec::new(), lines: Vec::new(), repeat: 1, is_optional: false };
         // A later version may have other keys, so its number is looked at first.
         let (version, others): (Vec<_>, Vec<_>) =
             keys.into_iter().partition(|(key, _)| key.get_ref() == "version");
@@ -103,11 +104,15 @@ impl ScenarioFile {
                     .ok_or_else(|| Mistake(format!("`repeat`: write a number from 1 to {REPEAT_MAX}")))?
                     as u32;
             }
+            ("optional", value) => {
+                self.is_optional =
+                    value.as_bool().ok_or_else(|| Mistake("`optional`: write true or false".to_owned()))?;
+            }
             _ if !SETTINGS.contains(&key) => {
                 return Err(Mistake::unknown(
                     "key",
                     key,
-                    ["version", "about", "steps", "repeat"].into_iter().chain(SETTINGS),
+                    ["version", "about", "steps", "repeat", "optional"].into_iter().chain(SETTINGS),
                 ));
             }
             ("rate", rate) if rate == 0 => {}

@@ -1,6 +1,7 @@
 //! Turns the request and the store of a search into the choices of its rounds.
 
 use super::store::{Properties, StoreUnderTest};
+use crate::cluster::Ability;
 use crate::cluster::faults::{Effect, Family, Fault, FaultSet};
 use crate::cluster::testbed::Need;
 use crate::failure::Failure;
@@ -23,11 +24,12 @@ pub(super) fn latencies(values: &str) -> Vec<Choice> {
     values.split(' ').map(|value| Choice::Latency(value.parse().expect("it is a valid latency"))).collect()
 }
 
-/// `varied` has the values of `--vary`.
+/// `varied` has the values of `--vary`, and `without` that of `--without`.
 pub(crate) fn space(
     request: &Request,
     tested: &dyn StoreUnderTest,
     varied: &[(String, Vec<String>)],
+    without: Option<&str>,
 ) -> Result<Space, Failure> {
     if let Some((name, _)) =
         varied.iter().find(|(name, _)| request.store.env.iter().any(|(set, _)| set == name))
@@ -36,7 +38,12 @@ pub(crate) fn space(
             "--vary {name}: --env sets that variable in every round; leave out one of them"
         )));
     }
+    let Properties { is_routed, runs_side_by_side, .. } = tested.properties();
     let mut space = Space {
+        members: tested.members(),
+        tells_leader: !is_routed && tested.lack(Need::Leader).is_none(),
+        shows_calls: runs_side_by_side && tested.lack(Need::Hosts(Ability::Syscalls)).is_none(),
+        takes_steps_alone: is_routed,
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
         overlap_max: OVERLAP_MAX,
         named_faults: request.named_faults(tested),
@@ -53,6 +60,9 @@ pub(crate) fn space(
         space.sizes.clear();
     }
     add_faults(request, tested, usual, &mut space)?;
+    if let Some(names) = without {
+        remove_faults(names, tested, &mut space)?;
+    }
     if space.faults.contains(Fault::Packet(Effect::Delay)) {
         space.choices.push(latencies("0ms 0ms 2ms uniform:15ms"));
     }
@@ -144,6 +154,25 @@ fn add_faults(
             why,
         );
     }
+    Ok(())
+}
+
+fn remove_faults(names: &str, tested: &dyn StoreUnderTest, space: &mut Space) -> Result<(), Failure> {
+    let parse = |names: &str| {
+        tested
+            .parse_faults(names)
+            .map_err(|error| Failure::Usage(format!("--without: {error}; see `assay list`")))
+    };
+    let mut unwanted = Vec::from_iter(parse(names)?.iter());
+    // In --faults, the name of a family may stand for only one of its faults.
+    let is_of_named_family =
+        |fault: &Fault| names.split(',').any(|name| name.trim() == fault.family().to_string());
+    unwanted.extend(space.faults.iter().filter(is_of_named_family));
+    let (removed, kept): (Vec<Fault>, Vec<Fault>) =
+        space.faults.iter().partition(|fault| unwanted.contains(fault));
+    removed.iter().for_each(|fault| space.leave_out(fault, "left out by --without"));
+    space.named_faults.retain(|_, named| !named.iter().all(|fault| unwanted.contains(&fault)));
+    space.faults = kept.into_iter().collect();
     Ok(())
 }
 

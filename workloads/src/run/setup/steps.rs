@@ -116,6 +116,7 @@ impl Request {
                 vocabulary,
                 faults,
                 has_load: false,
+                is_optional: false,
                 deadline,
                 seed,
             }));
@@ -127,7 +128,15 @@ impl Request {
         let faults = check.faults;
         let has_load = file.has_load();
         let source = Source::File { lines: file.lines, repeat: file.repeat };
-        Ok(Some(Scenario { source, vocabulary, faults, has_load, deadline, seed }))
+        Ok(Some(Scenario {
+            source,
+            vocabulary,
+            faults,
+            has_load,
+            is_optional: file.is_optional,
+            deadline,
+            seed,
+        }))
     }
 }
 

@@ -14,7 +14,7 @@ use machine::Machine;
 pub(crate) use machine::Width;
 use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Additional time for a run beyond its load: to start, to heal and settle, and to check.
 pub(crate) const OVERHEAD: Duration = Duration::from_secs(240);
@@ -46,12 +46,19 @@ pub(crate) struct Pool<T> {
     machine: Machine,
     stop: Stop,
     shows_progress: bool,
+    end: Option<Instant>,
 }
 
 impl<T> Pool<T> {
     /// The messages of each run are written next to its folder, to a file with the additional extension `.log`.
     pub(crate) fn new(width: Width, stop: &Stop) -> Pool<T> {
-        Pool { running: Vec::new(), machine: Machine::new(width), stop: stop.clone(), shows_progress: false }
+        Pool {
+            running: Vec::new(),
+            machine: Machine::new(width),
+            stop: stop.clone(),
+            shows_progress: false,
+            end: None,
+        }
     }
 
     /// One run at a time, with its messages on standard error.
@@ -61,6 +68,15 @@ impl<T> Pool<T> {
         pool
     }
 
+    /// From this time on, the pool behaves as after a stop.
+    pub(crate) fn end_at(&mut self, end: Instant) {
+        self.end = Some(end);
+    }
+
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.stop.is_stopped() || self.end.is_some_and(|end| Instant::now() >= end)
+    }
+
     /// Starts runs of `source` whenever there is room, until one ends. Returns `None` if none is left. After a stop, the runs
     /// in progress are interrupted, and no others start.
     pub(crate) fn next(
@@ -68,7 +84,7 @@ impl<T> Pool<T> {
         mut source: impl FnMut() -> Option<Order<T>>,
     ) -> Option<(Order<T>, Result<Trial, Failure>)> {
         loop {
-            let is_stopped = self.stop.is_stopped();
+            let is_stopped = self.is_stopped();
             if let Some(ended) = self.reap(is_stopped) {
                 return Some(ended);
             }

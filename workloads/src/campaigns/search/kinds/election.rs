@@ -1,0 +1,84 @@
+//! Learns from the messages of a calm run how the nodes of a program choose a leader.
+
+use program::Journaled;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// A type belongs to elections if the leader's own type is so many times as frequent.
+const RARITY: usize = 4;
+
+/// The types of the messages of a change of leader.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::campaigns::search) struct Election {
+    /// A node asks the others to follow it.
+    pub(super) campaign: String,
+    /// Their answer.
+    pub(super) ballot: String,
+    /// Only the leader sends it, to all others.
+    pub(super) heartbeat: String,
+    /// From the first message to the first heartbeat.
+    pub(super) took: Duration,
+}
+
+impl Election {
+    /// `None` if the messages show no single leader, or no election before it.
+    pub(in crate::campaigns::search) fn of(journal: &[Journaled], nodes: &[String]) -> Option<Election> {
+        let all = journal.iter().filter(|entry| nodes.contains(&entry.from) && nodes.contains(&entry.to));
+        let typed: Vec<(&str, &Journaled)> =
+            all.filter_map(|entry| Some((entry.message["body"]["type"].as_str()?, entry))).collect();
+        let count = |name: &str| typed.iter().filter(|(other, _)| *other == name).count();
+
+        // The first half may have had other leaders.
+        let late = &typed[typed.len() / 2..];
+        let sole_sender = |name: &str| {
+            let of_type = || late.iter().filter(|(other, _)| *other == name).map(|(_, entry)| entry);
+            let leader = &of_type().next()?.from;
+            let receivers: BTreeSet<&String> = of_type().map(|entry| &entry.to).collect();
+            (of_type().all(|entry| entry.from == *leader) && receivers.len() + 1 >= nodes.len())
+                .then_some(leader)
+        };
+        let names: BTreeSet<&str> = late.iter().map(|(name, _)| *name).collect();
+        let of_leader = names.into_iter().filter_map(|name| Some((name, sole_sender(name)?)));
+        let (heartbeat, leader) = of_leader.max_by_key(|(name, _)| count(name))?;
+
+        let takeover = typed.iter().position(|(name, entry)| *name == heartbeat && entry.from == *leader)?;
+        let mut before =
+            typed[..takeover].iter().rev().filter(|(name, _)| count(name) * RARITY < count(heartbeat));
+        let (ballot, _) = before.find(|(_, entry)| entry.to == *leader)?;
+        let (campaign, _) = before.find(|(name, entry)| name != ballot && entry.from == *leader)?;
+        Some(Election {
+            campaign: (*campaign).to_owned(),
+            ballot: (*ballot).to_owned(),
+            heartbeat: heartbeat.to_owned(),
+            took: Duration::from_micros(typed[takeover].1.sent.saturating_sub(journal[0].sent)),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// Each word is a sender, a type and a receiver.
+    fn learn(words: &str) -> Option<[String; 3]> {
+        let entry = |word: &str| {
+            let (name, to) = word[1..].split_at(word.len() - 2);
+            let message = json!({"body": {"type": name}});
+            let entry = json!({"sent": 0, "ended": 0, "from": word[..1], "to": to, "fate": "delivered", "message": message});
+            serde_json::from_value(entry).unwrap()
+        };
+        let journal: Vec<Journaled> = words.split_whitespace().map(entry).collect();
+        let election = Election::of(&journal, &["1", "2", "3"].map(String::from))?;
+        Some([election.campaign, election.ballot, election.heartbeat])
+    }
+
+    #[test]
+    fn types_follow_from_who_sends_them_and_when() {
+        let steady = "2accept1 2accept3 1accepted2 3accepted2 3forward2 ".repeat(10);
+        let elected = format!("1hello2 2prepare1 2prepare3 3forward2 3promise2 {steady}");
+        assert_eq!(learn(&elected).unwrap(), ["prepare", "promise", "accept"]);
+        assert_eq!(learn(&steady), None, "a fixed primary");
+        assert_eq!(learn(&"1gossip2 1gossip3 2gossip1 3gossip1 ".repeat(10)), None);
+    }
+}

@@ -1,0 +1,295 @@
+//! The kinds of rounds. Each begins as the mixed round of its seed, and changes what it is about.
+
+mod crash_points;
+mod election;
+mod succession;
+
+use crate::cluster::faults::{Family, Fault, FaultSet};
+use crate::generator::Rate;
+use crate::request::Request;
+use crate::run::setup::rounds::{Choice, Space};
+use crash_points::CrashPoints;
+pub(super) use election::Election;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+use succession::Succession;
+
+const STREAM: u64 = 0x6b69_6e64;
+/// Steps take as long as the store needs, so they are drawn only if this much time is left.
+const STEPS_TIME: Duration = Duration::from_secs(20);
+/// One round of crash points in so many looks for further calls, under other settings.
+const TOUR_EVERY: u64 = 3;
+const RATE_OF_SUCCESSION: u64 = 5;
+/// A long round has this many faults.
+const LONG_FAULTS: u32 = 2;
+const LONG_FAULT_TIMES_S: [u64; 3] = [20, 45, 90];
+const RATE_OF_LONG: u64 = 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    /// A few families of faults at random times.
+    Mixed,
+    /// Each leader is deposed after a few messages.
+    Succession,
+    /// Crashes at one kind of call to the disk.
+    CrashPoints,
+    /// One fault, very short and very often.
+    Rapid,
+    /// One fault that outlasts the store's leases and timeouts.
+    Long,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Kind::Mixed => "mixed",
+            Kind::Succession => "succession",
+            Kind::CrashPoints => "crash-point",
+            Kind::Rapid => "rapid",
+            Kind::Long => "long",
+        }
+    }
+
+    /// A long round costs several times as much as the others.
+    fn weight(self) -> u32 {
+        match self {
+            Kind::Mixed | Kind::Succession => 10,
+            Kind::CrashPoints | Kind::Rapid => 6,
+            Kind::Long => 1,
+        }
+    }
+}
+
+/// The findings of the calm runs that decide which kinds a store can get.
+#[derive(Debug, Default)]
+pub(super) struct Habits {
+    pub(super) election: Option<Election>,
+    pub(super) runs_on_virtual_time: bool,
+}
+
+/// The random choices of a round, and the limits of the store's promise.
+struct Dice<'a> {
+    rng: ChaCha8Rng,
+    faults: &'a FaultSet,
+    may_overlap: bool,
+    nodes: usize,
+}
+
+impl Dice<'_> {
+    fn allows(&self, fault: &str) -> bool {
+        self.faults.contains(fault.parse().expect("it is in the catalogue"))
+    }
+
+    fn chance(&mut self, probability: f64) -> bool {
+        self.rng.random_bool(probability)
+    }
+
+    fn choose<T: Copy>(&mut self, values: &[T]) -> T {
+        *values.choose(&mut self.rng).expect("there is a choice")
+    }
+}
+
+/// Chooses the kind of each round, and remembers what the rounds have tried.
+pub(super) struct Planner<'a> {
+    user: &'a Request,
+    space: &'a Space,
+    habits: Habits,
+    crash_points: CrashPoints,
+    rounds: BTreeMap<Kind, u64>,
+    /// Rounds that had only this fault.
+    alone: BTreeMap<Fault, u64>,
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn new(user: &'a Request, space: &'a Space, habits: Habits) -> Planner<'a> {
+        let (crash_points, rounds, alone) = Default::default();
+        Planner { user, space, habits, crash_points, rounds, alone }
+    }
+
+    pub(super) fn learn(&mut self, round: &Request, folder: &Path) {
+        self.crash_points.learn(round, folder);
+    }
+
+    /// Turns a mixed round into one of a drawn kind, which must end within `left`.
+    pub(super) fn specialise(&mut self, round: &mut Request, left: Duration) -> Kind {
+        let mut rng = ChaCha8Rng::seed_from_u64(round.seed.unwrap_or_default());
+        rng.set_stream(STREAM);
+        let nodes = round.given_nodes().unwrap_or(self.space.members);
+        let mut dice =
+            Dice { rng, faults: &self.space.faults, may_overlap: self.space.overlap_max > 1, nodes };
+        let kinds = [Kind::Mixed, Kind::Succession, Kind::CrashPoints, Kind::Rapid, Kind::Long];
+        let possible: Vec<Kind> =
+            kinds.into_iter().filter(|kind| self.is_possible(*kind, &dice, left)).collect();
+        let kind =
+            *possible.choose_weighted(&mut dice.rng, |kind| kind.weight()).expect("a round can be mixed");
+        match kind {
+            Kind::Mixed => {}
+            Kind::Succession => self.succession(round, &mut dice),
+            Kind::CrashPoints => self.crash_points(round, &mut dice),
+            Kind::Rapid => self.rapid(round, &mut dice),
+            Kind::Long => self.long(round, &mut dice, left),
+        }
+        *self.rounds.entry(kind).or_default() += 1;
+        kind
+    }
+
+    fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
+        let faults = &self.user.faults;
+        let has_own_pace = faults.rough.is_some()
+            || faults.fault_time.is_some()
+            || faults.fault_at.is_some()
+            || self.user.has_steps();
+        let has_leader = self.habits.election.is_some() || self.space.tells_leader && dice.may_overlap;
+        match kind {
+            Kind::Mixed => true,
+            _ if has_own_pace => false,
+            Kind::Succession => {
+                left >= STEPS_TIME && has_leader && dice.nodes >= 3 && dice.allows("partition-one")
+            }
+            Kind::CrashPoints => {
+                left >= STEPS_TIME && self.space.shows_calls && crash_points::are_possible(dice)
+            }
+            Kind::Rapid => self.simple_faults(dice).next().is_some(),
+            Kind::Long => self.simple_faults(dice).next().is_some() && !self.long_times(left).is_empty(),
+        }
+    }
+
+    fn succession(&self, round: &mut Request, dice: &mut Dice<'_>) {
+        // Without requests, a heartbeat is the only message of a leader, and the round is cheap.
+        let rate =
+            Rate::new(RATE_OF_SUCCESSION).filter(|_| dice.chance(0.5) || !self.space.takes_steps_alone);
+        round.load.rate = self.user.load.rate.or(rate);
+        one_workload(round, dice);
+        let turns = Succession { dice, election: self.habits.election.as_ref() }.turns();
+        round.set_turns(&turns);
+    }
+
+    fn crash_points(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
+        let is_tour = self.rounds.get(&Kind::CrashPoints).unwrap_or(&0).is_multiple_of(TOUR_EVERY);
+        let turns = match if is_tour { None } else { self.crash_points.next() } {
+            Some((call, earlier)) => {
+                *round = earlier.with(|again| again.seed = round.seed);
+                dice.nodes = round.given_nodes().unwrap_or(self.space.members);
+                crash_points::turns(dice, &call)
+            }
+            None => {
+                round.load.rate = round.load.rate.or(Rate::new(50));
+                one_workload(round, dice);
+                crash_points::tour(dice)
+            }
+        };
+        round.set_turns(&turns);
+    }
+
+    /// The faults that need no special moment, and take no time to begin or to end.
+    fn simple_faults(&self, dice: &Dice<'_>) -> impl Iterator<Item = Fault> {
+        let nodes = dice.nodes;
+        self.space.faults.iter().filter(move |fault| {
+            let is_simple = matches!(fault.family(), Family::Kill | Family::Pause | Family::Partition);
+            is_simple && fault.nodes_min() <= nodes && !matches!(fault, Fault::KillAt(_))
+        })
+    }
+
+    /// Gives the round one fault: of a drawn family, the one that has had the fewest rounds.
+    fn one_fault(&mut self, round: &mut Request, dice: &mut Dice<'_>, gap: Duration, time: Duration) {
+        let faults: FaultSet = self.simple_faults(dice).collect();
+        let family = dice.choose(&Vec::from_iter(faults.families()));
+        let candidates = faults.iter().filter(|fault| fault.family() == family);
+        let fault = candidates.min_by_key(|fault| (self.alone.get(fault).copied(), dice.rng.random::<u32>()));
+        *self.alone.entry(fault.expect("a family has a fault")).or_default() += 1;
+        round.faults.names = fault.map(|fault| fault.to_string());
+        round.faults.overlap = Some(1);
+        round.faults.rough = Some(gap);
+        round.faults.fault_time = Some(time);
+    }
+
+    fn rapid(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
+        let [gap, time] =
+            [dice.choose(&[300, 600]), dice.choose(&[50, 200, 200, 400])].map(Duration::from_millis);
+        self.one_fault(round, dice, gap, time);
+        // The answers that a fault has delayed must still count.
+        Choice::Deadline(Duration::from_secs(3)).apply(self.user, round);
+    }
+
+    /// The durations of faults for which there is time. Waiting is nearly free on virtual time.
+    fn long_times(&self, left: Duration) -> Vec<Duration> {
+        let speed = if self.habits.runs_on_virtual_time { 5 } else { 1 };
+        let times = LONG_FAULT_TIMES_S.map(Duration::from_secs).into_iter();
+        times.filter(|time| *time * (LONG_FAULTS + 2) <= left.saturating_mul(speed)).collect()
+    }
+
+    fn long(&mut self, round: &mut Request, dice: &mut Dice<'_>, left: Duration) {
+        let time = dice.choose(&self.long_times(left));
+        self.one_fault(round, dice, time / 4, time);
+        round.clock.virtual_time |= self.habits.runs_on_virtual_time;
+        round.load.time_limit = Some(time * LONG_FAULTS + time / 2);
+        round.load.rate = self.user.load.rate.or(Rate::new(RATE_OF_LONG));
+        Choice::Deadline(dice.choose(&[Duration::from_secs(3), time])).apply(self.user, round);
+    }
+}
+
+/// Steps have a single workload.
+fn one_workload(round: &mut Request, dice: &mut Dice<'_>) {
+    let names: Vec<&str> = round.workload().split([',', '+']).collect();
+    round.load.workload = Some(dice.choose(&names).to_owned());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::run::setup::rounds::Workload;
+    use crate::run::setup::scenario_file::ScenarioFile;
+    use harness::scenario::{Check, Vocabulary};
+    use std::collections::BTreeSet;
+    use std::sync::Arc;
+
+    /// The kinds of some rounds, whose steps must be well formed and within the promise.
+    fn kinds(promise: &str, user: &Request) -> BTreeSet<Kind> {
+        let space = Space {
+            workloads: vec![Workload { name: "lin-kv".into(), ..Workload::default() }],
+            faults: FaultSet::parse(promise, &[], |_| None).unwrap(),
+            sizes: vec![3, 5],
+            overlap_max: 3,
+            gaps: vec![Duration::from_secs(1)],
+            shows_calls: true,
+            ..Space::default()
+        };
+        let [campaign, ballot, heartbeat] = ["a\"", "b", "c"].map(String::from);
+        let election = Some(Election { campaign, ballot, heartbeat, took: Duration::ZERO });
+        let mut planner = Planner::new(user, &space, Habits { election, runs_on_virtual_time: true });
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("disk-calls.txt"), "sync wal.*\nsync (the data folder)\n").unwrap();
+        let draw = |seed| {
+            let mut round = space.draw(user, seed, 0, Duration::MAX, &[]);
+            let kind = planner.specialise(&mut round, Duration::MAX);
+            if let Some(text) = &round.load.scenario_text {
+                let members = round.nodes();
+                let nodes = (1..=members).map(|number| format!("n{number}")).collect();
+                let vocabulary =
+                    Vocabulary { nodes, members, lack: Arc::new(|_| None), has_own_client: false };
+                let mut check = Check::new(&vocabulary);
+                for line in ScenarioFile::parse("drawn", text).expect(text).lines {
+                    check.step(&line.step).expect(text);
+                }
+                assert!(check.faults.iter().all(|fault| space.faults.contains(fault)), "seed {seed}: {text}");
+                planner.learn(&round, folder.path());
+            }
+            kind
+        };
+        (0..200).map(draw).collect()
+    }
+
+    #[test]
+    fn rounds_keep_to_the_promise_and_to_the_pace_of_the_user() {
+        let user = Request::default();
+        assert_eq!(kinds("kill-*,partition-*,message,disk-power-loss", &user).len(), 5);
+        assert!(!kinds("partition-one", &user).contains(&Kind::CrashPoints));
+        assert!(!kinds("kill-one,message", &user).contains(&Kind::Succession));
+        let paced = user.with(|user| user.faults.rough = Some(Duration::from_secs(5)));
+        assert_eq!(kinds("kill-*,partition-*", &paced), [Kind::Mixed].into());
+    }
+}
