@@ -16,6 +16,8 @@ pub(in crate::campaigns::search) struct Election {
     pub(super) ballot: String,
     /// Only the leader sends it, to all others.
     pub(super) heartbeat: String,
+    /// The answer to that.
+    pub(super) acknowledgement: String,
     /// From the first message to the first heartbeat.
     pub(super) took: Duration,
 }
@@ -41,6 +43,11 @@ impl Election {
         let of_leader = names.into_iter().filter_map(|name| Some((name, sole_sender(name)?)));
         let (heartbeat, leader) = of_leader.max_by_key(|(name, _)| count(name))?;
 
+        let to_leader: BTreeSet<&str> =
+            late.iter().filter(|(_, entry)| entry.to == *leader).map(|(name, _)| *name).collect();
+        let acknowledgement =
+            to_leader.into_iter().min_by_key(|name| count(name).abs_diff(count(heartbeat)))?;
+
         let takeover = typed.iter().position(|(name, entry)| *name == heartbeat && entry.from == *leader)?;
         let mut before =
             typed[..takeover].iter().rev().filter(|(name, _)| count(name) * RARITY < count(heartbeat));
@@ -50,6 +57,7 @@ impl Election {
             campaign: (*campaign).to_owned(),
             ballot: (*ballot).to_owned(),
             heartbeat: heartbeat.to_owned(),
+            acknowledgement: acknowledgement.to_owned(),
             took: Duration::from_micros(typed[takeover].1.sent.saturating_sub(journal[0].sent)),
         })
     }
@@ -61,7 +69,7 @@ mod tests {
     use serde_json::json;
 
     /// Each word is a sender, a type and a receiver.
-    fn learn(words: &str) -> Option<[String; 3]> {
+    fn learn(words: &str) -> Option<[String; 4]> {
         let entry = |word: &str| {
             let (name, to) = word[1..].split_at(word.len() - 2);
             let message = json!({"body": {"type": name}});
@@ -70,14 +78,14 @@ mod tests {
         };
         let journal: Vec<Journaled> = words.split_whitespace().map(entry).collect();
         let election = Election::of(&journal, &["1", "2", "3"].map(String::from))?;
-        Some([election.campaign, election.ballot, election.heartbeat])
+        Some([election.campaign, election.ballot, election.heartbeat, election.acknowledgement])
     }
 
     #[test]
     fn types_follow_from_who_sends_them_and_when() {
         let steady = "2accept1 2accept3 1accepted2 3accepted2 3forward2 ".repeat(10);
         let elected = format!("1hello2 2prepare1 2prepare3 3forward2 3promise2 {steady}");
-        assert_eq!(learn(&elected).unwrap(), ["prepare", "promise", "accept"]);
+        assert_eq!(learn(&elected).unwrap(), ["prepare", "promise", "accept", "accepted"]);
         assert_eq!(learn(&steady), None, "a fixed primary");
         assert_eq!(learn(&"1gossip2 1gossip3 2gossip1 3gossip1 ".repeat(10)), None);
     }

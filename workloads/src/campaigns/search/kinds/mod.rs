@@ -53,18 +53,9 @@ impl Kind {
             Kind::Long => "long",
         }
     }
-
-    /// A long round costs several times as much as the others.
-    fn weight(self) -> u32 {
-        match self {
-            Kind::Mixed | Kind::Succession => 10,
-            Kind::CrashPoints | Kind::Rapid => 6,
-            Kind::Long => 1,
-        }
-    }
 }
 
-/// The findings of the calm runs that decide which kinds a store can get.
+/// The observations of the calm runs that decide which kinds a store can get.
 #[derive(Debug, Default)]
 pub(super) struct Habits {
     pub(super) election: Option<Election>,
@@ -124,8 +115,9 @@ impl<'a> Planner<'a> {
         let kinds = [Kind::Mixed, Kind::Succession, Kind::CrashPoints, Kind::Rapid, Kind::Long];
         let possible: Vec<Kind> =
             kinds.into_iter().filter(|kind| self.is_possible(*kind, &dice, left)).collect();
-        let kind =
-            *possible.choose_weighted(&mut dice.rng, |kind| kind.weight()).expect("a round can be mixed");
+        let kind = *possible
+            .choose_weighted(&mut dice.rng, |kind| self.weight(*kind))
+            .expect("a round can be mixed");
         match kind {
             Kind::Mixed => {}
             Kind::Succession => self.succession(round, &mut dice),
@@ -137,6 +129,16 @@ impl<'a> Planner<'a> {
         kind
     }
 
+    /// Mixed rounds get about a third of the CPU time. A succession on messages takes less than half as much as one of them.
+    fn weight(&self, kind: Kind) -> u32 {
+        match kind {
+            Kind::Succession if self.habits.election.is_some() => 28,
+            Kind::Mixed | Kind::Succession => 10,
+            Kind::CrashPoints | Kind::Rapid => 6,
+            Kind::Long => 1,
+        }
+    }
+
     fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
         let faults = &self.user.faults;
         let has_own_pace = faults.rough.is_some()
@@ -144,11 +146,12 @@ impl<'a> Planner<'a> {
             || faults.fault_at.is_some()
             || self.user.has_steps();
         let has_leader = self.habits.election.is_some() || self.space.tells_leader && dice.may_overlap;
+        let time_of_succession = if self.has_virtual_succession() { STEPS_TIME / 4 } else { STEPS_TIME };
         match kind {
             Kind::Mixed => true,
             _ if has_own_pace => false,
             Kind::Succession => {
-                left >= STEPS_TIME && has_leader && dice.nodes >= 3 && dice.allows("partition-one")
+                left >= time_of_succession && has_leader && dice.nodes >= 3 && dice.allows("partition-one")
             }
             Kind::CrashPoints => {
                 left >= STEPS_TIME && self.space.shows_calls && crash_points::are_possible(dice)
@@ -158,11 +161,17 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Hardly any virtual time passes while a node restarts, so more moves on messages succeed.
+    fn has_virtual_succession(&self) -> bool {
+        self.habits.runs_on_virtual_time && self.habits.election.is_some()
+    }
+
     fn succession(&self, round: &mut Request, dice: &mut Dice<'_>) {
         // Without requests, a heartbeat is the only message of a leader, and the round is cheap.
         let rate =
-            Rate::new(RATE_OF_SUCCESSION).filter(|_| dice.chance(0.5) || !self.space.takes_steps_alone);
+            Rate::new(RATE_OF_SUCCESSION).filter(|_| dice.chance(0.25) || !self.space.takes_steps_alone);
         round.load.rate = self.user.load.rate.or(rate);
+        round.clock.virtual_time |= self.has_virtual_succession();
         one_workload(round, dice);
         let turns = Succession { dice, election: self.habits.election.as_ref() }.turns();
         round.set_turns(&turns);
@@ -258,8 +267,8 @@ mod tests {
             shows_calls: true,
             ..Space::default()
         };
-        let [campaign, ballot, heartbeat] = ["a\"", "b", "c"].map(String::from);
-        let election = Some(Election { campaign, ballot, heartbeat, took: Duration::ZERO });
+        let [campaign, ballot, heartbeat, acknowledgement] = ["a\"", "b", "c", "d"].map(String::from);
+        let election = Some(Election { campaign, ballot, heartbeat, acknowledgement, took: Duration::ZERO });
         let mut planner = Planner::new(user, &space, Habits { election, runs_on_virtual_time: true });
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("disk-calls.txt"), "sync wal.*\nsync (the data folder)\n").unwrap();

@@ -9,10 +9,12 @@ use harness::duration;
 use std::time::Duration;
 
 const TURNS: usize = 10;
-/// Numbers of messages that a leader receives before its turn ends.
-const REIGNS: [u32; 10] = [0, 0, 0, 1, 1, 2, 3, 4, 8, 30];
+/// Numbers of acknowledgements that a leader receives before its turn ends.
+const REIGNS: [u32; 8] = [0, 0, 0, 0, 1, 2, 3, 8];
+/// The same after a leader without any, since nothing changes while all leaders fail at once.
+const REIGNS_AFTER_NONE: [u32; 8] = [0, 1, 2, 2, 3, 3, 4, 8];
 /// A step waits for so many elections, within these limits.
-const ELECTIONS: u32 = 5;
+const ELECTIONS: u32 = 3;
 const PATIENCE: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(20)];
 /// Short enough that a node meets the messages for its last process.
 const RESTART: &str = r#"for = "10ms""#;
@@ -29,22 +31,30 @@ impl Succession<'_, '_> {
         self.await_leader(&mut opening, "all");
         opening.step(r#"request = "write", to = "new", count = "1..24", burst = true"#);
         let mut turns = vec![opening];
+        let may_overlap = self.dice.may_overlap;
+        let may_visit = may_overlap && self.dice.allows("message-drop");
         // As with faults, a round has only some of the moves.
-        let has_echoes = self.dice.chance(0.4);
-        let has_rivals = self.dice.chance(0.4);
-        let restarts = self.dice.choose(&[0.0, 0.0, 0.3, 0.6]);
+        let [echoes, rivals, comebacks, restarts] =
+            [0.3, 0.4, 0.4, 0.4].map(|share| self.dice.choose(&[0.0, 0.0, 0.0, share]));
+        let mut reign = 1;
         for _ in 0..TURNS {
-            let special = match self.election.filter(|_| self.dice.may_overlap) {
-                Some(election) if has_echoes && self.dice.chance(0.3) => self.echo(election),
-                Some(election) if has_rivals && self.dice.chance(0.5) => self.rivals(election),
+            let special = match self.election.filter(|_| may_overlap) {
+                Some(election) if self.dice.chance(echoes) => self.echo(election),
+                Some(election) if self.dice.chance(rivals) => self.rivals(election),
+                Some(election) if may_visit && self.dice.chance(comebacks) => Some(self.comeback(election)),
                 _ => None,
             };
-            turns.push(special.unwrap_or_else(|| self.depose(restarts)));
+            turns.push(special.unwrap_or_else(|| {
+                reign = self.dice.choose(if reign == 0 { &REIGNS_AFTER_NONE } else { &REIGNS });
+                self.short_reign(reign, restarts)
+            }));
         }
-        if let Some(election) =
-            self.election.filter(|_| self.dice.may_overlap && self.dice.allows("message-drop"))
-        {
-            turns.extend((1..=self.dice.nodes).map(|number| self.visit(election, &format!("n{number}"))));
+        if let Some(election) = self.election.filter(|_| may_visit && self.dice.chance(0.2)) {
+            for number in 1..=self.dice.nodes {
+                let mut turn = Turn::default();
+                self.visit(&mut turn, election, &format!("n{number}"));
+                turns.push(turn);
+            }
         }
         turns
     }
@@ -70,20 +80,18 @@ impl Succession<'_, '_> {
         turn.step(format!(r#"{event}, as = "new", others = ["friend"]"#));
     }
 
-    /// Cuts the leader off, which reconnects its predecessor.
-    fn depose(&mut self, restarts: f64) -> Turn {
-        let mut turn = Turn::default();
+    /// Cuts the leader off, which reconnects its predecessor, and waits for the next one. The two numbers are the probabilities of
+    /// writes that the leader can no longer commit, and of its restart.
+    fn depose(&mut self, turn: &mut Turn, [writes, restart]: [f64; 2]) {
         let has_friend =
             self.dice.nodes >= 5 && self.dice.allows("partition-minority") && self.dice.chance(0.5);
-        turn.step(format!(
-            r#"isolate = {}, as = "old""#,
-            if has_friend { r#"["new", "friend"]"# } else { r#""new""# }
-        ));
-        if self.dice.chance(0.5) {
-            let count = self.dice.choose(&["1..4", "3..40"]);
+        let side = if has_friend { r#"["new", "friend"]"# } else { r#""new""# };
+        turn.step(format!(r#"isolate = {side}, as = "old""#));
+        if self.dice.chance(writes) {
+            let count = self.dice.choose(&["1..4", "10..40", "10..40"]);
             turn.step(format!(r#"request = "write", to = "new", count = "{count}", wait = false"#));
         }
-        if self.dice.may_overlap && self.dice.allows("kill-one") && self.dice.chance(restarts) {
+        if self.dice.may_overlap && self.dice.allows("kill-one") && self.dice.chance(restart) {
             turn.step(r#"sleep = "50ms""#);
             turn.step(format!(r#"kill = "new", {RESTART}"#));
         }
@@ -91,17 +99,37 @@ impl Succession<'_, '_> {
             // The predecessor still sends heartbeats when it comes back, so only those after a campaign count.
             turn.step(self.send(&election.campaign, r#""!old""#));
         }
-        self.await_leader(&mut turn, "!old");
-        match self.dice.choose(&REIGNS) {
-            0 => {}
-            nth if self.election.is_some() => {
-                turn.step(format!(r#"after = "receive", at = "new", nth = {nth}, {}"#, self.within()));
+        self.await_leader(turn, "!old");
+    }
+
+    /// The next leader gets `reign` acknowledgements.
+    fn short_reign(&mut self, reign: u32, restarts: f64) -> Turn {
+        let mut turn = Turn::default();
+        self.depose(&mut turn, [0.6, restarts]);
+        match (reign, self.election) {
+            (0, _) => {}
+            (nth, Some(election)) => {
+                let name = quoted(&election.acknowledgement);
+                turn.step(format!(
+                    r#"after = "receive", type = {name}, at = "new", nth = {nth}, {}"#,
+                    self.within()
+                ));
             }
-            nth => turn.step(format!("sleep = \"{}ms\"", nth * 10)),
+            (nth, None) => turn.step(format!("sleep = \"{}ms\"", nth * 10)),
         }
-        if self.dice.chance(0.25) {
+        if self.dice.chance(0.15) {
             turn.step(r#"request = "write", to = "new", count = "1..4", burst = true, deadline = "1s""#);
         }
+        turn
+    }
+
+    /// A deposed leader catches up, and leads again.
+    fn comeback(&mut self, election: &Election) -> Turn {
+        let mut turn = Turn::default();
+        turn.step(r#"request = "write", to = "new", count = "1..40", burst = true, deadline = "1s""#);
+        self.depose(&mut turn, [1.0, 0.7]);
+        turn.step(r#"request = "write", to = "new", count = "1..4", burst = true, deadline = "1s""#);
+        self.visit(&mut turn, election, "old");
         turn
     }
 
@@ -113,11 +141,9 @@ impl Succession<'_, '_> {
         turn.step(r#"isolate = "new", as = "old""#);
         turn.step(self.send(&election.campaign, r#""!old""#) + r#", as = "candidate""#);
         turn.step(format!(r#"{verb} = {}, to = "candidate", as = "echo""#, quoted(&election.ballot)));
-        turn.step(format!(
-            r#"after = "send", type = {}, to = "candidate", {}"#,
-            quoted(&election.ballot),
-            self.within()
-        ));
+        let [ballot, within] = [quoted(&election.ballot), self.within()];
+        let quorum = self.dice.nodes / 2;
+        turn.step(format!(r#"after = "send", type = {ballot}, to = "candidate", nth = {quorum}, {within}"#));
         turn.step(r#"isolate = "candidate""#);
         if self.dice.allows("kill-one") {
             // It may have won, and a leader does not campaign.
@@ -127,7 +153,7 @@ impl Succession<'_, '_> {
             r#"request = "write", to = "old", count = "1..3", until = "ok", {}"#,
             self.within()
         ));
-        turn.step(self.send(&election.campaign, r#""candidate""#) + r#", nth = "1..40""#);
+        turn.step(self.send(&election.campaign, r#""candidate""#) + r#", nth = "10..60""#);
         turn.step(r#"release = "echo""#);
         turn.step(r#"heal = "all""#);
         turn.step(r#"sleep = "300ms""#);
@@ -137,7 +163,10 @@ impl Succession<'_, '_> {
 
     /// Two nodes campaign at the same time, and a voter restarts between their requests.
     fn rivals(&mut self, election: &Election) -> Option<Turn> {
-        if !["message-drop", "message-hold", "kill-one"].iter().all(|fault| self.dice.allows(fault)) {
+        if !["message-drop", "message-hold", "partition-bridge", "kill-one"]
+            .iter()
+            .all(|fault| self.dice.allows(fault))
+        {
             return None;
         }
         let [campaign, heartbeat] = [&election.campaign, &election.heartbeat].map(|name| quoted(name));
@@ -149,6 +178,7 @@ impl Succession<'_, '_> {
         turn.step(format!(r#"hold = {campaign}, from = "old", as = "late""#));
         turn.step(self.send(&election.heartbeat, r#"["!new", "!old"]"#) + r#", as = "candidate""#);
         turn.step(format!(r#"hold = {heartbeat}, from = "candidate", as = "reign""#));
+        turn.step(r#"cut = "old", from = "candidate""#);
         turn.step(format!(r#"kill = "new", {RESTART}"#));
         turn.step(r#"release = "late""#);
         turn.step(r#"request = "write", to = "old", deadline = "300ms""#);
@@ -161,15 +191,18 @@ impl Succession<'_, '_> {
     }
 
     /// Makes a node the leader, and reads everything. The wrong state of a follower shows only then.
-    fn visit(&self, election: &Election, node: &str) -> Turn {
-        let mut turn = Turn::default();
+    fn visit(&self, turn: &mut Turn, election: &Election, node: &str) {
         turn.step(r#"heal = "all""#);
         turn.step(format!(r#"request = "write", to = "{node}", until = "ok", {}"#, self.within()));
         for name in [&election.campaign, &election.heartbeat] {
             turn.step(format!(r#"drop = {}, from = "!{node}""#, quoted(name)));
         }
-        turn.step(self.send(&election.heartbeat, &quoted(node)));
-        turn.step(format!(r#"request = "read", to = "{node}", expect = "!info", deadline = "1s""#));
-        turn
+        // The silenced nodes raise their terms too, so this may take several elections.
+        let heartbeat = quoted(&election.heartbeat);
+        turn.step(format!(
+            r#"before = "send", type = {heartbeat}, from = "{node}", within = "10s", as = "new""#
+        ));
+        turn.step(r#"request = "read", to = "new", expect = "ok", deadline = "1s""#);
+        turn.step(r#"heal = "all""#);
     }
 }
