@@ -371,6 +371,8 @@ where
     fn send_events(&mut self, id: i64, events: Vec<(Arc<Block>, u32)>, revision: i64) {
         let Some(watch) = self.watches.get_mut(&id) else { return };
         watch.received_events = true;
+        // The hub fills the outbox before it announces the revision. Until then, progress would lie behind these events.
+        watch.interest.next = watch.interest.next.max(revision + 1);
         let prev_kv = watch.prev_kv;
         let limit = self.api.limits().max_message_bytes().min(self.hub.limits().fragment_bytes);
         let cut = watch.fragment && events.len() > 1;
