@@ -33,6 +33,13 @@ impl Request {
         self.faults = Faults::default();
     }
 
+    /// Removes the rate of a recorded run whose drawn steps had no load beside them. Every record has one.
+    pub(crate) fn forget_unused_rate(&mut self) {
+        if self.load.scenario_text.as_ref().is_some_and(|text| text.contains("\nrate = 0\n")) {
+            self.load.rate = None;
+        }
+    }
+
     /// Empty unless a search has drawn the steps.
     pub(crate) fn turns(&self) -> Vec<Turn> {
         let is_drawn = self.load.scenario == Some(ScenarioName::File(NAME.into()));

@@ -81,6 +81,23 @@ pub(crate) fn shrink(
 }
 
 impl Candidate {
+    fn size(&self) -> String {
+        let Candidate { lines, turns, time, rate, processes, .. } = self;
+        if turns.is_empty() {
+            format!(
+                "under {} faults for {}, {rate} per s by {processes} processes",
+                lines.len(),
+                duration::format(*time)
+            )
+        } else {
+            format!("with {} steps", self.steps())
+        }
+    }
+
+    fn steps(&self) -> usize {
+        self.turns.iter().flat_map(Turn::steps).count()
+    }
+
     fn faults(&self) -> Vec<String> {
         self.lines.iter().map(|line| line.planned.fault.to_string()).collect()
     }
@@ -185,7 +202,7 @@ impl Shrinker {
             starts: failing
                 .map(|workload| alone(&whole, results, workload))
                 .chain(until_anomaly(&whole, results).filter(|_| is_exact))
-                .filter(|one| *one != whole)
+                .filter(|one| *one != whole && whole.turns.is_empty())
                 .collect(),
             best: whole.clone(),
             whole,
@@ -359,7 +376,7 @@ impl Shrinker {
             request.load.rate = Some(Rate::new(candidate.rate).unwrap_or(Rate::ZERO));
             request.load.concurrency = Some(Concurrency::InAll(candidate.processes as usize));
             if !candidate.turns.is_empty() {
-                request.load.rate = Request::of_command(&self.header)?.load.rate;
+                request.forget_unused_rate();
                 request.set_turns(&candidate.turns);
             }
             all.push((at, request, candidate.time + trial::OVERHEAD));
@@ -380,13 +397,10 @@ impl Shrinker {
 
     fn tell(&mut self, candidate: &Candidate, outcome: &Results, failed: bool) -> io::Result<()> {
         let line = format!(
-            "try {}: {} under {} faults for {}, {} per s by {} processes: {}",
+            "try {}: {} {}: {}",
             self.trials,
             candidate.workloads.join(","),
-            candidate.faults().len(),
-            duration::format(candidate.time),
-            candidate.rate,
-            candidate.processes,
+            candidate.size(),
             if failed { "fails".to_string() } else { format!("{}, not as before", outcome.verdict) }
         );
         match &mut self.status {
@@ -412,14 +426,13 @@ impl Shrinker {
         for reason in results.reasons.iter().take(3) {
             text.push_str(&format!("anomaly  {reason}\n"));
         }
-        text.push_str(&format!(
-            "\nfaults      {} of {}{}{}\noperations  {}\n",
-            faults.len(),
-            whole.faults().len(),
-            if faults.is_empty() { "" } else { ": " },
-            faults.join(", "),
-            operations(results),
-        ));
+        let kept = if best.turns.is_empty() {
+            let colon = if faults.is_empty() { "" } else { ": " };
+            format!("faults      {} of {}{colon}{}", faults.len(), whole.lines.len(), faults.join(", "))
+        } else {
+            format!("steps       {} of {}", best.steps(), whole.steps())
+        };
+        text.push_str(&format!("\n{kept}\noperations  {}\n", operations(results)));
         if let Some(witness) = witness(results, &self.kinds) {
             text.push_str(&format!("witness     {witness} operations\n"));
         }

@@ -47,7 +47,7 @@ pub(crate) fn write(
     let end = Instant::now() + budget;
     let results = report::read(smallest)?;
     let plan = PlanFile::read(smallest).map_err(Failure::Unknown)?;
-    let request = Request::of_command(&plan.header.args)?;
+    let request = Request::of_command(&plan.header.args)?.with(Request::forget_unused_rate);
     let Some((.., anomaly)) = results.clearest_anomaly() else { return Ok(None) };
     let drawn: Vec<String> = request.turns().iter().flat_map(Turn::steps).map(str::to_owned).collect();
     if request.has_steps() && drawn.is_empty()

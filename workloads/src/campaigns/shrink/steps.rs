@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 
 /// Sleeps are rounded to this, in ms.
 const GRAIN_MS: u64 = 10;
-/// Maximum time of the load after the last fault, in ms.
+/// Maximum times of the load before the first fault and after the last one, in ms.
+const LEAD_MS: u64 = 1000;
 const AFTERMATH_MS: u64 = 2000;
 const LEADER: &str = "leader";
 
@@ -64,7 +65,7 @@ pub(super) fn of_run(results: &Results, plan: &PlanFile, waits_for_messages: boo
     for (at_ms, is_start, past) in moments {
         // An event takes the place of a time.
         if !is_start || writer.event(past).is_none() {
-            writer.sleep(at_ms - now_ms);
+            writer.sleep(if writer.steps.is_empty() { at_ms.min(LEAD_MS) } else { at_ms - now_ms });
         }
         now_ms = at_ms;
         if is_start { writer.begin(past) } else { writer.end(past) }
