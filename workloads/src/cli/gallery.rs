@@ -127,8 +127,9 @@ mod tests {
         let cases = gallery::of_etcd(Path::new("releases"), true);
         for case in cases.into_iter().chain(STORES.iter().flat_map(gallery::of_store)) {
             for variant in case.affected.iter().chain([&case.control]) {
-                let faults = variant.request.faults.names.as_deref().unwrap();
-                assert!(FaultSet::parse(faults, &[], |_| None).is_ok(), "{}", case.name);
+                let faults = variant.request.faults.names.as_deref();
+                let is_valid = |names| FaultSet::parse(names, &[], |_| None).is_ok();
+                assert!(faults.map_or(variant.request.has_steps(), is_valid), "{}", case.name);
             }
         }
     }

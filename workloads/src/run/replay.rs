@@ -27,15 +27,7 @@ fn is_of_program(results: &Results) -> bool {
 /// # Errors
 /// A text that names the file and the error.
 pub(crate) fn plan_file(folder: &Path) -> Result<PlanFile, String> {
-    let file = recorded(folder)?;
-    if file.header.args.windows(2).any(|words| words == ["--scenario", "-"]) {
-        return Err(format!("a test drove the run in {}, so only that test can repeat it", folder.display()));
-    }
-    Ok(file)
-}
-
-fn recorded(folder: &Path) -> Result<PlanFile, String> {
-    match report::read(folder) {
+    let file = match report::read(folder) {
         Ok(results)
             if !folder.join(PlanFile::NAME).exists()
                 && (results.faults.is_empty() || is_of_program(&results)) =>
@@ -52,7 +44,11 @@ fn recorded(folder: &Path) -> Result<PlanFile, String> {
             }
         }),
         _ => PlanFile::read(&plan_folder(folder)),
+    }?;
+    if file.header.args.windows(2).any(|words| words == ["--scenario", "-"]) {
+        return Err(format!("a test drove the run in {}, so only that test can repeat it", folder.display()));
     }
+    Ok(file)
 }
 
 /// The request that repeats the run, or the plan, in `folder`.

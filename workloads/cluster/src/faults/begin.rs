@@ -6,6 +6,8 @@ use super::shape::minority;
 use super::{Family, Fault, Planned, Trigger, View, target};
 use crate::NodeIndex;
 use crate::testbed::{Need, Testbed};
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -39,6 +41,34 @@ impl InjectedFault {
         planned.view = self.scene.has_roles.then_some(self.scene.view);
         if !self.is_aimed {
             planned.nodes.clone_from(&self.scene.named);
+        }
+    }
+}
+
+impl Scene {
+    /// `view` is `None` if the store has no roles.
+    pub(super) fn new(
+        testbed: &Arc<Testbed>,
+        planned: &Planned,
+        view: Option<View>,
+        held: Arc<Held>,
+        others_active: Arc<dyn Fn() -> bool + Send + Sync>,
+    ) -> Scene {
+        Scene {
+            testbed: Arc::clone(testbed),
+            number: planned.number,
+            lasts: Duration::from_millis(planned.duration_ms),
+            is_last: false,
+            is_rough: false,
+            fault: planned.fault.to_string(),
+            family: planned.fault.family(),
+            named: planned.nodes.clone(),
+            has_roles: view.is_some(),
+            view: view.unwrap_or_default(),
+            rng: ChaCha8Rng::seed_from_u64(planned.choice),
+            others_active,
+            held,
+            taken: Vec::new(),
         }
     }
 }

@@ -1,12 +1,12 @@
 //! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
 
 use super::words::{SINGLE, Word};
-use super::{Family, Planned, Target, View, target};
+use super::{Family, Target, View, target};
 use crate::task::erased;
 use crate::testbed::{Admin, Members, Need, Testbed};
 use crate::{ClusterError, NodeIndex};
+use rand::RngExt;
 use rand::seq::SliceRandom;
-use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,32 +113,6 @@ impl fmt::Debug for Scene {
 }
 
 impl Scene {
-    /// `view` is `None` if the store has no roles.
-    pub(super) fn new(
-        testbed: &Arc<Testbed>,
-        planned: &Planned,
-        view: Option<View>,
-        held: Arc<Held>,
-        others_active: Arc<dyn Fn() -> bool + Send + Sync>,
-    ) -> Scene {
-        Scene {
-            testbed: Arc::clone(testbed),
-            number: planned.number,
-            lasts: Duration::from_millis(planned.duration_ms),
-            is_last: false,
-            is_rough: false,
-            fault: planned.fault.to_string(),
-            family: planned.fault.family(),
-            named: planned.nodes.clone(),
-            has_roles: view.is_some(),
-            view: view.unwrap_or_default(),
-            rng: ChaCha8Rng::seed_from_u64(planned.choice),
-            others_active,
-            held,
-            taken: Vec::new(),
-        }
-    }
-
     /// Selects the nodes for a target, and reserves their processes until this fault is undone. Returns no nodes if
     /// other faults have reserved all candidates.
     pub(super) fn take(&mut self, target: Target) -> Vec<NodeIndex> {

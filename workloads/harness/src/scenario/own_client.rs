@@ -85,7 +85,9 @@ impl OwnClient {
         let invoked = self.open.remove(&id);
         let invoked =
             invoked.ok_or_else(|| Miss::Unreached(format!("no operation with the id {id} is open")))?;
-        if let ("cas", Completion::Ok(swapped @ Value::Null, _)) = (&*invoked.f, &mut completion) {
+        if invoked.f == "cas"
+            && let Completion::Ok(swapped @ Value::Null, _) = &mut completion
+        {
             *swapped = true.into();
         }
         for (object, is_read) in invoked.objects() {
@@ -97,7 +99,9 @@ impl OwnClient {
                     }
                 }
                 Completion::Ok(..) => {
-                    if let ("write", Some(objects)) = (&*invoked.f, &mut self.survivors) {
+                    if invoked.f == "write"
+                        && let Some(objects) = &mut self.survivors
+                    {
                         objects.remove(&object);
                     }
                     self.unread.insert(object.clone(), self.invoked);

@@ -159,7 +159,9 @@ impl Search {
             outcome.duration_s = start.elapsed().as_secs_f64();
             let is_cut_off = pool.is_stopped()
                 && trial.as_ref().ok().is_none_or(|trial| has_doubt(&trial.results, DoubtKind::Interrupted));
-            if let (Ok(trial), Kind::Mixed) = (&trial, round.kind) {
+            if round.kind == Kind::Mixed
+                && let Ok(trial) = &trial
+            {
                 budget.note(trial.took, request.time_limit());
             }
             planner.learn(&request, &out);

@@ -264,9 +264,10 @@ fn name(run: &Path) -> PathBuf {
 impl Finding {
     /// What must be true of the store for the finding to be a bug, a sentence each.
     pub(super) fn assumptions(&self) -> Vec<String> {
-        let mut all = Vec::from_iter(
-            (!self.check.is_empty()).then(|| format!("the store must pass the check `{}`", self.check)),
-        );
+        let mut all = Vec::new();
+        if !self.check.is_empty() {
+            all.push(format!("the store must pass the check `{}`", self.check));
+        }
         if self.faults.iter().any(|fault| fault == "message-repeat") {
             all.push(
                 "a message may come twice, unlike in Maelstrom; if not, add --without message-repeat"

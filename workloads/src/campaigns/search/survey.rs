@@ -85,7 +85,7 @@ impl Survey<'_> {
         let mut pool = Pool::new(self.width, self.stop);
         // The run without a verdict that had the most answers: their number, its folder, and its description.
         let mut failure: Option<(u64, PathBuf, String)> = None;
-        let mut candidates = Vec::from_iter(0..if guesses { self.space.workloads.len() } else { 1 });
+        let mut candidates: Vec<usize> = (0..if guesses { self.space.workloads.len() } else { 1 }).collect();
         for length in LENGTHS {
             if failure.is_some() {
                 say(&format!("the store served too little; trying it for {}", duration::format(length)));
@@ -275,7 +275,8 @@ pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
 
 fn election(run: &Path, results: &Results) -> Option<Election> {
     let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).ok()?;
-    Election::of(&journal, &Vec::from_iter(results.nodes.iter().map(|node| node.name.clone())))
+    let nodes: Vec<String> = results.nodes.iter().map(|node| node.name.clone()).collect();
+    Election::of(&journal, &nodes)
 }
 
 /// Whether a node of a program has left anything in its data folder.

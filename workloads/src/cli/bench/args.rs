@@ -16,11 +16,17 @@ use std::time::Duration;
 const STORE: &str = "The store: assay (the default), etcd, or a ready store of `assay list`. Other builds are \
                      assay:PROGRAM and etcd:FOLDER";
 
+/// For a switch that `assay run` shares with this command.
+fn only_unset(value: &str) -> Result<bool, &'static str> {
+    if value == "false" { Ok(false) } else { Err("a bench has its own load; leave it out") }
+}
+
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(mut_group("subject", |group| group.conflicts_with_all(["system", "endpoints", "suite"])))]
 #[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
 #[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreName::named))))]
+#[command(mut_arg("own_client", |arg| arg.hide(true).value_parser(only_unset)))]
 pub(in crate::cli) struct BenchArgs {
     #[command(flatten)]
     pub(super) given: Given,

@@ -101,6 +101,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--level read-after-write --check", "psc"),
     ("--model m", ""),
     ("--keep-checks", ""),
+    ("--own-client", ""),
     ("--generator g", ""),
     ("--latency 5ms", "apsolvhk"),
     ("--loss 1", "po"),

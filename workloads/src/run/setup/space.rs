@@ -163,7 +163,7 @@ fn remove_faults(names: &str, tested: &dyn StoreUnderTest, space: &mut Space) ->
             .parse_faults(names)
             .map_err(|error| Failure::Usage(format!("--without: {error}; see `assay list`")))
     };
-    let mut unwanted = Vec::from_iter(parse(names)?.iter());
+    let mut unwanted: Vec<Fault> = parse(names)?.iter().collect();
     // In --faults, the name of a family may stand for only one of its faults.
     let is_of_named_family =
         |fault: &Fault| names.split(',').any(|name| name.trim() == fault.family().to_string());

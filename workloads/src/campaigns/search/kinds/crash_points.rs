@@ -77,7 +77,8 @@ pub(super) fn turns(dice: &mut Dice<'_>, (call, file): &Call) -> Vec<Turn> {
     let allowed = |steps: &[(&str, &'static str)]| -> Vec<&str> {
         steps.iter().filter(|(fault, _)| dice.allows(fault)).map(|(_, step)| *step).collect()
     };
-    let (crashes, outages) = (allowed(&CRASHES), allowed(&OUTAGES));
+    let crashes = allowed(&CRASHES);
+    let outages = allowed(&OUTAGES);
     let crash = dice.choose(&crashes);
     let mut opening = Turn::default();
     opening.step(r#"sleep = "300ms""#);

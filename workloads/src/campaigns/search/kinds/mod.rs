@@ -168,9 +168,8 @@ impl<'a> Planner<'a> {
 
     fn succession(&self, round: &mut Request, dice: &mut Dice<'_>) {
         // Without requests, a heartbeat is the only message of a leader, and the round is cheap.
-        let rate =
-            Rate::new(RATE_OF_SUCCESSION).filter(|_| dice.chance(0.25) || !self.space.takes_steps_alone);
-        round.load.rate = self.user.load.rate.or(rate);
+        let has_load = dice.chance(0.25) || !self.space.takes_steps_alone;
+        round.load.rate = self.user.load.rate.or(Rate::new(if has_load { RATE_OF_SUCCESSION } else { 0 }));
         round.clock.virtual_time |= self.has_virtual_succession();
         one_workload(round, dice);
         let turns = Succession { dice, election: self.habits.election.as_ref() }.turns();
@@ -206,7 +205,7 @@ impl<'a> Planner<'a> {
     /// Gives the round one fault: of a drawn family, the one that has had the fewest rounds.
     fn one_fault(&mut self, round: &mut Request, dice: &mut Dice<'_>, gap: Duration, time: Duration) {
         let faults: FaultSet = self.simple_faults(dice).collect();
-        let family = dice.choose(&Vec::from_iter(faults.families()));
+        let family = dice.choose(&faults.families().into_iter().collect::<Vec<_>>());
         let candidates = faults.iter().filter(|fault| fault.family() == family);
         let fault = candidates.min_by_key(|fault| (self.alone.get(fault).copied(), dice.rng.random::<u32>()));
         *self.alone.entry(fault.expect("a family has a fault")).or_default() += 1;

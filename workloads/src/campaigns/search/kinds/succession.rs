@@ -38,7 +38,8 @@ impl Succession<'_, '_> {
             [0.3, 0.4, 0.4, 0.4].map(|share| self.dice.choose(&[0.0, 0.0, 0.0, share]));
         let mut reign = 1;
         for _ in 0..TURNS {
-            let special = match self.election.filter(|_| may_overlap) {
+            let special = match self.election {
+                _ if !may_overlap => None,
                 Some(election) if self.dice.chance(echoes) => self.echo(election),
                 Some(election) if self.dice.chance(rivals) => self.rivals(election),
                 Some(election) if may_visit && self.dice.chance(comebacks) => Some(self.comeback(election)),
@@ -49,7 +50,10 @@ impl Succession<'_, '_> {
                 self.short_reign(reign, restarts)
             }));
         }
-        if let Some(election) = self.election.filter(|_| may_visit && self.dice.chance(0.2)) {
+        if may_visit
+            && let Some(election) = self.election
+            && self.dice.chance(0.2)
+        {
             for number in 1..=self.dice.nodes {
                 let mut turn = Turn::default();
                 self.visit(&mut turn, election, &format!("n{number}"));

@@ -103,7 +103,7 @@ impl Bed {
         let (request, given) = &search.request()?;
         let mut outcome = Outcome { notes: check_search(request, given)?, ..Outcome::default() };
         let tested = self.open(request, &mut outcome)?;
-        let space = space(request, &*tested, &search.vary)?;
+        let space = space(request, &*tested, &search.vary, search.without.as_deref())?;
         outcome.notes.extend(Resolved::of_search(request, &*tested, &space)?.check(given)?);
         outcome.add((
             width(request, &*tested, search.jobs.map(usize::from))?,
