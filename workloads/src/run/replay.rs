@@ -45,7 +45,7 @@ pub(crate) fn plan_file(folder: &Path) -> Result<PlanFile, String> {
         }),
         _ => PlanFile::read(&plan_folder(folder)),
     }?;
-    if file.header.args.windows(2).any(|words| words == ["--scenario", "-"]) {
+    if file.header.args.iter().any(|word| word == "--scenario=-") {
         return Err(format!("a test drove the run in {}, so only that test can repeat it", folder.display()));
     }
     Ok(file)

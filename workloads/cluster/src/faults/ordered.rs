@@ -3,13 +3,14 @@
 use super::data::DataFolders;
 use super::injection::{FaultError, Held, Scene};
 use super::kinds::intercept;
+use super::kinds::message::MessageTrouble;
 use super::kinds::partition::Partition;
 use super::ledger::{Entry, Ledger};
 use super::shape::Cut;
 use super::{
     Family, Fault, FaultRecord, FaultSet, Planned, Result as FaultResult, Sink, Summary, begin, rename, run,
 };
-use crate::testbed::gate::Interception;
+use crate::testbed::gate::{Handling, Interception};
 use crate::testbed::{Need, Testbed};
 use crate::{Block, Link, NodeIndex, ProcessState};
 use parking_lot::Mutex;
@@ -19,6 +20,17 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
+
+impl Handling {
+    /// The fault of the catalogue with this effect.
+    pub fn fault(self) -> Fault {
+        Fault::Message(match self {
+            Handling::Hold => MessageTrouble::Hold,
+            Handling::Drop => MessageTrouble::Drop,
+            Handling::Copy => MessageTrouble::Repeat,
+        })
+    }
+}
 
 /// The part of the cluster that a fault hits.
 #[derive(Clone, Debug)]

@@ -2,26 +2,15 @@
 //!
 //! Proof: the number of the store's own messages that the rule has hit, by type and link.
 
-use super::message::{MessageTrouble, traffic};
+use super::message::traffic;
+use crate::faults::Reach;
 use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, names};
-use crate::faults::{Fault, Reach};
-use crate::testbed::gate::{Handling, Interception};
+use crate::testbed::gate::Interception;
 use serde_json::json;
 use std::time::Instant;
 
 #[derive(Debug)]
 struct Intercepting;
-
-impl Handling {
-    /// The fault of the catalogue with this effect.
-    pub fn fault(self) -> Fault {
-        Fault::Message(match self {
-            Handling::Hold => MessageTrouble::Hold,
-            Handling::Drop => MessageTrouble::Drop,
-            Handling::Copy => MessageTrouble::Repeat,
-        })
-    }
-}
 
 pub(in crate::faults) fn inject(
     scene: &Scene,
