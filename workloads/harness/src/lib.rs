@@ -141,13 +141,14 @@ mod recovery;
 pub mod scenario;
 #[cfg(test)]
 mod tests;
+mod wanted;
 mod writers;
 
 pub use clients::{Clients, Process, Settings, Show};
 pub use evidence::{Gap, GapKind, is_answer};
 pub use load::{Completion, Invocation, Load};
 pub use open_loop::Sent;
-#[doc(hidden)]
-pub use ordered::{Impossible, Wanted};
 pub use phase::{Driver, Job, Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;
+#[doc(hidden)]
+pub use wanted::{Impossible, Wanted};

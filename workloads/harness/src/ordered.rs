@@ -1,10 +1,9 @@
 //! Operations of a workload that the steps of a scenario ask for, one by one.
 
-use crate::{Clients, Completion, Flag, Load, Process};
+use crate::{Clients, Completion, Flag, Impossible, Load, Process, Wanted};
 use checker::history::event::{OpError, ProcessId};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -18,27 +17,6 @@ const FIRST_PROCESS: ProcessId = 500_000;
 const DRAWS_MAX: usize = 5000;
 /// The functions that stand for `write` in a workload without [`Load::last_write`].
 const WRITES: [&str; 5] = ["write", "put", "add", "txn", "transfer"];
-
-/// A request in the words of a step.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Wanted {
-    /// `write`, `read`, `any`, or a function of the workload.
-    pub kind: String,
-    /// The scenario's own name for a key.
-    pub key: Option<String>,
-    /// The whole request, for a workload of a model.
-    pub body: Option<Map<String, Value>>,
-}
-
-impl Wanted {
-    pub(crate) fn of_kind(kind: &str) -> Wanted {
-        Wanted { kind: kind.to_owned(), ..Wanted::default() }
-    }
-}
-
-/// Why a workload has no such request, with the remedy.
-#[derive(Clone, Debug)]
-pub struct Impossible(pub String);
 
 /// An operation that begins when it is first polled.
 pub(crate) type Call = BoxFuture<'static, io::Result<Completion>>;

@@ -381,7 +381,7 @@ impl Phase<'_> {
             return (Played { doubts, ..Played::default() }, Summary::default());
         };
         let stage = Stage {
-            driver: self.driver,
+            recovery: &|| Box::pin(async { self.driver.recovered().await.err() }),
             testbed,
             orders,
             recorder: Arc::clone(self.jobs[0].recorder()),

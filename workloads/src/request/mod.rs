@@ -32,6 +32,7 @@ mod scenario;
 mod series;
 mod server;
 mod settings;
+mod steps;
 mod stop_at;
 mod store;
 pub(crate) mod stores;

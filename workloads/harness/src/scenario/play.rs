@@ -8,10 +8,11 @@ use super::nodes::{Nodes, Roles};
 use super::outcome::{Miss, Played};
 use super::own_client::OwnClient;
 use super::parse::WITHIN;
+use super::requests::Recovery;
 use super::step::Step;
 use super::waits::SKIPPED;
 use crate::ordered::Orders;
-use crate::{Driver, Flag, duration};
+use crate::{Flag, duration};
 use checker::history::recorder::Recorder;
 use cluster::events::Logs;
 use cluster::faults::ordered::Nemesis;
@@ -69,7 +70,7 @@ pub struct Line {
 
 /// The parts of a phase on which a scenario plays.
 pub(crate) struct Stage<'a> {
-    pub(crate) driver: &'a dyn Driver,
+    pub(crate) recovery: Recovery<'a>,
     pub(crate) testbed: &'a Arc<Testbed>,
     pub(crate) orders: Arc<dyn Orders>,
     pub(crate) recorder: Arc<Recorder>,
@@ -83,7 +84,7 @@ pub(crate) struct Stage<'a> {
 /// A scenario that has begun.
 struct Play<'a> {
     scenario: &'a Scenario,
-    driver: &'a dyn Driver,
+    recovery: Recovery<'a>,
     director: Director<'a>,
     played: Played,
     start: Instant,
@@ -91,8 +92,8 @@ struct Play<'a> {
 
 impl Scenario {
     /// `on_served` is called before the first step, when each member has had its time to serve a request.
-    pub(crate) async fn play(&self, stage: Stage<'_>, on_served: impl FnOnce()) -> (Played, Summary) {
-        let Stage { driver, testbed, orders, recorder, sink, first_fault, stop, interrupt } = stage;
+    pub(crate) async fn play<'a>(&'a self, stage: Stage<'a>, on_served: impl FnOnce()) -> (Played, Summary) {
+        let Stage { recovery, testbed, orders, recorder, sink, first_fault, stop, interrupt } = stage;
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         rng.set_stream(STREAM);
         let director = Director {
@@ -122,7 +123,7 @@ impl Scenario {
             own_client: OwnClient::new(recorder),
         };
         let mut play =
-            Play { scenario: self, driver, director, played: Played::default(), start: Instant::now() };
+            Play { scenario: self, recovery, director, played: Played::default(), start: Instant::now() };
         if !self.vocabulary.has_own_client {
             let limit = WITHIN.max(testbed.database().limits().start);
             if let Err(miss) = play.director.open_with_requests(limit).await {
@@ -290,7 +291,7 @@ impl Play<'_> {
             Step::Answer { at, demand, binding, within } => {
                 return director.await_answer(at, demand.as_ref(), binding, *within).await;
             }
-            Step::Recovery(within) => director.await_recovery(self.driver, *within).await?,
+            Step::Recovery(within) => director.await_recovery(self.recovery, *within).await?,
             Step::Sleep(span) => {
                 let time = span.draw_time(&mut director.rng);
                 director.sleep(time).await?;

@@ -8,7 +8,7 @@ use super::step::{Pace, Request, Step};
 use crate::clients::is_service;
 use crate::open_loop::REFUSED_PAUSE;
 use crate::ordered::Call;
-use crate::{Completion, Driver, Wanted, duration};
+use crate::{Completion, Wanted, duration};
 use checker::history::event::OpError;
 use cluster::NodeIndex;
 use cluster::task::erased;
@@ -22,6 +22,9 @@ use tokio::time::{Instant, sleep};
 
 /// Maximum number of answers that a step returns: the last ones.
 const ANSWERS_MAX: usize = 100;
+
+/// Asks the store why it has not recovered; `None` if it has.
+pub(crate) type Recovery<'a> = &'a (dyn Fn() -> BoxFuture<'a, Option<String>> + Sync);
 
 /// Makes the calls of one try.
 type Attempt<'a> = &'a (dyn Fn() -> Result<Vec<BoxFuture<'a, io::Result<Completion>>>, Miss> + Sync);
@@ -97,14 +100,18 @@ impl Director<'_> {
         try_join_all((0..self.testbed.members()).map(NodeIndex).map(serve)).await.map(drop)
     }
 
-    pub(super) async fn await_recovery(&mut self, driver: &dyn Driver, within: Duration) -> Result<(), Miss> {
+    pub(super) async fn await_recovery(
+        &mut self,
+        recovery: Recovery<'_>,
+        within: Duration,
+    ) -> Result<(), Miss> {
         let end = Instant::now() + within;
         self.let_go().await;
         self.await_starts().await?;
         self.open_with_requests(within).await?;
         let mut lack = "a node served no request".to_owned();
         while Instant::now() < end {
-            let Err(why) = driver.recovered().await else { return Ok(()) };
+            let Some(why) = recovery().await else { return Ok(()) };
             lack = why;
             self.sleep(REFUSED_PAUSE).await?;
         }

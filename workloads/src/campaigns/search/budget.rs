@@ -45,7 +45,8 @@ impl Budget {
     pub(super) fn longest_round(&self, is_first: bool) -> Option<Duration> {
         let left_s = self.left().as_secs_f64();
         let longest_s = match self.pace {
-            Pace::Plus(extra_s) => left_s - extra_s,
+            // Rounds that end together slow each other down, and one that is late is lost.
+            Pace::Plus(extra_s) => left_s - 2.0 * extra_s,
             Pace::Times(factor) => left_s / factor.max(f64::EPSILON),
         };
         let longest = Duration::from_secs(longest_s as u64);
@@ -68,7 +69,7 @@ mod tests {
     fn last_rounds_are_shortened() {
         let hours = |count: u64| Duration::from_secs(count * 3600);
         let budget = |pace| Budget::new(Instant::now() + hours(10), pace);
-        for pace in [Pace::Times(10.0), Pace::Plus(9.0 * 3600.0)] {
+        for pace in [Pace::Times(10.0), Pace::Plus(4.5 * 3600.0)] {
             assert!(budget(pace).longest_round(false).is_some_and(|longest| longest <= hours(1)));
         }
         assert_eq!(

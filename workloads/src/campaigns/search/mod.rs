@@ -14,23 +14,20 @@ mod outcome;
 mod page;
 mod render;
 mod survey;
+mod work_out;
 
-use crate::campaigns::shrink::run::{Effort, Shrinker};
-use crate::campaigns::shrink::scenario;
-use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
-use crate::report::{self, DoubtKind, StatusLine};
+use crate::report::{DoubtKind, StatusLine};
 use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::Space;
 use crate::run::trial::{self, Order, Pool, Width};
-use crate::run::virtual_time::plan_folder;
 use budget::{Budget, Pace};
 use doubt::NoVerdict;
 use kinds::{Habits, Kind, Planner};
 use named::Named;
 pub(crate) use outcome::Outcome;
-use outcome::{Finding, add};
+use outcome::add;
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -40,7 +37,8 @@ use survey::{Survey, has_doubt};
 const EASE_MAX: u32 = 3;
 /// The search gives up after this number of rounds in a row without a verdict.
 const UNKNOWN_MAX: u32 = 5;
-const REPLAYS: u32 = 8;
+/// The share of the time limit by which rounds may exceed it.
+const OVERTIME: f64 = 0.05;
 const CUT_OFF: &str = "the rounds that had not ended at --time-limit";
 
 pub(crate) struct Search {
@@ -104,34 +102,6 @@ impl Search {
         Ok(())
     }
 
-    /// Shrinks a finding, writes its scenario, and looks for an exact run. Each part may use what the earlier ones have left.
-    fn work_out(&self, finding: &mut Finding, budget: Duration) {
-        let end = Instant::now() + budget;
-        let left = || end.saturating_duration_since(Instant::now());
-        if let Err(failure) = self.shrink(finding, budget / 2) {
-            say(&format!("{} is not shrunk: {failure}", finding.kind));
-        }
-        let hands_over = self.tries_virtual_time && finding.exactness.is_none();
-        if finding.came_again > 0 && !self.stop.is_stopped() {
-            say(&format!("writing {} as a scenario, and trying that", finding.kind));
-            let [smallest, first] = [&finding.smallest, &finding.first].map(|run| self.out.join(run));
-            let share = if hands_over { left() / 2 } else { left() };
-            match scenario::write(&smallest, &first, Pool::new(self.width, &self.stop), share) {
-                Ok(reliability) => finding.scenario = reliability,
-                Err(failure) => say(&format!("{} has no scenario: {failure}", finding.kind)),
-            }
-        }
-        if hands_over && !self.stop.is_stopped() {
-            say(&format!("looking for {} on virtual time, where it would repeat exactly", finding.kind));
-            let mut pool = Pool::new(self.width.on_virtual_time(), &self.stop);
-            pool.end_at(end);
-            if let Err(failure) = handover::hand_over(finding, &self.out, pool) {
-                let why = failure.to_string();
-                finding.exactness = Some(format!("not exact: {}", why.lines().next().unwrap_or_default()));
-            }
-        }
-    }
-
     fn rounds(&self, outcome: &mut Outcome, start: Instant, pace: Pace, habits: Habits) {
         let mut pool = Pool::new(self.width, &self.stop);
         let mut budget = Budget::new(start + self.time_limit, pace);
@@ -180,7 +150,7 @@ impl Search {
             let is_kept = match judged {
                 Ok(results) => {
                     unknown_in_a_row = 0;
-                    pool.end_at(start + self.time_limit);
+                    pool.end_at(start + self.time_limit.mul_f64(1.0 + OVERTIME));
                     outcome.add_round(&results, &out, round.kind.name())
                 }
                 Err(_) if self.stop.is_stopped() => false,
@@ -239,49 +209,6 @@ impl Search {
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.out.join(format!("round-{:04}{attempt}", round.number));
         Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: round }
-    }
-
-    fn shrink(&self, finding: &mut Finding, budget: Duration) -> Result<(), Failure> {
-        let first = self.out.join(&finding.first);
-        say(&format!(
-            "found {} in {}; replaying and shrinking it, which Ctrl-C cuts short",
-            finding.kind,
-            first.display()
-        ));
-        let results = report::read(&first)?;
-        let file = PlanFile::read(&plan_folder(&first)).map_err(Failure::Unknown)?;
-        let effort = Effort { tries: 2, budget, width: self.width };
-        let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);
-        shrinker.keep_time();
-        shrinker.status = Some(StatusLine::default());
-        (finding.came_again, finding.replays) = match results.exactness() {
-            // The round has replayed itself.
-            Some((true, _)) => (1, 1),
-            Some((false, _)) | None => shrinker.count_failures(REPLAYS)?,
-        };
-        if finding.came_again > 0 {
-            shrinker.shrink()?;
-        }
-        StatusLine::clear();
-        if let Some((run, results)) = shrinker.smallest()
-            && let Some(small) = Finding::of(results, run.strip_prefix(&self.out).unwrap_or(run).to_owned())
-        {
-            let Finding { kind, sentence, witness, check, smallest, faults, operations, .. } = small;
-            *finding = Finding {
-                kind,
-                sentence,
-                witness,
-                check,
-                smallest,
-                faults,
-                operations,
-                first: finding.first.clone(),
-                exactness: finding.exactness.take(),
-                exact: None,
-                ..*finding
-            };
-        }
-        Ok(())
     }
 
     /// Names the faults and workloads that the store could have got, and did not.
