@@ -164,8 +164,17 @@ impl Series {
         self.runs.push(done);
     }
 
-    fn left_out(&self) -> BTreeSet<&String> {
-        self.runs.iter().flat_map(|done| &done.left_out).collect()
+    /// A part that only one of several runs lacks has the name of that run.
+    fn left_out(&self) -> BTreeSet<String> {
+        let describe = |part: &String| {
+            let lacking: Vec<&Done> = self.runs.iter().filter(|done| done.left_out.contains(part)).collect();
+            match lacking[..] {
+                [only] if self.runs.len() > 1 => format!("{}: {part}", only.name),
+                _ => part.clone(),
+            }
+        };
+        let parts: BTreeSet<&String> = self.runs.iter().flat_map(|done| &done.left_out).collect();
+        parts.into_iter().map(describe).collect()
     }
 
     fn write(&self) -> io::Result<()> {
@@ -199,7 +208,7 @@ impl Series {
         let of_doubts =
             self.doubts.iter().map(|(verdict, reason)| check(self.profile, *verdict, reason.clone(), 0.0));
         let mut results = Results { checks: of_runs.chain(of_doubts).collect(), ..Results::default() };
-        results.left_out.extend(self.left_out().into_iter().cloned());
+        results.left_out.extend(self.left_out());
         results.run.duration_s = self.duration_s;
         results
     }
@@ -229,7 +238,8 @@ impl Series {
         let mut reasons = self.reasons.iter().map(|reason| format!("  {reason}"));
         screen.add(Priority::Always, reasons.next());
         screen.add(Priority::High, reasons);
-        let untested = self.left_out().into_iter().map(|part| checker::render::visible(part));
+        let left_out = self.left_out();
+        let untested = left_out.iter().map(|part| checker::render::visible(part));
         screen.add(Priority::High, untested.map(|part| format!("  {UNTESTED}{part}")));
         screen.always("");
         screen.always(self.profile);
@@ -253,7 +263,7 @@ impl Series {
             page.push_str(&format!("- {}\n", report::escape_markdown(reason)));
         }
         for part in self.left_out() {
-            page.push_str(&format!("- not tested: {}\n", report::escape_markdown(part)));
+            page.push_str(&format!("- not tested: {}\n", report::escape_markdown(&part)));
         }
         page.push_str(
             "\n| run | verdict | operations | faults | availability | s |\n|---|---|--:|--:|--:|--:|\n",

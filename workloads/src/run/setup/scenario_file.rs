@@ -127,6 +127,11 @@ impl ScenarioFile {
         Ok(())
     }
 
+    pub(super) fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
+        let assignments = self.flags.iter().filter(|flag| flag.name == "env");
+        assignments.filter_map(|flag| flag.value.as_ref()?.split_once('='))
+    }
+
     /// Whether the load of the workload runs beside the steps.
     pub(super) fn has_load(&self) -> bool {
         self.flags.iter().any(|flag| flag.name == "rate")

@@ -38,6 +38,10 @@ impl Request {
             self.load.scenario_text = Some(read(path, self.store.ready_store())?);
         }
         if let Some((name, file)) = self.scenario_file()? {
+            if let Some((mut system, _)) = self.store.read_system_file()? {
+                let set = file.variables().try_for_each(|(variable, value)| system.set(variable, value));
+                set.map_err(|error| Failure::Usage(format!("{name}: `env`: {error}")))?;
+            }
             self.inherit(file.flags).map_err(|failure| Failure::Usage(format!("{name}: {failure}")))?;
         }
         if self.has_steps() && self.workload() == "all" && self.workload_of_model()?.is_none() {

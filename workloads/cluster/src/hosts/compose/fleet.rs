@@ -6,7 +6,7 @@ use super::machine::Machine;
 use super::{labels, server};
 use crate::hosts::remote::{End, Network};
 use crate::linux::address::Address;
-use crate::testbed::{self, Hosts};
+use crate::testbed::{self, Hosts, Script};
 use crate::{ClusterError, Hindrance, Link, Node, NodeIndex, Probe, System};
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
@@ -111,6 +111,10 @@ impl Hosts for Fleet {
 
     async fn spawn(&self, _node: NodeIndex, _command: Command) -> io::Result<Child> {
         Err(io::Error::other("a node of this cluster is a container"))
+    }
+
+    async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {
+        self.machines[node.0].run(&self.engine, script).await.map_err(|error| error.to_string())
     }
 
     async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {

@@ -3,6 +3,8 @@
 use super::engine::Engine;
 use crate::ClusterError;
 use crate::hosts::remote::{Agent, Host, Shell};
+use crate::linux::tool::quoted;
+use crate::testbed::{Script, last_lines};
 use std::io;
 use std::net::Ipv4Addr;
 use tokio::io::AsyncReadExt;
@@ -11,7 +13,8 @@ use tokio::signal::unix::{SignalKind, signal};
 /// The agent's errors go to the container's log.
 const START_AGENT: &str = "echo 'assay-connection '; exec assay agent 2>/proc/1/fd/2";
 /// The server runs as another user.
-const CLEAR_DISK: &str = "find /data -mindepth 1 -delete && chmod 777 /data && echo cleared";
+const CLEAR_DISK: &str = "find /data -mindepth 1 -delete && chmod 777 /data";
+const OUTPUT_BYTES_MAX: usize = 64 << 10;
 
 /// Keeps a machine's container alive until SIGTERM or SIGINT.
 ///
@@ -52,9 +55,37 @@ impl Machine {
 
     pub(super) async fn clear_disk(&self, engine: &Engine) -> Result<(), ClusterError> {
         let doing = format!("emptying the disk of {}", self.node);
-        let (mut output, _input) = engine.exec(&self.id, CLEAR_DISK).await.map_err(|e| e.during(&doing))?;
-        let mut text = String::new();
-        output.read_to_string(&mut text).await.map_err(ClusterError::io(doing.clone()))?;
-        if text == "cleared\n" { Ok(()) } else { Err(ClusterError::io(doing)(io::Error::other(text))) }
+        self.execute(engine, CLEAR_DISK, doing).await.map(drop)
+    }
+
+    /// Runs a script beside the node's server, with the same network and disk. Returns its output.
+    pub(super) async fn run(&self, engine: &Engine, script: &Script) -> Result<String, ClusterError> {
+        let variables: Vec<String> =
+            script.variables.iter().map(|(name, value)| quoted(&format!("{name}={value}"))).collect();
+        let command = format!(
+            "timeout -s KILL {} env {} sh -euc {}",
+            script.limit.as_secs_f64(),
+            variables.join(" "),
+            quoted(&script.text)
+        );
+        self.execute(engine, &command, format!("running a command in {}", self.name)).await
+    }
+
+    /// Returns the end of the output of a command, which must succeed.
+    async fn execute(&self, engine: &Engine, command: &str, doing: String) -> Result<String, ClusterError> {
+        // The engine's stream has no exit status. A file does not wait for processes that the command leaves behind.
+        let script = format!(
+            r#"output=$(mktemp); ({command}) </dev/null >"$output" 2>&1; echo $?; tail -c {OUTPUT_BYTES_MAX} "$output"; rm "$output""#
+        );
+        let (mut stream, _input) = engine.exec(&self.id, &script).await.map_err(|e| e.during(&doing))?;
+        let mut bytes = Vec::new();
+        stream.read_to_end(&mut bytes).await.map_err(ClusterError::io(doing.clone()))?;
+        let text = String::from_utf8_lossy(&bytes);
+        let failure = match text.split_once('\n') {
+            Some(("0", output)) => return Ok(output.to_owned()),
+            Some((status, output)) => format!("exit status: {status}; its log ends: {}", last_lines(output)),
+            None => "the container has ended".to_owned(),
+        };
+        Err(ClusterError::io(doing)(io::Error::other(failure)))
     }
 }
