@@ -15,6 +15,7 @@ const MODEL: &str = "tested guarantee: the model ";
 const ALONE: &str = " alone";
 const BESIDE: &str = " and the usual checks of ";
 const AT_LEVEL: &str = " are checked against the level ";
+const KNOWN: &str = "the evidence fits the catalogued finding ";
 pub(crate) const UNTESTED: &str = "not tested: ";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +30,8 @@ pub(crate) enum Fact<'a> {
     Model { name: &'a str, beside: Option<&'a str> },
     /// The consistency level `of` transactions or of reads.
     Level { of: &'a str, level: &'a str },
+    /// A finding of a ready store, as `STORE/NAME`. Together, these explain all anomalies of the run.
+    Known(&'a str),
     /// Something that a reader could take for tested.
     Untested(&'a str),
     /// Any other note.
@@ -43,6 +46,8 @@ impl<'a> Fact<'a> {
             Fact::Exactness { is_exact: false, evidence }
         } else if let Some(what) = note.strip_prefix(UNTESTED) {
             Fact::Untested(what)
+        } else if let Some(name) = note.strip_prefix(KNOWN) {
+            Fact::Known(name)
         } else if let Some(list) = note.strip_prefix(FILES) {
             Fact::Files(
                 list.trim_end_matches(')').split("), ").filter_map(|file| file.rsplit_once(" (")).collect(),
@@ -76,6 +81,7 @@ impl fmt::Display for Fact<'_> {
             Fact::Model { name, beside: None } => write!(f, "{MODEL}{name}{ALONE}"),
             Fact::Model { name, beside: Some(workload) } => write!(f, "{MODEL}{name}{BESIDE}{workload}"),
             Fact::Level { of, level } => write!(f, "{of}{AT_LEVEL}{level}"),
+            Fact::Known(name) => write!(f, "{KNOWN}{name}"),
             Fact::Untested(what) => write!(f, "{UNTESTED}{what}"),
             Fact::Remark(text) => f.write_str(text),
         }

@@ -56,7 +56,7 @@ pub use schema::schema;
 pub(crate) use screen::{Priority, Screen, screen};
 pub(crate) use series::faults;
 pub use series::measure;
-pub(crate) use served::too_little;
+pub(crate) use served::{Duty, too_little};
 pub(crate) use status_line::StatusLine;
 pub use summary::{FILE as SUMMARY, summary};
 pub(crate) use summary::{escape as escape_markdown, fenced, percent};

@@ -111,6 +111,7 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
             Fact::Exactness { .. } | Fact::Level { .. } | Fact::Remark(_) => {
                 notes.push(format!("note: {fact}"))
             }
+            Fact::Known(name) => screen.always(format!("known     {name}; see docs/findings.md")),
             Fact::Untested(_) => {}
         }
     }

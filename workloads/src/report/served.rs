@@ -17,6 +17,17 @@ const FAULTS_MIN: f64 = 0.05;
 /// A shorter fault, in s, may be over before a new leader is elected, so it does not count for this minimum.
 const ELECTION_MAX_S: f64 = 2.5;
 
+/// When a store has to serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Duty {
+    /// As long as a majority works.
+    WithMajority,
+    /// As long as all nodes work.
+    WithAllNodes,
+    /// Now and then, as in a rough run.
+    Sometimes,
+}
+
 pub(super) fn during_faults(results: &Results) -> Availability {
     sum(results.faults.iter())
 }
@@ -26,15 +37,16 @@ fn sum<'a>(faults: impl Iterator<Item = &'a FaultResult>) -> Availability {
     all.fold(Availability::default(), Availability::plus)
 }
 
-/// Whether the fault left a majority of the members working.
-fn leaves_majority(fault: &FaultResult, members: usize) -> bool {
+/// Whether the store has to serve during a fault.
+fn must_serve(fault: &FaultResult, members: usize, duty: Duty) -> bool {
     let hit = fault.value["nodes"].as_array().map_or(0, Vec::len);
-    hit * 2 < members
+    // Slow clients send little.
+    duty == Duty::WithMajority && hit * 2 < members && fault.value["fault"] != "client-slow"
 }
 
 /// Reasons why the run proves too little; empty if enough was served. `possible` is the number of due operations within
 /// the store's throughput: operations beyond it are not counted as an outage.
-pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Vec<Doubt> {
+pub(crate) fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<Doubt> {
     let due = Availability { due: results.availability.due, served: possible.min(results.availability.due) };
     let Some(scale) = due.share().filter(|share| *share > 0.0) else { return Vec::new() };
     let share = |of: Availability| of.share().map(|share| (share / scale).min(1.0));
@@ -47,7 +59,7 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
         );
         Doubt::new(DoubtKind::HardlyServed, sentence)
     };
-    if is_rough {
+    if duty == Duty::Sometimes {
         let low = share(results.availability).filter(|share| *share < ROUGH_LOAD_MIN);
         let remedy = "leave more time between faults, with --rough";
         return Vec::from_iter(low.map(|share| doubt("in the whole run", share, ROUGH_LOAD_MIN, remedy)));
@@ -56,7 +68,7 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
     let members = results.nodes.len();
     let mut whole = results.availability;
     if whole.served >= AMPLE {
-        let is_outage = |fault: &&FaultResult| !leaves_majority(fault, members) && fault.end_s.is_some();
+        let is_outage = |fault: &&FaultResult| !must_serve(fault, members, duty) && fault.end_s.is_some();
         // Faults that overlap must not excuse the same load twice.
         let mut excused_until = 0.0;
         for fault in results.faults.iter().filter(is_outage) {
@@ -77,13 +89,13 @@ pub(crate) fn too_little(results: &Results, possible: u64, is_rough: bool) -> Ve
     }
     let is_long =
         |fault: &&FaultResult| fault.end_s.is_none_or(|end_s| end_s - fault.start_s > ELECTION_MAX_S);
-    let survivable = results.faults.iter().filter(|fault| leaves_majority(fault, members)).filter(is_long);
+    let survivable = results.faults.iter().filter(|fault| must_serve(fault, members, duty)).filter(is_long);
     if let Some(share) = share(sum(survivable)).filter(|share| *share < FAULTS_MIN) {
         let what = "during faults that left a majority";
         let lengths_s = results.faults.iter().filter_map(|fault| Some(fault.end_s? - fault.start_s));
         let longest_s = lengths_s.fold(ELECTION_MAX_S, f64::max);
         let remedy = format!(
-            "if a failover takes more than {longest_s:.0} s, use --fault-time {:.0}s; if the store has none, use --fault-time 1s",
+            "if a failover takes more than {longest_s:.0} s, use --fault-time {:.0}s; if the store has none, write `failover = false` in its system file, or use --fault-time 1s",
             longest_s * 4.0
         );
         // A store that stands still during faults also serves little in all.
@@ -128,15 +140,17 @@ mod tests {
                 vec!["0 % of the load during", "0 % of the load in the whole run"],
             ),
         ] {
-            let found = too_little(&results, 1000, false);
+            let found = too_little(&results, 1000, Duty::WithMajority);
             assert_eq!(found.len(), doubts.len(), "{found:?}");
             let agree = found.iter().zip(doubts).all(|(doubt, text)| doubt.sentence.starts_with(text));
             assert!(agree, "{found:?}");
         }
         // The rate is three times the throughput.
-        assert!(too_little(&run(312, vec![]), 333, false).is_empty());
-        let rough = |served| too_little(&run(served, vec![fault(&["n1"], 0)]), 1000, true).len();
+        assert!(too_little(&run(312, vec![]), 333, Duty::WithMajority).is_empty());
+        let rough = |served| too_little(&run(served, vec![fault(&["n1"], 0)]), 1000, Duty::Sometimes).len();
         assert_eq!((rough(60), rough(40)), (0, 1));
+        assert!(too_little(&run(500, vec![fault(&["n1"], 0)]), 1000, Duty::WithAllNodes).is_empty());
+        assert_eq!(too_little(&run(100, vec![fault(&["n1"], 0)]), 1000, Duty::WithAllNodes).len(), 1);
         let both = run(900, vec![fault(&["n1"], 30), fault(&["n1", "n2"], 0)]);
         assert_eq!(during_faults(&both), Availability { due: 200, served: 30 });
     }
@@ -150,7 +164,7 @@ mod tests {
             let availability = Availability { due, served };
             let nodes = vec![NodeResult::default(); 3];
             let results = Results { availability, nodes, faults: vec![outage], ..Results::default() };
-            too_little(&results, due, false).len()
+            too_little(&results, due, Duty::WithMajority).len()
         };
         assert_eq!(doubts(10_000, 2800, &["n1", "n2", "n3"]), 0);
         assert_eq!(doubts(10_000, 2800, &["n1"]), 1, "a majority was there");

@@ -30,6 +30,7 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         Need::Messages => {
             Lack::always("only a --program has single messages; servers get the faults `packet`")
         }
+        Need::ClientPackets => Need::lack_of_client_packets(Some(kind)),
         Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
         Need::Links
         | Need::DataFiles

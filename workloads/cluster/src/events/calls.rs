@@ -1,8 +1,8 @@
-//! Holds a server at a call to its disk, or at a connection to a peer.
+//! Holds a server at a call to its disk, at a send, or at a connection to a peer.
 
 use super::Kinds;
 use crate::linux::subnet::address;
-use crate::testbed::{CREATIONS, RENAMES, SYNCS, TRUNCATIONS, Testbed, UNLINKS, WRITES};
+use crate::testbed::{CREATIONS, RENAMES, SENDS, SYNCS, TRUNCATIONS, Testbed, UNLINKS, WRITES};
 use crate::{Armed, ClusterError, NodeIndex};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,6 +12,8 @@ use tokio::time::sleep;
 /// The thread is held meanwhile, so this only bounds how long the other threads of its server go on.
 const POLL: Duration = Duration::from_millis(5);
 const CONNECT: &str = "connect";
+/// The name of a socket in /proc, without its inode.
+const SOCKET: &str = "socket";
 
 /// A kind of system calls that change a file in a node's data folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +51,7 @@ pub(super) enum Calls<'a> {
         call: DiskCall,
         file: Option<&'a str>,
     },
+    Send,
     Connect {
         peers: &'a [NodeIndex],
     },
@@ -85,6 +88,11 @@ impl Tracers {
                     failpoint.files = vec![testbed.real_data_folder(node)];
                     failpoint.pattern = file.map(|file| format!("**/{file}"));
                     failpoint.reported = DiskCall::ALL.into_iter().flat_map(DiskCall::names).collect();
+                }
+                Calls::Send => {
+                    failpoint.calls = SENDS.split(',').map(str::to_owned).collect();
+                    failpoint.pattern = Some(format!("{SOCKET}:*"));
+                    failpoint.reported.clear();
                 }
                 Calls::Connect { peers } => {
                     let others = peers.iter().filter(|peer| **peer != node);
@@ -135,6 +143,9 @@ fn address_of(testbed: &Testbed, node: NodeIndex) -> PathBuf {
 
 /// A call in the words of a scenario, and the peer if it is a connection.
 pub(super) fn describe(testbed: &Testbed, node: NodeIndex, report: &str) -> (String, Option<NodeIndex>) {
+    if report.ends_with(&format!("({SOCKET})")) {
+        return ("send".to_owned(), None);
+    }
     if let Some((call, file)) = DiskCall::of_report(report) {
         let inner = file.strip_prefix(testbed.real_data_folder(node)).unwrap_or(file);
         let name = if inner.as_os_str().is_empty() { Path::new("(the data folder)") } else { inner };

@@ -24,6 +24,8 @@ pub enum Event {
     Leader,
     /// The node sends a message to a peer, or receives one from it.
     Message { point: Point, pattern: Pattern },
+    /// A server writes to any socket.
+    Send { is_after: bool },
     /// The node connects to a peer.
     Connect { is_after: bool },
     /// The node changes a file whose path ends with this shell pattern.
@@ -37,8 +39,20 @@ impl Event {
         match self {
             Event::Leader => Some(Need::Leader),
             Event::Message { .. } => Some(Need::Messages),
-            Event::Connect { .. } | Event::Disk { .. } => Some(Need::Hosts(Ability::Syscalls)),
+            Event::Send { .. } | Event::Connect { .. } | Event::Disk { .. } => {
+                Some(Need::Hosts(Ability::Syscalls))
+            }
             Event::Log(_) => None,
+        }
+    }
+
+    /// The same event for hosts that do not see single messages, if they can show it in another way.
+    pub fn of_server(&self) -> Option<Event> {
+        match self {
+            Event::Message { point, pattern } if is_at_sender(*point) && *pattern == Pattern::default() => {
+                Some(Event::Send { is_after: *point == Point::AfterSend })
+            }
+            _ => None,
         }
     }
 }
@@ -113,6 +127,9 @@ impl<'a> Watch<'a> {
                 let [from, to] = if is_at_sender(*point) { [at, peers] } else { [peers, at] };
                 let filter = Filter { pattern: pattern.clone(), from: from.clone(), to: to.clone() };
                 messages = Some(traffic.gate.watch(*point, filter, *nth));
+            }
+            Event::Send { is_after } => {
+                tracers = Some(Tracers::attach(testbed, at, Calls::Send, *is_after, *nth).await?);
             }
             Event::Connect { is_after } => {
                 tracers =

@@ -3,12 +3,12 @@
 use super::injection::{Definition, FaultError, Injection, Scene};
 use super::kinds::{
     admin, client, clock, cpu, crash_point, custom, delete, disk, file, kill, lag, member, memory, message,
-    moment, packet, partition, pause, power, rolling, stop, syscall, vanish,
+    moment, packet, partition, pause, power, rolling, rude_client, stop, syscall, vanish,
 };
 use super::words::Word;
 use super::{
     Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, KillPoint,
-    Laggard, MessageTrouble, Moment, PowerLoss, Shape, Target, Task,
+    Laggard, MessageTrouble, Moment, PowerLoss, Rudeness, Shape, Target, Task,
 };
 use crate::Ability;
 use crate::testbed::Need;
@@ -146,6 +146,8 @@ faults! {
     KillAtCall(point: KillPoint) = crash_point::KillAtCall,
     /// Cuts the power of a node at a system call.
     PowerLossAt(point: CrashPoint) = crash_point::PowerLossAt,
+    /// Delays the requests to a node, or cuts them.
+    Rude(rudeness: Rudeness) = rude_client::RudeClient,
 }
 
 impl Fault {
@@ -165,6 +167,7 @@ impl Fault {
             self,
             Fault::KillAtCall(KillPoint::Truncate | KillPoint::Create)
                 | Fault::PowerLossAt(CrashPoint::Truncate | CrashPoint::Create)
+                | Fault::Rude(_)
         )
     }
 

@@ -42,6 +42,8 @@ pub use kinds::message::MessageTrouble;
 pub use kinds::moment::Moment;
 pub use kinds::packet::Effect;
 pub use kinds::power::PowerLoss;
+#[doc(hidden)]
+pub use kinds::rude_client::Rudeness;
 pub use kinds::syscall::Call;
 pub use ledger::Sink;
 pub use plan::file::{PlanFile, PlanHeader, PlanLine};

@@ -48,11 +48,15 @@ impl Trigger {
             Trigger::Log(part) => Event::Log(part.clone()),
             Trigger::Rare => return timeout(RARE_TIMEOUT, rare_event(testbed, seed)).await.ok()?,
         };
-        let mut logs = Logs::open(testbed);
-        logs.skip();
-        let mut watch = Watch::begin(testbed, Awaited::anywhere(event, testbed)).await.ok()?;
-        timeout(NAMED_TIMEOUT, watch.wait(&mut logs)).await.ok()
+        timeout(NAMED_TIMEOUT, next(testbed, event)).await.ok()?
     }
+}
+
+async fn next(testbed: &Testbed, event: Event) -> Option<Sighting> {
+    let mut logs = Logs::open(testbed);
+    logs.skip();
+    let mut watch = Watch::begin(testbed, Awaited::anywhere(event, testbed)).await.ok()?;
+    Some(watch.wait(&mut logs).await)
 }
 
 async fn rare_event(testbed: &Testbed, seed: u64) -> Option<Sighting> {
@@ -61,9 +65,10 @@ async fn rare_event(testbed: &Testbed, seed: u64) -> Option<Sighting> {
     if let Some(traffic) = testbed.hosts().traffic()
         && !high.is_multiple_of(LOG_LINE_EVERY)
     {
-        let (link, name) = traffic.watch(Types::Some { seed, only_rare: true }).await.ok()?;
-        let node = if high.is_multiple_of(2) { link.to } else { link.from };
-        return Some(Sighting::new(node, format!("message {name} {link}")));
+        let except = traffic.types_outside(&Types::Some { seed, only_rare: true });
+        let point = if high.is_multiple_of(2) { Point::BeforeReceive } else { Point::BeforeSend };
+        return next(testbed, Event::Message { point, pattern: Pattern { except, ..Pattern::default() } })
+            .await;
     }
     let mut logs = Logs::open(testbed);
     let tails = logs.skip_and_quote();

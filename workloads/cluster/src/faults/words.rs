@@ -51,7 +51,7 @@ words! {
         Vanish = "vanish",
         /// Links between nodes are blocked. Clients still reach every node.
         Partition = "partition",
-        /// Clients cannot reach a node. The nodes still reach each other.
+        /// Clients cannot reach a node, or reach it badly. The nodes still reach each other.
         Client = "client",
         /// Packets between nodes are delayed, lost, reordered or duplicated.
         Packet = "packet",
@@ -91,7 +91,9 @@ impl Family {
             Family::Pause => "SIGSTOP, then SIGCONT",
             Family::Vanish => "a host is cut off and then killed, so its peers see no connection close",
             Family::Partition => "links between nodes are cut, then restored",
-            Family::Client => "clients cannot reach a node, but its peers can",
+            Family::Client => {
+                "clients cannot reach a node, but its peers can; or their requests are slow, or cut at a byte"
+            }
             Family::Packet => {
                 "packets between nodes are delayed, lost, reordered, duplicated or throttled (NFQUEUE)"
             }

@@ -25,6 +25,8 @@ pub struct Pattern {
     pub name: Option<String>,
     /// Fields that the body must have.
     pub fields: Map<String, Value>,
+    /// Types that are never chosen.
+    pub except: Vec<String>,
 }
 
 /// A choice of messages by their content and their link.
@@ -37,7 +39,7 @@ pub struct Filter {
 
 impl Filter {
     fn takes(&self, message: &Carried) -> bool {
-        let Pattern { name, fields } = &self.pattern;
+        let Pattern { name, fields, except } = &self.pattern;
         let has_fields = || {
             let whole: Value = serde_json::from_slice(&message.line).unwrap_or_default();
             includes(&whole["body"], fields)
@@ -45,6 +47,7 @@ impl Filter {
         self.from.contains(&message.link.from)
             && self.to.contains(&message.link.to)
             && name.as_ref().is_none_or(|name| *name == message.name)
+            && !except.contains(&message.name)
             && (fields.is_empty() || has_fields())
     }
 }
@@ -348,8 +351,8 @@ mod tests {
 
     fn filter(name: &str, fields: Value) -> Filter {
         let all = vec![NodeIndex(0), NodeIndex(1)];
-        let pattern =
-            Pattern { name: Some(name.to_owned()), fields: serde_json::from_value(fields).unwrap() };
+        let fields = serde_json::from_value(fields).unwrap();
+        let pattern = Pattern { name: Some(name.to_owned()), fields, except: Vec::new() };
         Filter { pattern, from: all.clone(), to: all }
     }
 

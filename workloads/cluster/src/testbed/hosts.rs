@@ -1,10 +1,12 @@
 //! Where the nodes run: their processes, disks and links.
 
+use super::need::NO_CLIENT_PACKETS;
 use super::{Launch, Script, Traffic};
 use crate::linux::disk::Disk;
 use crate::linux::disk::work::{OnDisk, Work};
 use crate::{
-    ClusterError, Crash, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe, ProcessState,
+    ClusterError, Crash, Disturbance, Disturbed, Ended, Hindrance, Link, MemoryLimit, Node, NodeIndex, Probe,
+    ProcessState,
 };
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -66,6 +68,12 @@ pub trait Hosts: Send + Sync + Debug {
     /// Counters of the packets on disturbed links since the start.
     fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
         BTreeMap::new()
+    }
+
+    /// Disturbs the packets that clients send to a node. A loss cuts the connection within that packet.
+    #[doc(hidden)]
+    async fn disturb_clients(&self, _node: NodeIndex, _: Disturbance) -> Result<Box<dyn Tap>, ClusterError> {
+        Err(ClusterError::Spec(NO_CLIENT_PACKETS.to_owned()))
     }
 
     /// `None` unless these hosts carry each message between the nodes.
@@ -132,6 +140,12 @@ pub trait Hosts: Send + Sync + Debug {
     async fn remove(&self) -> Vec<String> {
         Vec::new()
     }
+}
+
+/// Disturbs packets until it is dropped.
+#[doc(hidden)]
+pub trait Tap: Send + Sync + Debug {
+    fn counts(&self) -> Disturbed;
 }
 
 /// The reaction of a client port to a new connection.

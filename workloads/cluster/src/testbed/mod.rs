@@ -27,6 +27,8 @@ pub use failpoint::{Armed, Failpoint, Tampering};
 pub(crate) use failpoint::{CREATIONS, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES};
 pub(crate) use handle::lock;
 pub use handle::{Layout, Testbed};
+#[doc(hidden)]
+pub use hosts::Tap;
 pub use hosts::{Hosts, Launcher, Port, Server};
 pub use launch::{Launch, Talk};
 pub use need::Need;

@@ -1,6 +1,9 @@
 //! What a fault needs of the hosts and the store.
 
-use crate::Ability;
+use crate::{Ability, Kind, Lack, virtual_time};
+
+pub(super) const NO_CLIENT_PACKETS: &str =
+    "only servers with --cluster netns, on real time, get slow and cut requests";
 
 /// A requirement of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,4 +31,18 @@ pub enum Need {
     Pods,
     /// The hosts carry each message between the nodes.
     Messages,
+    /// The hosts can disturb the packets that clients send.
+    ClientPackets,
+}
+
+impl Need {
+    /// Why hosts lack [`Need::ClientPackets`]. `kind` is `None` unless they are servers on this machine.
+    #[doc(hidden)]
+    pub fn lack_of_client_packets(kind: Option<Kind>) -> Option<Lack> {
+        if kind == Some(Kind::Netns) && !virtual_time::is_chosen() {
+            None
+        } else {
+            Lack::always(NO_CLIENT_PACKETS)
+        }
+    }
 }

@@ -8,7 +8,6 @@ use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::sync::oneshot;
 
 /// Further types, and longer ones, count as [`OTHER_TYPE`].
 const TYPES_MAX: usize = 64;
@@ -98,7 +97,6 @@ struct MessageCounts {
     total: u64,
     /// By the number of the fault.
     rules: BTreeMap<u64, ActiveRule>,
-    watchers: Vec<(Types, oneshot::Sender<(Link, String)>)>,
     /// Messages that each node has sent and received since `window_start`.
     window: BTreeMap<NodeIndex, [u32; 2]>,
     window_start: Option<Instant>,
@@ -118,10 +116,6 @@ impl Traffic {
         let mut treatment = Treatment::default();
         if is_cut {
             return treatment;
-        }
-        for (_, watcher) in state.watchers.extract_if(.., |(types, _)| types.contains(name, is_rare)) {
-            // The fault may have stopped waiting.
-            let _ = watcher.send((link, name.to_owned()));
         }
         for ActiveRule { rule, end, hits } in state.rules.values_mut() {
             let is_hit = !treatment.is_dropped
@@ -178,13 +172,12 @@ impl Traffic {
         self.lock().rules.remove(&fault).map(|active| active.hits).unwrap_or_default()
     }
 
-    /// Yields the link and the type of the next such message.
-    pub(crate) fn watch(&self, types: Types) -> oneshot::Receiver<(Link, String)> {
-        let (sender, receiver) = oneshot::channel();
-        let watchers = &mut self.lock().watchers;
-        watchers.retain(|(_, watcher)| !watcher.is_closed());
-        watchers.push((types, sender));
-        receiver
+    /// The types so far that a choice lacks.
+    pub(crate) fn types_outside(&self, chosen: &Types) -> Vec<String> {
+        let state = self.lock();
+        let others =
+            state.types.iter().filter(|(name, count)| !chosen.contains(name, state.is_rare(**count)));
+        others.map(|(name, _)| name.clone()).collect()
     }
 }
 
@@ -197,10 +190,13 @@ impl MessageCounts {
             }
             self.types.entry(name.to_owned()).or_default();
         }
-        let count = self.types.get_mut(name).expect("it was inserted");
-        *count += 1;
+        *self.types.get_mut(name).expect("it was inserted") += 1;
         self.total += 1;
-        (name, *count * RARE_ONE_IN <= self.total)
+        (name, self.is_rare(self.types[name]))
+    }
+
+    fn is_rare(&self, count: u64) -> bool {
+        count * RARE_ONE_IN <= self.total
     }
 
     fn count_ends(&mut self, link: Link, is_cut: bool, now: Instant) {

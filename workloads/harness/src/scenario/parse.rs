@@ -94,7 +94,8 @@ fn binding(fields: &mut Fields) -> Result<Binding, Mistake> {
 }
 
 fn pattern(name: Option<String>, fields: &mut Fields) -> Result<Pattern, Mistake> {
-    Ok(Pattern { name: name.filter(|name| name != EVERY), fields: fields.take("where")?.unwrap_or_default() })
+    let fields = fields.take("where")?.unwrap_or_default();
+    Ok(Pattern { name: name.filter(|name| name != EVERY), fields, except: Vec::new() })
 }
 
 fn wait(fields: &mut Fields) -> Result<Step, Mistake> {

@@ -162,7 +162,8 @@ impl Director<'_> {
     /// Notes whether the `coming` steps are open requests, and then an event that they may cause before a tracer sees it.
     pub(super) fn look_ahead<'s>(&mut self, mut coming: impl Iterator<Item = &'s Step>) {
         let next = coming.find(|step| !matches!(step, Step::Request(Request { pace: Pace::Open, .. })));
-        self.awaits_tracer = matches!(next, Some(Step::Await(step)) if self.needs_tracer(&step.event));
+        self.awaits_tracer =
+            matches!(next, Some(Step::Await(step)) if self.needs_tracer(&self.as_seen(&step.event)));
     }
 
     pub(super) fn send_unsent(&mut self) {

@@ -5,7 +5,9 @@ use super::nodes::Nodes;
 use super::outcome::Miss;
 use super::step::Await;
 use crate::duration;
+use cluster::Ability;
 use cluster::events::{Awaited, DiskCall, Event, Kinds, Watch};
+use cluster::testbed::Need;
 use cluster::testbed::gate::{Pattern, Point};
 use serde_json::{Value, json};
 use std::future::pending;
@@ -19,6 +21,7 @@ const OTHERS_SHOWN: usize = 12;
 impl<'a> Director<'a> {
     pub(super) async fn await_event(&mut self, step: &Await) -> Result<Value, Miss> {
         let Await { event, at, peers, nth, binding, within, is_optional } = step;
+        let event = &self.as_seen(event);
         let at = match at {
             Some(nodes) => self.any_nodes(nodes).await?,
             None if *event == Event::Leader => self.possible_leaders().await,
@@ -56,9 +59,14 @@ impl<'a> Director<'a> {
         Ok(answer)
     }
 
+    /// The event as these hosts show it.
+    pub(super) fn as_seen(&self, event: &Event) -> Event {
+        let of_server = if self.testbed.hosts().traffic().is_none() { event.of_server() } else { None };
+        of_server.unwrap_or_else(|| event.clone())
+    }
+
     pub(super) fn needs_tracer(&self, event: &Event) -> bool {
-        !self.testbed.hosts().has_virtual_time()
-            && matches!(event, Event::Disk { .. } | Event::Connect { .. })
+        !self.testbed.hosts().has_virtual_time() && event.need() == Some(Need::Hosts(Ability::Syscalls))
     }
 
     async fn begin_watch(&mut self, awaited: Awaited) -> Result<Watch<'a>, Miss> {

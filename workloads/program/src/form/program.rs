@@ -36,6 +36,7 @@ impl Form for Program {
             | Need::DataFiles
             | Need::LogFiles
             | Need::Hosts(Ability::ClientLinks | Ability::Payload) => None,
+            Need::ClientPackets => Need::lack_of_client_packets(None),
             Need::Hosts(Ability::Packets) => {
                 Lack::always("programs send no packets; use `message`, --latency, --loss and --duplication")
             }

@@ -43,6 +43,7 @@ impl Form for System {
             (Need::Links, Placement::ThisMachine(Kind::Local)) => {
                 Lack::always("a partition needs a network namespace for every node; use --cluster netns")
             }
+            (Need::ClientPackets, Placement::ThisMachine(kind)) => Need::lack_of_client_packets(Some(*kind)),
             (Need::Hosts(ability), Placement::ThisMachine(kind)) => ability.lack_of_hosts(*kind),
             _ => None,
         })

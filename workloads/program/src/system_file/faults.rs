@@ -51,6 +51,12 @@ impl SystemFile {
         self.fault_time
     }
 
+    /// Whether the store is meant to serve while a minority of its nodes is down.
+    #[doc(hidden)]
+    pub fn has_failover(&self) -> bool {
+        self.failover.unwrap_or(true)
+    }
+
     pub(crate) fn own_faults(&self) -> Vec<Fault> {
         self.custom_faults.keys().map(|name| Fault::Custom(name.0)).collect()
     }

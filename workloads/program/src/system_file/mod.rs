@@ -84,6 +84,7 @@ pub struct SystemFile {
     pub(crate) faults: Vec<FaultName>,
     #[serde(default, deserialize_with = "duration")]
     pub(crate) fault_time: Option<Duration>,
+    pub(crate) failover: Option<bool>,
     /// The workloads of a run that names none, and their settings.
     #[serde(default)]
     pub workloads: Workloads,

@@ -14,7 +14,7 @@ use std::path::Path;
 struct Findings {
     finding: Vec<ListedFinding>,
     rare_crash: Vec<RareCrash>,
-    /// For `examples/recognise.py`.
+    /// Runs read it to recognise a finding.
     #[serde(rename = "rare")]
     _rare: Option<IgnoredAny>,
 }
@@ -39,9 +39,9 @@ struct ListedFinding {
     #[serde(default)]
     shown_by: Vec<String>,
     sign: Option<Sign>,
-    /// For `examples/recognise.py`.
-    #[serde(rename = "with-defaults")]
-    _with_defaults: Option<IgnoredAny>,
+    /// Runs read it to recognise the finding.
+    #[serde(rename = "evidence", alias = "with-defaults")]
+    _evidence: Option<IgnoredAny>,
 }
 
 pub(crate) fn of_store(store: &Entry) -> Vec<Case> {

@@ -10,6 +10,7 @@ mod growth;
 mod handover;
 mod kinds;
 mod named;
+mod novelty;
 mod outcome;
 mod page;
 mod render;
@@ -20,12 +21,13 @@ use crate::failure::Failure;
 use crate::report::{DoubtKind, StatusLine};
 use crate::request::Request;
 use crate::run::runner::Stop;
-use crate::run::setup::rounds::Space;
+use crate::run::setup::rounds::{Draw, Space};
 use crate::run::trial::{self, Order, Pool, Width};
 use budget::{Budget, Pace};
 use doubt::NoVerdict;
 use kinds::{Habits, Kind, Planner};
 use named::Named;
+use novelty::Tried;
 pub(crate) use outcome::Outcome;
 use outcome::add;
 use std::io::{self, Write};
@@ -60,6 +62,8 @@ pub(crate) struct Search {
 struct Round {
     /// Counted from 1.
     number: u64,
+    /// See [`Draw::candidate`].
+    candidate: u64,
     ease: u32,
     /// Whether an earlier attempt had no fault at all. The same seed would draw the same futile ones first.
     met_no_fault: bool,
@@ -86,15 +90,15 @@ impl Search {
         .run();
         outcome.named = Named::of(&self.space);
         match surveyed {
-            Ok((pace, habits)) if outcome.findings.is_empty() || self.keeps_going => {
+            Ok((pace, habits)) if outcome.new_findings() == 0 || self.keeps_going => {
                 self.rounds(outcome, start, pace, habits);
             }
             Ok(_) => {}
             Err(Failure::Unknown(why)) => outcome.doubt(why),
             Err(usage @ Failure::Usage(_)) => return Err(usage),
         }
-        let budget = self.shrink_time / outcome.findings.len().max(1) as u32;
-        for finding in outcome.findings.iter_mut().filter(|_| !budget.is_zero()) {
+        let budget = self.shrink_time / outcome.new_findings().max(1) as u32;
+        for finding in outcome.findings.iter_mut().filter(|finding| finding.is_new() && !budget.is_zero()) {
             self.work_out(finding, budget);
         }
         self.note_gaps(outcome);
@@ -106,6 +110,7 @@ impl Search {
         let mut pool = Pool::new(self.width, &self.stop);
         let mut budget = Budget::new(start + self.time_limit, pace);
         let mut planner = Planner::new(&self.request, &self.space, habits);
+        let mut tried = Tried::default();
         let mut numbers = 1..;
         let mut again: Vec<Round> = Vec::new();
         let mut unknown_in_a_row = 0;
@@ -118,13 +123,14 @@ impl Search {
                 Some(round) => Round { longest, ..round },
                 None => Round {
                     number: numbers.next()?,
+                    candidate: 0,
                     ease: 0,
                     met_no_fault: false,
                     longest,
                     kind: Kind::Mixed,
                 },
             };
-            Some(self.order(round, outcome, &mut planner, budget.left()))
+            Some(self.order(round, outcome, &mut planner, &mut tried, budget.left()))
         }) {
             outcome.duration_s = start.elapsed().as_secs_f64();
             let is_cut_off = pool.is_stopped()
@@ -134,7 +140,7 @@ impl Search {
             {
                 budget.note(trial.took, request.time_limit());
             }
-            planner.learn(&request, &out);
+            trial.iter().for_each(|trial| planner.learn(&request, &trial.results, &out));
             let met_no_fault = trial.as_ref().is_ok_and(|trial| {
                 trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
             });
@@ -174,7 +180,7 @@ impl Search {
                 trial::remove(&out);
             }
             status.show(&format!("{}; findings: {}", outcome.headline(), outcome.findings.len()));
-            if unknown_in_a_row == UNKNOWN_MAX || !self.keeps_going && !outcome.findings.is_empty() {
+            if unknown_in_a_row == UNKNOWN_MAX || !self.keeps_going && outcome.new_findings() > 0 {
                 break;
             }
         }
@@ -186,6 +192,7 @@ impl Search {
         mut round: Round,
         outcome: &Outcome,
         planner: &mut Planner<'_>,
+        tried: &mut Tried,
         left: Duration,
     ) -> Order<Round> {
         let narrowed = self.space.with_sure_faults().filter(|_| round.met_no_fault);
@@ -195,17 +202,20 @@ impl Search {
         } else {
             outcome.named.due(round.number, &outcome.coverage.faults)
         };
-        let mut request = space.draw(
-            &self.request,
-            outcome.seed.wrapping_add(round.number),
-            round.ease,
-            round.longest,
-            &due,
-        );
+        let seed = outcome.seed.wrapping_add(round.number);
+        let Round { ease, longest, .. } = round;
+        let draw = |candidate| {
+            space.draw(&self.request, Draw { candidate, ease, longest, due: &due, ..Draw::of(seed) })
+        };
+        if ease == 0 {
+            round.candidate = tried.choose(draw);
+        }
+        let mut request = draw(round.candidate);
         // The first round gives the search a result, however little time it has.
         if round.number > 1 && round.ease == 0 && due.is_empty() {
             round.kind = planner.specialise(&mut request, left);
         }
+        tried.add(&request);
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.out.join(format!("round-{:04}{attempt}", round.number));
         Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: round }

@@ -3,7 +3,7 @@
 use super::growth::{Growth, Step};
 use super::named::{Counts, Named};
 use crate::campaigns::shrink::scenario::Reliability;
-use crate::report::{self, Check, Conclusion, Results, figures};
+use crate::report::{self, Check, Conclusion, Fact, Results, figures};
 use crate::run::runner::ASSERTIONS;
 use harness::scenario::SOME_SKIPPED;
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,11 @@ use std::{fs, io};
 const VERSION: u32 = 1;
 /// Maximum number of names in each table of the coverage.
 const NAMES_MAX: usize = 10_000;
+/// The faults that a search adds to a promise, and that Maelstrom never injects.
+const UNUSUAL_FAULTS: [(&str, &str); 2] = [
+    ("message-repeat", "a message may come twice, unlike in Maelstrom"),
+    ("client-cut", "the adapter repeats no request after a reset, and reports its outcome as unknown"),
+];
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {
@@ -50,6 +55,12 @@ pub(super) struct Finding {
     /// The check that has found it.
     #[serde(default)]
     pub(super) check: String,
+    /// The consistency level of that check, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) level: Option<String>,
+    /// The catalogued findings that explain its run, as `STORE/NAME`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) known: Vec<String>,
     pub(super) rounds: u64,
     /// The end of the first of them, in s from the start of the search; `None` for a calm run before the rounds.
     #[serde(default)]
@@ -163,12 +174,21 @@ impl Outcome {
     }
 
     fn group(&mut self, finding: Finding) -> bool {
-        if let Some(known) = self.findings.iter_mut().find(|known| known.kind == finding.kind) {
-            known.rounds += finding.rounds;
+        let is_alike = |earlier: &&mut Finding| {
+            earlier.known == finding.known && (earlier.kind == finding.kind || !finding.is_new())
+        };
+        if let Some(earlier) = self.findings.iter_mut().find(is_alike) {
+            earlier.rounds += finding.rounds;
             return false;
         }
-        self.findings.push(finding);
+        // The new ones come first.
+        let at = if finding.is_new() { self.new_findings() } else { self.findings.len() };
+        self.findings.insert(at, finding);
         true
+    }
+
+    pub(super) fn new_findings(&self) -> usize {
+        self.findings.iter().filter(|finding| finding.is_new()).count()
     }
 
     /// Counts a run without a verdict. Returns whether it is the example of its reason.
@@ -248,11 +268,7 @@ impl Outcome {
         self.verdict = if self.reasons.is_empty() { Conclusion::Valid } else { Conclusion::Unknown };
         if !self.findings.is_empty() {
             self.verdict = Conclusion::Anomaly;
-            self.reasons = self
-                .findings
-                .iter()
-                .map(|finding| format!("{}: {}", finding.kind, finding.sentence))
-                .collect();
+            self.reasons = self.findings.iter().map(Finding::headline).collect();
         }
     }
 }
@@ -262,29 +278,54 @@ fn name(run: &Path) -> PathBuf {
 }
 
 impl Finding {
+    /// Whether the catalogue of the store lacks it.
+    pub(super) fn is_new(&self) -> bool {
+        self.known.is_empty()
+    }
+
+    pub(super) fn headline(&self) -> String {
+        let known =
+            if self.is_new() { String::new() } else { format!(" (known as {})", self.known.join(" and ")) };
+        format!("{}{known}: {}", self.kind, self.sentence)
+    }
+
     /// What must be true of the store for the finding to be a bug, a sentence each.
     pub(super) fn assumptions(&self) -> Vec<String> {
         let mut all = Vec::new();
-        if !self.check.is_empty() {
-            all.push(format!("the store must pass the check `{}`", self.check));
+        match &self.level {
+            Some(level) => {
+                all.push(format!("the store promises the level {level}; if not, name its own with --level"))
+            }
+            None if self.check.is_empty() => {}
+            None => all.push(format!("the store must pass the check `{}`", self.check)),
         }
-        if self.faults.iter().any(|fault| fault == "message-repeat") {
-            all.push(
-                "a message may come twice, unlike in Maelstrom; if not, add --without message-repeat"
-                    .to_owned(),
-            );
-        }
+        let unusual =
+            UNUSUAL_FAULTS.iter().filter(|(fault, _)| self.faults.iter().any(|other| other == fault));
+        all.extend(unusual.map(|(fault, assumption)| format!("{assumption}; if not, add --without {fault}")));
         all
     }
 
     pub(super) fn of(results: &Results, folder: PathBuf) -> Option<Finding> {
-        let (_, check, anomaly) = results.clearest_anomaly()?;
+        let (workload, check, anomaly) = results.clearest_anomaly()?;
+        let mut levels = Vec::new();
+        let mut known = Vec::new();
+        for fact in results.facts() {
+            match fact {
+                Fact::Level { level, .. } if results.workloads.iter().all(|one| one.name == workload) => {
+                    levels.push(level)
+                }
+                Fact::Known(name) => known.push(name.to_owned()),
+                _ => {}
+            }
+        }
         let faults: Vec<String> = proved_faults(results).collect();
         Some(Finding {
             kind: anomaly.kind.clone(),
             sentence: anomaly.sentence.clone(),
             witness: anomaly.text.clone(),
             check: check.name.clone(),
+            level: (!levels.is_empty()).then(|| levels.join(" and ")),
+            known,
             rounds: 1,
             found_s: None,
             first: folder.clone(),

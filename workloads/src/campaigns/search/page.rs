@@ -184,6 +184,7 @@ impl Finding {
             h2 { (visible(&self.kind)) }
             p.sentence { (visible(&self.sentence)) }
             table.facts {
+                @for name in &self.known { tr { th { "known as" } td { (visible(name)) } } }
                 tr { th { "report" } td { strong { (link(out, &self.smallest)) } } }
                 tr { th { "found" } td {
                     "in " (link(out, &self.first))

@@ -58,11 +58,10 @@ impl Outcome {
             return screen;
         };
         screen.always("");
-        screen.always(format!("{}: {}", finding.kind, visible(&finding.sentence)));
+        screen.always(visible(&finding.headline()));
         screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
         screen.always("");
-        let also = |other: &Finding| format!("{}: {}", other.kind, other.sentence);
-        screen.add(Priority::Low, others.iter().map(|other| row(("also", also(other)))));
+        screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));
         screen.always(page);
         screen.add(Priority::Always, finding.rows(out, program).into_iter().map(row));
         screen
@@ -196,12 +195,9 @@ impl Finding {
                 ),
             ));
         }
-        rows.extend([
-            ("faults", faults),
-            ("assumes", self.assumptions().join(", and ")),
-            ("report", run.join(report::PAGE).display().to_string()),
-            ("repeat", replay(&run)),
-        ]);
+        rows.push(("faults", faults));
+        rows.extend(self.assumptions().into_iter().map(|assumption| ("assumes", assumption)));
+        rows.extend([("report", run.join(report::PAGE).display().to_string()), ("repeat", replay(&run))]);
         rows.extend(self.exactness.clone().map(|note| ("replay", note)));
         rows.extend(self.exact.as_ref().map(|run| ("exactly", replay(&out.join(run)))));
         let scenario = out.join(&self.first).join(SCENARIO);

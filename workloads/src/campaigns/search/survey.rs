@@ -6,7 +6,7 @@ use super::doubt::malformed;
 use super::kinds::{Election, Habits};
 use super::outcome::Outcome;
 use super::say;
-use crate::cluster::faults::{Family, Fault, Target};
+use crate::cluster::faults::{Family, Fault, Rudeness, Target};
 use crate::failure::Failure;
 use crate::report::{Conclusion, DoubtKind, Results, figures};
 use crate::request::{Nodes, Request};
@@ -28,6 +28,8 @@ const GUESS_TIMES: u32 = 3;
 const VARIANT_EXTRA: Duration = Duration::from_secs(10);
 /// A shorter search has hardly any long round, for which it would need virtual time.
 const VIRTUAL_TIME_MIN: Duration = Duration::from_secs(100);
+/// Further numbers of nodes for a program that elects no leader. Its messages may then take several hops.
+const LARGE_SIZES: [usize; 2] = [7, 9];
 
 pub(super) struct Survey<'a> {
     pub(super) request: &'a Request,
@@ -48,6 +50,8 @@ enum Variant {
     /// Values are strings in the workload of this index.
     Strings(usize),
     VirtualTime,
+    /// Its adapter loses connections.
+    CutRequests,
 }
 
 impl Survey<'_> {
@@ -59,7 +63,10 @@ impl Survey<'_> {
         let start = Instant::now();
         let mut habits = Habits { election: None, runs_on_virtual_time: self.request.clock.virtual_time };
         let (length, took) = self.plain_runs(&mut habits)?;
-        if self.outcome.findings.is_empty() {
+        if self.space.takes_steps_alone && habits.election.is_none() && !self.space.sizes.is_empty() {
+            self.space.sizes.extend(LARGE_SIZES);
+        }
+        if self.outcome.new_findings() == 0 {
             self.variants(length, start.elapsed() * 2 + VARIANT_EXTRA, &mut habits);
         }
         Ok((Pace::of(took, length, self.request.clock.virtual_time), habits))
@@ -173,7 +180,8 @@ impl Survey<'_> {
             && !served.is_empty()
             && !served.iter().any(|(order, _)| has_data(&order.out))
         {
-            let keeps_memory = |family| matches!(family, Family::Pause | Family::Partition | Family::Message);
+            let keeps_memory =
+                |family| matches!(family, Family::Pause | Family::Cpu | Family::Partition | Family::Message);
             for family in space.faults.families().into_iter().filter(|family| !keeps_memory(*family)) {
                 space.leave_out(family, "the program stores nothing in $ASSAY_DATA_DIR; if it survives them, name them with --faults");
             }
@@ -224,6 +232,15 @@ impl Survey<'_> {
             order.request.clock.virtual_time = true;
             waiting.push_back(order);
         }
+        let cut = Fault::Rude(Rudeness::Cut);
+        if space.faults.contains(cut) && !space.named_faults.contains_key(&cut.to_string()) {
+            let mut order = self.order(&cut.to_string(), 0, length * 2, Variant::CutRequests);
+            let faults = &mut order.request.faults;
+            faults.names = Some(cut.to_string());
+            faults.rough = Some(length / 4);
+            faults.fault_time = Some(length / 4);
+            waiting.push_back(order);
+        }
         let mut pool = Pool::new(self.width, self.stop);
         while let Some((order, trial)) = pool.next(|| Some(Order { limit, ..waiting.pop_front()? })) {
             let why = match trial {
@@ -239,6 +256,15 @@ impl Survey<'_> {
                 {
                     continue;
                 }
+                Ok(trial)
+                    if matches!(order.tag, Variant::CutRequests)
+                        && trial.results.verdict == Conclusion::Anomaly =>
+                {
+                    if !self.outcome.add_finding(&trial.results, &order.out) {
+                        trial::remove(&order.out);
+                    }
+                    continue;
+                }
                 Ok(trial) => {
                     format!("a calm run with that was {}; see {}", trial.results.verdict, order.out.display())
                 }
@@ -246,6 +272,7 @@ impl Survey<'_> {
             };
             match order.tag {
                 Variant::VirtualTime => trial::remove(&order.out),
+                Variant::CutRequests => self.space.remove_faults(|fault| fault == cut, &why),
                 Variant::Size(size) => {
                     self.space.sizes.retain(|other| *other != size);
                     self.space.leave_out(format!("--nodes {size}"), why);

@@ -77,6 +77,8 @@ impl Search {
                 faults,
                 operations,
                 first: finding.first.clone(),
+                level: finding.level.take(),
+                known: Vec::new(),
                 exactness: finding.exactness.take(),
                 exact: None,
                 ..*finding

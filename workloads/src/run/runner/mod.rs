@@ -20,6 +20,7 @@ mod etcd;
 mod identity;
 mod judge;
 mod kept;
+mod known;
 mod old_data;
 mod online;
 mod overload;

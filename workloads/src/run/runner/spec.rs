@@ -1,10 +1,11 @@
 //! The settings of a run that apply to every store.
 
 use super::steps::Steps;
+use crate::catalogue::Entry;
 use crate::cluster::Delays;
 use crate::cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
 use crate::generator::Rate;
-use crate::report::{Results, Tolerance};
+use crate::report::{Duty, Results, Tolerance};
 use crate::request::DiskModel;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -45,6 +46,10 @@ pub(crate) struct RunSpec {
     pub delays: Delays,
     /// Whether a crash, a failed restart and a store that does not serve after healing are anomalies.
     pub must_recover: bool,
+    /// Whether the store is meant to serve while a minority of its nodes is down.
+    pub has_failover: bool,
+    /// The ready store, whose catalogued findings the run recognises.
+    pub ready_store: Option<&'static Entry>,
     /// Fault plan of an earlier run to repeat, instead of a new plan.
     pub replay: Option<PlanFile>,
     /// Time under load, shared by all phases. A phase lasts longer if its faults do.
@@ -90,6 +95,14 @@ impl RunSpec {
     /// Whether faults come without regard to the store's service, and some of them may miss it.
     pub(super) fn is_rough(&self) -> bool {
         self.rough.is_some() || self.has_optional_steps()
+    }
+
+    pub(super) fn duty(&self) -> Duty {
+        match self.rough {
+            Some(_) => Duty::Sometimes,
+            None if self.has_failover => Duty::WithMajority,
+            None => Duty::WithAllNodes,
+        }
     }
 
     pub(super) fn has_optional_steps(&self) -> bool {

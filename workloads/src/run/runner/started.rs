@@ -176,7 +176,7 @@ fn verdict(
         collected.doubts.insert(0, Doubt::new(DoubtKind::Interrupted, "the run was interrupted"));
     } else {
         doubts.extend(faults_without_time(spec, &collected, &mut results.notes));
-        doubts.extend(report::too_little(&results, possible, false));
+        doubts.extend(report::too_little(&results, possible, spec.duty()));
     }
     judge_all(store, spec, collected, &checker::Cancel::default(), stop.is_stopped(), &mut results);
     doubts.into_iter().for_each(|doubt| results.doubt(doubt));

@@ -15,7 +15,7 @@ use super::judge::{CHECK_LIMIT, judge_guarded};
 use super::online::OnlineOutcome;
 use super::spec::RunSpec;
 use super::store::Store;
-use super::{crashes, effect, old_data, overload, steps, successes, writes};
+use super::{crashes, effect, known, old_data, overload, steps, successes, writes};
 use crate::report::{self, Conclusion, Doubt, DoubtKind, FaultResult, Results, Service, WorkloadResult};
 use checker::History;
 use harness::{Gap, GapKind, Sent};
@@ -119,7 +119,7 @@ pub(super) fn judge_all(
         effect::report(spec, &collected, results);
         // Without a load after them, steps may keep the store from serving for all their time.
         if !spec.time_limit.is_zero() {
-            let doubts = report::too_little(results, possible, spec.rough.is_some());
+            let doubts = report::too_little(results, possible, spec.duty());
             doubts.into_iter().for_each(|doubt| results.doubt(doubt));
         }
     }
@@ -141,6 +141,7 @@ pub(super) fn judge_all(
     results.reasons.splice(at..at, of_checks);
     causes.lead(results);
     overload::explain(results, collected.speed.map_or(0, |speed| speed.runnable_threads));
+    spec.ready_store.into_iter().for_each(|store| known::recognise(store, &spec.out, results));
 }
 
 /// Checks a history. Returns false if it is not worth it.

@@ -7,6 +7,9 @@ use crate::cluster::faults::{Fault, FaultSet};
 pub(crate) const USUAL: &str = "kill-*,pause-leader,pause-one,pause-minority,partition-*,packet-*,message-*,stop-one,\
     member-shrink,member-replace,custom-*,delete-one,disk-power-loss,disk-power-loss-all,disk-torn-write";
 
+/// Part of every promise, since no store chooses its clients or its neighbours.
+pub(crate) const ALWAYS: &str = "client-slow,client-cut,cpu-one";
+
 /// Faults with their special cases, each before the row of its own.
 const SPECIAL_CASES: [(&str, &str); 7] = [
     ("kill-minority", "kill-one"),

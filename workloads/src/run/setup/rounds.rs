@@ -57,6 +57,8 @@ pub(crate) struct Space {
     /// Whether steps can wait for a server that leads, and for its calls to the disk.
     pub(crate) tells_leader: bool,
     pub(crate) shows_calls: bool,
+    /// Whether the store is meant to serve while a minority of its nodes is down.
+    pub(crate) has_failover: bool,
     /// Whether the workloads get a verdict from the requests of steps alone.
     pub(crate) takes_steps_alone: bool,
     /// Mean times between faults.
@@ -78,6 +80,26 @@ pub(crate) struct Workload {
 impl Workload {
     fn allows(&self, fault: Fault, size: Option<usize>) -> bool {
         size.is_none_or(|size| fault.nodes_min() <= size) && !(self.forbids_compaction && fault.compacts())
+    }
+}
+
+/// The inputs of the draw of a round.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Draw<'a> {
+    pub(crate) seed: u64,
+    /// A seed has several rounds of one workload, so that a search can choose among them.
+    pub(crate) candidate: u64,
+    /// With each step, faults are rarer and the load is longer.
+    pub(crate) ease: u32,
+    /// Maximum time of the load, before it is eased.
+    pub(crate) longest: Duration,
+    /// Named faults that take the place of the drawn ones.
+    pub(crate) due: &'a [&'a str],
+}
+
+impl Draw<'_> {
+    pub(crate) fn of(seed: u64) -> Draw<'static> {
+        Draw { seed, candidate: 0, ease: 0, longest: Duration::MAX, due: &[] }
     }
 }
 
@@ -137,6 +159,14 @@ impl Space {
         self.workloads.iter().flat_map(|workload| workload.name.split([',', '+'])).map(str::to_owned)
     }
 
+    /// Takes faults out of the rounds, and names the reason.
+    pub(crate) fn remove_faults(&mut self, is_removed: impl Fn(Fault) -> bool, reason: &str) {
+        let (removed, kept): (Vec<Fault>, Vec<Fault>) =
+            self.faults.iter().partition(|fault| is_removed(*fault));
+        removed.iter().for_each(|fault| self.leave_out(fault, reason));
+        self.faults = kept.into_iter().collect();
+    }
+
     pub(crate) fn leave_out(&mut self, part: impl ToString, reason: impl Into<String>) {
         let parts = self.left_out.entry(reason.into()).or_default();
         if !parts.contains(&part.to_string()) {
@@ -151,18 +181,14 @@ impl Space {
         (!faults.is_empty()).then(|| Space { faults, ..self.clone() })
     }
 
-    /// The request of a round. With each step of `ease`, faults are rarer and the load is longer.
-    /// The named faults that are `due` take the place of the drawn ones.
+    /// The request of a round.
     pub(crate) fn draw(
         &self,
         user: &Request,
-        seed: u64,
-        ease: u32,
-        longest: Duration,
-        due: &[&str],
+        Draw { seed, candidate, ease, longest, due }: Draw<'_>,
     ) -> Request {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(STREAM);
+        rng.set_stream(STREAM + candidate);
         // In turn, so that a short search has each.
         let workload = &self.workloads[(seed % self.workloads.len() as u64) as usize];
         let mut size = self.sizes.choose(rng).copied();
@@ -220,7 +246,7 @@ impl Space {
     ) -> FaultSet {
         let fits = |fault: &Fault| workload.allows(*fault, size);
         let all: FaultSet = self.faults.iter().filter(fits).collect();
-        let share = (FAMILIES / all.families().len() as f64).min(0.5);
+        let share = (FAMILIES / all.families().into_iter().map(weight).sum::<f64>()).min(0.5);
         let mut chosen = Vec::new();
         // Faults on messages alone hardly change the leader.
         let is_enough = |chosen: &[Fault]| {
@@ -264,12 +290,13 @@ fn draw_load(round: &mut Request, workload: &Workload, ease: u32, rng: &mut ChaC
     }
 }
 
-/// Cut links and disturbed messages cost almost nothing. A restart takes CPU time, and a disk must be made first.
+/// Cut links and disturbed messages cost almost nothing. A restart takes CPU time, and a disk must be made first. Rude clients and a busy
+/// CPU have rounds of their own.
 fn weight(family: Family) -> f64 {
     match family {
         Family::Partition | Family::Message => 1.6,
         Family::Stop => 0.1,
-        Family::Disk => 0.25,
+        Family::Disk | Family::Client | Family::Cpu => 0.25,
         Family::Kill | Family::Syscall => 0.6,
         _ => 1.0,
     }
@@ -304,7 +331,7 @@ mod tests {
         let mut seen = BTreeSet::new();
         let user = Request::default().with(|user| user.load.deadline = Some(Duration::from_secs(7)));
         for seed in 0..200 {
-            let draw = || space.draw(&user, seed, seed as u32 % 3, Duration::MAX, &[]);
+            let draw = || space.draw(&user, Draw { ease: seed as u32 % 3, ..Draw::of(seed) });
             let round = draw();
             assert_eq!(round, draw(), "seed {seed}");
             assert_eq!((round.overlap(), round.deadline()), (1, user.deadline()), "seed {seed}");
@@ -327,7 +354,8 @@ mod tests {
             ..Space::default()
         };
         for seed in 0..20 {
-            let round = space.draw(&Request::default(), seed, 0, Duration::MAX, &["pause", "partition-ring"]);
+            let round =
+                space.draw(&Request::default(), Draw { due: &["pause", "partition-ring"], ..Draw::of(seed) });
             assert_eq!((round.nodes(), round.faults.names.as_deref()), (5, Some("pause-one,partition-ring")));
         }
     }

@@ -92,6 +92,8 @@ impl Setting {
             recorded: runner::Recorded::All,
             delays: tested.delays(request)?,
             must_recover: request.checks.must_recover,
+            has_failover: tested.properties().file.is_none_or(program::SystemFile::has_failover),
+            ready_store: request.store.ready_store(),
             replay: replay(request, tested, &pinned)?,
             time_limit: request.time_limit(),
             rate: request.rate(),

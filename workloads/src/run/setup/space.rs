@@ -9,6 +9,7 @@ use crate::request::Request;
 use crate::run::setup::promise;
 use crate::run::setup::rounds::{Choice, Space};
 use crate::run::trial::Width;
+use program::SystemFile;
 use std::time::Duration;
 
 /// Mean times between faults, in ms. They lie around the usual timeouts of servers.
@@ -38,11 +39,12 @@ pub(crate) fn space(
             "--vary {name}: --env sets that variable in every round; leave out one of them"
         )));
     }
-    let Properties { is_routed, runs_side_by_side, .. } = tested.properties();
+    let Properties { is_routed, runs_side_by_side, file, .. } = tested.properties();
     let mut space = Space {
         members: tested.members(),
         tells_leader: !is_routed && tested.lack(Need::Leader).is_none(),
         shows_calls: runs_side_by_side && tested.lack(Need::Hosts(Ability::Syscalls)).is_none(),
+        has_failover: file.is_none_or(SystemFile::has_failover),
         takes_steps_alone: is_routed,
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
         overlap_max: OVERLAP_MAX,
@@ -112,13 +114,17 @@ fn add_faults(
         let sets = names.split(',').flat_map(|name| tested.parse_faults(name));
         sets.flat_map(|set| Vec::from_iter(set.iter())).collect()
     };
-    let promised = promise::with_special_cases(&if is_named {
+    let mut promised = promise::with_special_cases(&if is_named {
         // Rounds with more nodes than the store's own can have further faults.
         let named = space.named_faults.values().flat_map(FaultSet::iter);
         request.faults(tested, &mut Vec::new())?.0.iter().chain(named).collect()
     } else {
         parse(usual)
     });
+    // The pods of a StatefulSet outlive the search, and get only what their owner expects.
+    if !promised.is_empty() && request.pods.statefulset.is_none() {
+        promised = promised.iter().chain(parse(promise::ALWAYS).iter()).collect();
+    }
     if is_named || request.faults.overlap.is_some() {
         space.overlap_max = request.overlap();
     }
@@ -137,7 +143,11 @@ fn add_faults(
     let beyond = "beyond the store's promise; name them with --faults, or under `faults` in a system file";
     // No key or flag gives a store the faults of another kind of store.
     let is_foreign = |fault: &Fault| {
-        fault.needs().iter().any(|need| matches!(need, Need::Admin | Need::Pods | Need::Messages))
+        let is_of_servers = |need: &Need| *need == Need::ClientPackets && tested.properties().is_routed;
+        fault
+            .needs()
+            .iter()
+            .any(|need| matches!(need, Need::Admin | Need::Pods | Need::Messages) || is_of_servers(need))
     };
     let lacking =
         lacking.iter().filter(|(fault, _)| !is_foreign(fault)).map(|(fault, lack)| (*fault, &*lack.text));
@@ -168,11 +178,8 @@ fn remove_faults(names: &str, tested: &dyn StoreUnderTest, space: &mut Space) ->
     let is_of_named_family =
         |fault: &Fault| names.split(',').any(|name| name.trim() == fault.family().to_string());
     unwanted.extend(space.faults.iter().filter(is_of_named_family));
-    let (removed, kept): (Vec<Fault>, Vec<Fault>) =
-        space.faults.iter().partition(|fault| unwanted.contains(fault));
-    removed.iter().for_each(|fault| space.leave_out(fault, "left out by --without"));
+    space.remove_faults(|fault| unwanted.contains(&fault), "left out by --without");
     space.named_faults.retain(|_, named| !named.iter().all(|fault| unwanted.contains(&fault)));
-    space.faults = kept.into_iter().collect();
     Ok(())
 }
 

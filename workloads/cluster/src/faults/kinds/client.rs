@@ -29,28 +29,30 @@ impl Active for Unreachable {
             scene.testbed.mend(scene.number).await?;
             let mut proof = Map::new();
             for &node in &self.0 {
-                let start = Instant::now();
-                let said = loop {
-                    match scene.testbed.knock(node).await {
-                        Port::Accepts => break "accepts",
-                        Port::Refuses => break "refuses",
-                        Port::Gone => break "gone with its container",
-                        // The connection queue of a paused process may be full.
-                        Port::Silent | Port::Unknown if (scene.others_active)() => {
-                            break "not known, beside another fault";
-                        }
-                        Port::Silent | Port::Unknown if start.elapsed() > OPEN_TIMEOUT => {
-                            return Err(FaultError::NotUndone(format!(
-                                "{node}'s port for clients is silent"
-                            )));
-                        }
-                        Port::Silent | Port::Unknown => sleep(Duration::from_millis(20)).await,
-                    }
-                };
-                proof.insert(node.to_string(), json!({"port": said}));
+                proof.insert(node.to_string(), json!({"port": await_port(scene, node).await?}));
             }
             Ok(Value::Object(proof))
         })
+    }
+}
+
+/// Waits until the client port of a node is no longer silent, and describes it.
+pub(super) async fn await_port(scene: &Scene, node: NodeIndex) -> Result<&'static str, FaultError> {
+    let start = Instant::now();
+    loop {
+        match scene.testbed.knock(node).await {
+            Port::Accepts => return Ok("accepts"),
+            Port::Refuses => return Ok("refuses"),
+            Port::Gone => return Ok("gone with its container"),
+            // The connection queue of a paused process may be full.
+            Port::Silent | Port::Unknown if (scene.others_active)() => {
+                return Ok("not known, beside another fault");
+            }
+            Port::Silent | Port::Unknown if start.elapsed() > OPEN_TIMEOUT => {
+                return Err(FaultError::NotUndone(format!("{node}'s port for clients is silent")));
+            }
+            Port::Silent | Port::Unknown => sleep(Duration::from_millis(20)).await,
+        }
     }
 }
 

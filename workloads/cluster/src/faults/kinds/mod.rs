@@ -23,6 +23,7 @@ pub(super) mod pause;
 pub(super) mod power;
 pub(super) mod recovery;
 pub(super) mod rolling;
+pub(super) mod rude_client;
 pub(super) mod stop;
 pub(super) mod syscall;
 pub(super) mod vanish;

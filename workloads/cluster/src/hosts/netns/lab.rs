@@ -10,7 +10,7 @@ use crate::linux::place::Place;
 use crate::linux::probe::Responder;
 use crate::linux::subnet::{HUB, address};
 use crate::linux::tool::{run, run_in};
-use crate::testbed::{Hosts, Port};
+use crate::testbed::{Hosts, Port, Tap};
 use crate::{ClusterError, Disturbance, Disturbed, Hindrance, Link, Node, NodeIndex, Probe};
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
@@ -168,6 +168,18 @@ impl Hosts for Lab {
 
     fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
         self.shaper.get().map(Shaper::counts).unwrap_or_default()
+    }
+
+    async fn disturb_clients(
+        &self,
+        node: NodeIndex,
+        disturbance: Disturbance,
+    ) -> Result<Box<dyn Tap>, ClusterError> {
+        let place = &self.places[node.0];
+        let rules = rules::render_clients(self.ports[node.0]);
+        run_in(place, Command::new("iptables-restore").arg("-w"), &rules).await?;
+        let started = place.run(move || Ok(Shaper::of_clients(disturbance))).await;
+        Ok(Box::new(started.map_err(ClusterError::io(format!("disturbing the clients of {node}")))??))
     }
 
     async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {

@@ -8,6 +8,7 @@
 //!
 //! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I).
 
+mod cut;
 mod enter;
 mod forward;
 mod lab;

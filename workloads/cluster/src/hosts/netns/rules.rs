@@ -16,6 +16,8 @@ pub(super) const PROBE_PORT: u16 = 7;
 pub(super) const QUEUE: u16 = 7;
 /// The same for packets with a steady delay.
 pub(super) const DELAY_QUEUE: u16 = 8;
+/// The same in a node's namespace, for the packets of its clients.
+pub(super) const CLIENT_QUEUE: u16 = 9;
 
 /// Input for `iptables-restore -n` that replaces the chain's rules with `all`, for nodes with these client ports.
 pub(super) fn render(all: &Hindrance, ports: &[u16]) -> String {
@@ -54,6 +56,17 @@ pub(super) fn render_exemption(port: u16) -> String {
 pub(super) fn render_inside(blocked: Option<u16>) -> String {
     let rule = blocked.map(|port| format!("-A INPUT -i lo -p tcp --dport {port} -j DROP\n"));
     format!("*filter\n{}COMMIT\n", rule.unwrap_or_default())
+}
+
+/// Input for `iptables-restore` in a node's own namespace. It queues the packets of the clients there and in the hub. They pass if no
+/// program reads the queue.
+pub(super) fn render_clients(port: u16) -> String {
+    let rules = ["-i lo".to_owned(), format!("-s {HUB}")].map(|origin| {
+        format!(
+            "-A INPUT {origin} -p tcp --dport {port} -j NFQUEUE --queue-num {CLIENT_QUEUE} --queue-bypass\n"
+        )
+    });
+    format!("*mangle\n{}COMMIT\n", rules.concat())
 }
 
 /// One rule of each kind in a new chain, to test whether this machine supports them.

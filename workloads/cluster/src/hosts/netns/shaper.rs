@@ -1,11 +1,13 @@
 //! Delays, drops, reorders and duplicates packets.
 //!
 //! The kernel passes packets to this program through a queue (NFQUEUE), because not every kernel has netem. The program
-//! returns them later, or drops them. Duplicates are sent from a raw socket.
+//! returns them later, or drops them. Duplicates and resets are sent from a raw socket.
 
-use super::rules::QUEUE;
+use super::cut::Segment;
+use super::rules::{CLIENT_QUEUE, QUEUE};
 use crate::linux::shape::{Fate, Lane};
 use crate::linux::subnet::node_at;
+use crate::testbed::Tap;
 use crate::{ClusterError, Disturbance, Disturbed, Link};
 use nfq::{Message, Queue, Verdict};
 use nix::sys::socket::{
@@ -14,6 +16,7 @@ use nix::sys::socket::{
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -38,6 +41,13 @@ pub(crate) struct Shaper<K = Link> {
 
 /// The lane of a packet, from its sender and its receiver.
 type LaneOf<K> = fn(Ipv4Addr, Ipv4Addr) -> Option<K>;
+
+/// The effect of [`Disturbance::loss_percent`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    OfPacket,
+    OfConnection,
+}
 
 #[derive(Debug)]
 struct Lanes<K> {
@@ -64,9 +74,28 @@ impl Shaper {
     }
 }
 
+impl Shaper<()> {
+    /// Starts to process the packets of clients in this thread's network namespace. A loss cuts the connection.
+    pub(super) fn of_clients(disturbance: Disturbance) -> Result<Shaper<()>, ClusterError> {
+        let shaper = Shaper::spawn(CLIENT_QUEUE, |_, _| Some(()), Loss::OfConnection)?;
+        shaper.shape(&BTreeMap::from([((), disturbance)]));
+        Ok(shaper)
+    }
+}
+
+impl Tap for Shaper<()> {
+    fn counts(&self) -> Disturbed {
+        Shaper::counts(self).remove(&()).unwrap_or_default()
+    }
+}
+
 impl<K: Copy + Ord + Send + 'static> Shaper<K> {
     /// Starts to process a queue of this process's network namespace.
     pub(crate) fn with_lanes(number: u16, lane_of: LaneOf<K>) -> Result<Shaper<K>, ClusterError> {
+        Shaper::spawn(number, lane_of, Loss::OfPacket)
+    }
+
+    fn spawn(number: u16, lane_of: LaneOf<K>, loss: Loss) -> Result<Shaper<K>, ClusterError> {
         let open = || -> io::Result<(Queue, OwnedFd)> {
             let mut queue = Queue::open()?;
             queue.bind(number)?;
@@ -88,6 +117,7 @@ impl<K: Copy + Ord + Send + 'static> Shaper<K> {
             waiting: BTreeMap::new(),
             arrivals: 0,
             lane_of,
+            loss,
         };
         let thread = thread::Builder::new().name("shaper".into()).spawn(move || worker.run(number));
         Ok(Shaper { shared, thread: Some(thread.map_err(taking())?) })
@@ -119,6 +149,7 @@ struct Worker<K> {
     raw: OwnedFd,
     shared: Arc<Lanes<K>>,
     lane_of: LaneOf<K>,
+    loss: Loss,
     lanes: BTreeMap<K, Lane>,
     /// Waiting packets, ordered by release time and then by arrival.
     waiting: BTreeMap<(Instant, u64), (Message, bool)>,
@@ -127,9 +158,8 @@ struct Worker<K> {
 
 impl<K: Copy + Ord> Worker<K> {
     fn run(mut self, number: u16) {
-        // A fixed seed suffices: the selection of packets cannot be repeated anyway, because it depends on the kernel's
-        // timing.
-        let mut rng = ChaCha8Rng::seed_from_u64(0);
+        // The selection of packets depends on the kernel's timing, so no seed could repeat it. Each shaper needs another one.
+        let mut rng = ChaCha8Rng::seed_from_u64(RandomState::new().hash_one(number));
         while !self.shared.ended.load(Ordering::Relaxed) {
             // The queue is empty, or the kernel is temporarily out of buffers. The next poll continues.
             while let Ok(message) = self.queue.recv() {
@@ -146,7 +176,7 @@ impl<K: Copy + Ord> Worker<K> {
         }
     }
 
-    fn take_in(&mut self, message: Message, rng: &mut ChaCha8Rng) {
+    fn take_in(&mut self, mut message: Message, rng: &mut ChaCha8Rng) {
         self.arrivals += 1;
         let now = Instant::now();
         let link = addresses(message.get_payload()).and_then(|(from, to)| (self.lane_of)(from, to));
@@ -162,6 +192,15 @@ impl<K: Copy + Ord> Worker<K> {
         let count = counts.entry(link).or_default();
         count.packets += 1;
         match fate {
+            Fate::Lost if self.loss == Loss::OfConnection => {
+                if let Some(cut) = Segment::parse(message.get_payload()).and_then(|segment| segment.cut(rng))
+                {
+                    count.lost += 1;
+                    self.send(&cut.to_client);
+                    message.set_payload(cut.to_server);
+                }
+                self.waiting.insert((now, self.arrivals), (message, false));
+            }
             Fate::Lost => {
                 count.lost += 1;
                 drop(counts);
@@ -185,13 +224,15 @@ impl<K: Copy + Ord> Worker<K> {
             let (message, twice) = entry.remove();
             let copy = twice.then(|| message.get_payload().to_vec());
             self.judge(message, Verdict::Accept);
-            if let Some(packet) = copy
-                && let Some((_, to)) = addresses(&packet)
-            {
-                // A duplicate that cannot be sent counts as lost.
-                let to = SockaddrIn::from(SocketAddrV4::new(to, 0));
-                let _ = sendto(self.raw.as_raw_fd(), &packet, &to, MsgFlags::empty());
-            }
+            copy.iter().for_each(|packet| self.send(packet));
+        }
+    }
+
+    /// A packet that cannot be sent counts as lost.
+    fn send(&self, packet: &[u8]) {
+        if let Some((_, to)) = addresses(packet) {
+            let to = SockaddrIn::from(SocketAddrV4::new(to, 0));
+            let _ = sendto(self.raw.as_raw_fd(), packet, &to, MsgFlags::empty());
         }
     }
 

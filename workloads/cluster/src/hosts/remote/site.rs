@@ -60,6 +60,7 @@ pub trait Site: Send + Sync + Debug {
             Need::Hosts(_) => {
                 return Lack::always("only nodes on this machine get that fault; use --cluster netns");
             }
+            Need::ClientPackets => return Need::lack_of_client_packets(None),
             Need::DataFiles
             | Need::Leader
             | Need::LogFiles

@@ -2,12 +2,14 @@
 
 mod crash_points;
 mod election;
+mod rude;
 mod succession;
 
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::generator::Rate;
+use crate::report::Results;
 use crate::request::Request;
-use crate::run::setup::rounds::{Choice, Space};
+use crate::run::setup::rounds::{Choice, Space, set_load};
 use crash_points::CrashPoints;
 pub(super) use election::Election;
 use rand::seq::IndexedRandom;
@@ -24,6 +26,8 @@ const STEPS_TIME: Duration = Duration::from_secs(20);
 /// One round of crash points in so many looks for further calls, under other settings.
 const TOUR_EVERY: u64 = 3;
 const RATE_OF_SUCCESSION: u64 = 5;
+const RATE_OF_CRASH_POINTS: u64 = 50;
+const RATE_OF_RUDE: u64 = 40;
 /// A long round has this many faults.
 const LONG_FAULTS: u32 = 2;
 const LONG_FAULT_TIMES_S: [u64; 3] = [20, 45, 90];
@@ -35,12 +39,14 @@ pub(super) enum Kind {
     Mixed,
     /// Each leader is deposed after a few messages.
     Succession,
-    /// Crashes at one kind of call to the disk.
+    /// Crashes and cuts at one kind of send, or of call to the disk.
     CrashPoints,
     /// One fault, very short and very often.
     Rapid,
     /// One fault that outlasts the store's leases and timeouts.
     Long,
+    /// Slow, cut and abandoned requests, and bursts of large ones.
+    Rude,
 }
 
 impl Kind {
@@ -51,6 +57,7 @@ impl Kind {
             Kind::CrashPoints => "crash-point",
             Kind::Rapid => "rapid",
             Kind::Long => "long",
+            Kind::Rude => "rude",
         }
     }
 }
@@ -101,8 +108,9 @@ impl<'a> Planner<'a> {
         Planner { user, space, habits, crash_points, rounds, alone }
     }
 
-    pub(super) fn learn(&mut self, round: &Request, folder: &Path) {
-        self.crash_points.learn(round, folder);
+    pub(super) fn learn(&mut self, round: &Request, results: &Results, folder: &Path) {
+        self.crash_points.learn_calls(round, folder);
+        self.crash_points.learn_sends(round, results);
     }
 
     /// Turns a mixed round into one of a drawn kind, which must end within `left`.
@@ -112,7 +120,7 @@ impl<'a> Planner<'a> {
         let nodes = round.given_nodes().unwrap_or(self.space.members);
         let mut dice =
             Dice { rng, faults: &self.space.faults, may_overlap: self.space.overlap_max > 1, nodes };
-        let kinds = [Kind::Mixed, Kind::Succession, Kind::CrashPoints, Kind::Rapid, Kind::Long];
+        let kinds = [Kind::Mixed, Kind::Succession, Kind::CrashPoints, Kind::Rapid, Kind::Long, Kind::Rude];
         let possible: Vec<Kind> =
             kinds.into_iter().filter(|kind| self.is_possible(*kind, &dice, left)).collect();
         let kind = *possible
@@ -124,6 +132,7 @@ impl<'a> Planner<'a> {
             Kind::CrashPoints => self.crash_points(round, &mut dice),
             Kind::Rapid => self.rapid(round, &mut dice),
             Kind::Long => self.long(round, &mut dice, left),
+            Kind::Rude => self.rude(round, &mut dice),
         }
         *self.rounds.entry(kind).or_default() += 1;
         kind
@@ -134,7 +143,11 @@ impl<'a> Planner<'a> {
         match kind {
             Kind::Succession if self.habits.election.is_some() => 28,
             Kind::Mixed | Kind::Succession => 10,
+            // Little happens in such a store during a fault, so the number of faults counts.
+            Kind::Rapid if !self.space.has_failover => 12,
             Kind::CrashPoints | Kind::Rapid => 6,
+            Kind::Rude if self.space.faults.families().contains(&Family::Client) => 4,
+            Kind::Rude => 1,
             Kind::Long => 1,
         }
     }
@@ -156,6 +169,7 @@ impl<'a> Planner<'a> {
             Kind::CrashPoints => {
                 left >= STEPS_TIME && self.space.shows_calls && crash_points::are_possible(dice)
             }
+            Kind::Rude => left >= STEPS_TIME && rude::faults(dice).next().is_some(),
             Kind::Rapid => self.simple_faults(dice).next().is_some(),
             Kind::Long => self.simple_faults(dice).next().is_some() && !self.long_times(left).is_empty(),
         }
@@ -178,19 +192,33 @@ impl<'a> Planner<'a> {
 
     fn crash_points(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
         let is_tour = self.rounds.get(&Kind::CrashPoints).unwrap_or(&0).is_multiple_of(TOUR_EVERY);
-        let turns = match if is_tour { None } else { self.crash_points.next() } {
-            Some((call, earlier)) => {
-                *round = earlier.with(|again| again.seed = round.seed);
-                dice.nodes = round.given_nodes().unwrap_or(self.space.members);
-                crash_points::turns(dice, &call)
+        let point = if is_tour { None } else { self.crash_points.next() };
+        if let Some((_, earlier)) = &point {
+            *round = earlier.with(|again| again.seed = round.seed);
+            dice.nodes = round.given_nodes().unwrap_or(self.space.members);
+        }
+        round.load.rate = round.load.rate.or(Rate::new(RATE_OF_CRASH_POINTS));
+        one_workload(round, dice);
+        round.set_turns(&match point {
+            Some((point, _)) => crash_points::turns(dice, &point),
+            None => crash_points::tour(dice),
+        });
+    }
+
+    fn rude(&self, round: &mut Request, dice: &mut Dice<'_>) {
+        let open = self.space.workloads.iter().filter(|workload| workload.name == round.workload());
+        let open: Vec<&str> = open.flat_map(|workload| workload.open.clone()).collect();
+        for (name, value) in rude::LOAD {
+            if open.contains(&name) && dice.chance(0.5) {
+                set_load(round, name, value);
             }
-            None => {
-                round.load.rate = round.load.rate.or(Rate::new(50));
-                one_workload(round, dice);
-                crash_points::tour(dice)
-            }
-        };
-        round.set_turns(&turns);
+        }
+        let impatient = Duration::from_millis(dice.choose(&[5, 30, 200]));
+        round.load.impatient = self.user.load.impatient.or(Some(impatient));
+        Choice::Deadline(Duration::from_secs(3)).apply(self.user, round);
+        round.load.rate = self.user.load.rate.or(Rate::new(RATE_OF_RUDE));
+        one_workload(round, dice);
+        round.set_turns(&rude::turns(dice));
     }
 
     /// The faults that need no special moment, and take no time to begin or to end.
@@ -249,7 +277,7 @@ fn one_workload(round: &mut Request, dice: &mut Dice<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::setup::rounds::Workload;
+    use crate::run::setup::rounds::{Draw, Workload};
     use crate::run::setup::scenario_file::ScenarioFile;
     use harness::scenario::{Check, Vocabulary};
     use std::collections::BTreeSet;
@@ -272,7 +300,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("disk-calls.txt"), "sync wal.*\nsync (the data folder)\n").unwrap();
         let draw = |seed| {
-            let mut round = space.draw(user, seed, 0, Duration::MAX, &[]);
+            let mut round = space.draw(user, Draw::of(seed));
             let kind = planner.specialise(&mut round, Duration::MAX);
             if let Some(text) = &round.load.scenario_text {
                 let members = round.nodes();
@@ -284,7 +312,7 @@ mod tests {
                     check.step(&line.step).expect(text);
                 }
                 assert!(check.faults.iter().all(|fault| space.faults.contains(fault)), "seed {seed}: {text}");
-                planner.learn(&round, folder.path());
+                planner.learn(&round, &Results::default(), folder.path());
             }
             kind
         };
@@ -294,7 +322,7 @@ mod tests {
     #[test]
     fn rounds_keep_to_the_promise_and_to_the_pace_of_the_user() {
         let user = Request::default();
-        assert_eq!(kinds("kill-*,partition-*,message,disk-power-loss", &user).len(), 5);
+        assert_eq!(kinds("kill-*,partition-*,message,disk-power-loss,client-*", &user).len(), 6);
         assert!(!kinds("partition-one", &user).contains(&Kind::CrashPoints));
         assert!(!kinds("kill-one,message", &user).contains(&Kind::Succession));
         let paced = user.with(|user| user.faults.rough = Some(Duration::from_secs(5)));

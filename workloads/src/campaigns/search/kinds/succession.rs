@@ -50,15 +50,18 @@ impl Succession<'_, '_> {
                 self.short_reign(reign, restarts)
             }));
         }
-        if may_visit
-            && let Some(election) = self.election
-            && self.dice.chance(0.2)
-        {
-            for number in 1..=self.dice.nodes {
-                let mut turn = Turn::default();
-                self.visit(&mut turn, election, &format!("n{number}"));
-                turns.push(turn);
+        let has_tour = self.dice.chance(0.2);
+        for number in (1..=self.dice.nodes).take_while(|_| has_tour) {
+            let mut turn = Turn::default();
+            match self.election {
+                Some(election) if may_visit => self.visit(&mut turn, election, &format!("n{number}")),
+                // Nothing chooses the next leader here, but each one is another node.
+                _ => {
+                    self.depose(&mut turn, [0.0, 0.0]);
+                    turn.step(r#"request = "read", to = "new", expect = "ok", deadline = "2s""#);
+                }
             }
+            turns.push(turn);
         }
         turns
     }

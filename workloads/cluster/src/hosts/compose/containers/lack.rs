@@ -35,6 +35,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         Need::Hosts(Ability::TimeOfDay | Ability::Uptime) => never(
             "containers share the clocks of this machine; use a system file with --cluster netns or local",
         ),
+        Need::ClientPackets => Need::lack_of_client_packets(None),
         Need::Messages => never("only a --program has single messages"),
         Need::Pods => never("only the pods of a --statefulset can be deleted"),
         // These are up to the store.

@@ -1,0 +1,94 @@
+//! The clients of one node are slow, or die in the middle of their requests.
+//!
+//! `slow` delays all their packets, so that their transactions last long beside those of other clients, and their tokens and handles are
+//! stale on arrival. `cut` ends connections before, within or after a packet of a request. The server sees the end of the stream, and the
+//! client a reset.
+//!
+//! Proof: packets were delayed, or connections cut. Undone when the node's port answers.
+
+use super::client::await_port;
+use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, names};
+use crate::faults::words::words;
+use crate::faults::{Family, Reach};
+use crate::testbed::{Need, Tap};
+use crate::{Ability, Disturbance, Disturbed, NodeIndex};
+use rand::RngExt;
+use serde_json::json;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+const DELAYS_MS: [u32; 4] = [30, 100, 400, 1500];
+const POLL: Duration = Duration::from_millis(20);
+
+words! {
+    /// The misbehaviour of clients.
+    Rudeness {
+        /// Their packets are late.
+        Slow = "slow",
+        /// Their connections end at a byte of a request.
+        Cut = "cut",
+    }
+}
+
+#[derive(Debug)]
+struct Tapped {
+    node: NodeIndex,
+    /// `None` after the end.
+    tap: Option<Box<dyn Tap>>,
+}
+
+fn hits(counts: Disturbed) -> u64 {
+    counts.delayed + counts.lost
+}
+
+impl Active for Tapped {
+    fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
+        Box::pin(async move {
+            let counts = self.tap.take().map(|tap| tap.counts()).unwrap_or_default();
+            let mut proof = json!({"packets": counts, "port": await_port(scene, self.node).await?});
+            let seen = format!("{} of the clients' {} packets were hit", hits(counts), counts.packets);
+            Reach::Touched(seen).add_to(&mut proof);
+            Ok(proof)
+        })
+    }
+}
+
+pub(crate) struct RudeClient;
+
+impl Definition for RudeClient {
+    type Detail = Rudeness;
+    const DETAILS: &[Rudeness] = Rudeness::ALL;
+    const FAMILY: Family = Family::Client;
+
+    fn nodes_min(_: Rudeness) -> usize {
+        1
+    }
+
+    fn needs(_: Rudeness) -> Vec<Need> {
+        vec![Need::ClientPackets, Need::Hosts(Ability::ClientLinks), Need::Hosts(Ability::Packets)]
+    }
+
+    async fn inject(scene: &mut Scene, rudeness: Rudeness) -> Result<Option<Injection>, FaultError> {
+        let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+        let mut disturbance = Disturbance::default();
+        match rudeness {
+            Rudeness::Slow => {
+                disturbance.delay_ms = DELAYS_MS[scene.rng.random_range(0..DELAYS_MS.len())];
+                disturbance.jitter_ms = disturbance.delay_ms / 2;
+            }
+            Rudeness::Cut => disturbance.loss_percent = scene.rng.random_range(10..=50),
+        }
+        let act_at = Instant::now();
+        let tap = scene.testbed.hosts().disturb_clients(node, disturbance).await?;
+        while hits(tap.counts()) == 0 {
+            // The clients beside this node may use another one, or a Unix socket.
+            if act_at.elapsed() > scene.patience() {
+                return Ok(None);
+            }
+            sleep(POLL).await;
+        }
+        let proof = Ok(json!({"packets": tap.counts()}));
+        let detail = json!({"nodes": names(&[node]), "disturbance": disturbance});
+        Ok(Some(Injection { active: Box::new(Tapped { node, tap: Some(tap) }), detail, act_at, proof }))
+    }
+}
