@@ -2,6 +2,7 @@
 
 mod crash_points;
 mod election;
+mod old_messages;
 mod rude;
 mod succession;
 

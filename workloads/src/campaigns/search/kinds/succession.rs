@@ -17,7 +17,7 @@ const REIGNS_AFTER_NONE: [u32; 8] = [0, 1, 2, 2, 3, 3, 4, 8];
 const ELECTIONS: u32 = 3;
 const PATIENCE: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(20)];
 /// Short enough that a node meets the messages for its last process.
-const RESTART: &str = r#"for = "10ms""#;
+pub(super) const RESTART: &str = r#"for = "10ms""#;
 
 pub(super) struct Succession<'a, 'b> {
     pub(super) dice: &'a mut Dice<'b>,
@@ -36,11 +36,18 @@ impl Succession<'_, '_> {
         // As with faults, a round has only some of the moves.
         let [echoes, rivals, comebacks, restarts] =
             [0.3, 0.4, 0.4, 0.4].map(|share| self.dice.choose(&[0.0, 0.0, 0.0, share]));
+        let has_pairs = self.dice.nodes >= 5 && self.dice.allows("partition-minority");
+        let [stutters, late_acknowledgements] =
+            [0.3, 0.3].map(|share| if has_pairs { self.dice.choose(&[0.0, share]) } else { 0.0 });
         let mut reign = 1;
         for _ in 0..TURNS {
             let special = match self.election {
                 _ if !may_overlap => None,
                 Some(election) if self.dice.chance(echoes) => self.echo(election),
+                Some(election) if self.dice.chance(stutters) => self.stutter(election),
+                Some(election) if may_visit && self.dice.chance(late_acknowledgements) => {
+                    self.late_acknowledgements(election)
+                }
                 Some(election) if self.dice.chance(rivals) => self.rivals(election),
                 Some(election) if may_visit && self.dice.chance(comebacks) => Some(self.comeback(election)),
                 _ => None,
@@ -66,7 +73,7 @@ impl Succession<'_, '_> {
         turns
     }
 
-    fn within(&self) -> String {
+    pub(super) fn within(&self) -> String {
         let patience = self.election.map_or(PATIENCE[1], |election| election.took * ELECTIONS);
         format!(
             "within = \"{}\"",
@@ -75,11 +82,11 @@ impl Succession<'_, '_> {
     }
 
     /// The step that waits until one of these nodes sends this type.
-    fn send(&self, name: &str, from: &str) -> String {
+    pub(super) fn send(&self, name: &str, from: &str) -> String {
         format!(r#"before = "send", type = {}, from = {from}, {}"#, quoted(name), self.within())
     }
 
-    fn await_leader(&self, turn: &mut Turn, among: &str) {
+    pub(super) fn await_leader(&self, turn: &mut Turn, among: &str) {
         let event = match self.election {
             Some(election) => self.send(&election.heartbeat, &quoted(among)),
             None => format!(r#"wait = "leader", {}"#, self.within()),
@@ -140,34 +147,6 @@ impl Succession<'_, '_> {
         turn
     }
 
-    /// A node that has fallen behind campaigns, and gets the ballots of an earlier election.
-    fn echo(&mut self, election: &Election) -> Option<Turn> {
-        let verb = [("copy", "message-repeat"), ("hold", "message-hold")];
-        let (verb, _) = verb.into_iter().find(|(_, fault)| self.dice.allows(fault))?;
-        let mut turn = Turn::default();
-        turn.step(r#"isolate = "new", as = "old""#);
-        turn.step(self.send(&election.campaign, r#""!old""#) + r#", as = "candidate""#);
-        turn.step(format!(r#"{verb} = {}, to = "candidate", as = "echo""#, quoted(&election.ballot)));
-        let [ballot, within] = [quoted(&election.ballot), self.within()];
-        let quorum = self.dice.nodes / 2;
-        turn.step(format!(r#"after = "send", type = {ballot}, to = "candidate", nth = {quorum}, {within}"#));
-        turn.step(r#"isolate = "candidate""#);
-        if self.dice.allows("kill-one") {
-            // It may have won, and a leader does not campaign.
-            turn.step(format!(r#"kill = "candidate", {RESTART}"#));
-        }
-        turn.step(format!(
-            r#"request = "write", to = "old", count = "1..3", until = "ok", {}"#,
-            self.within()
-        ));
-        turn.step(self.send(&election.campaign, r#""candidate""#) + r#", nth = "10..60""#);
-        turn.step(r#"release = "echo""#);
-        turn.step(r#"heal = "all""#);
-        turn.step(r#"sleep = "300ms""#);
-        self.await_leader(&mut turn, "all");
-        Some(turn)
-    }
-
     /// Two nodes campaign at the same time, and a voter restarts between their requests.
     fn rivals(&mut self, election: &Election) -> Option<Turn> {
         if !["message-drop", "message-hold", "partition-bridge", "kill-one"]
@@ -201,15 +180,20 @@ impl Succession<'_, '_> {
     fn visit(&self, turn: &mut Turn, election: &Election, node: &str) {
         turn.step(r#"heal = "all""#);
         turn.step(format!(r#"request = "write", to = "{node}", until = "ok", {}"#, self.within()));
+        self.enthrone(turn, election, node);
+        turn.step(r#"request = "read", to = "new", expect = "ok", deadline = "1s""#);
+        turn.step(r#"heal = "all""#);
+    }
+
+    /// Silences the other nodes with faults named `silence`, until this one leads as `new`.
+    pub(super) fn enthrone(&self, turn: &mut Turn, election: &Election, node: &str) {
         for name in [&election.campaign, &election.heartbeat] {
-            turn.step(format!(r#"drop = {}, from = "!{node}""#, quoted(name)));
+            turn.step(format!(r#"drop = {}, from = "!{node}", as = "silence""#, quoted(name)));
         }
         // The silenced nodes raise their terms too, so this may take several elections.
         let heartbeat = quoted(&election.heartbeat);
         turn.step(format!(
             r#"before = "send", type = {heartbeat}, from = "{node}", within = "10s", as = "new""#
         ));
-        turn.step(r#"request = "read", to = "new", expect = "ok", deadline = "1s""#);
-        turn.step(r#"heal = "all""#);
     }
 }
