@@ -1,15 +1,21 @@
 //! Fits the rounds of a search into its time limit.
 
+use crate::request::Request;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// The last rounds are shortened to fit the time limit, down to this.
 const LENGTH_MIN: Duration = Duration::from_secs(4);
 /// The weight of the latest round in the pace.
 const SMOOTHING: f64 = 0.3;
+/// The limits of the time to which rounds are lengthened.
+const LENGTHENED: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(80)];
 
 pub(super) struct Budget {
     end: Instant,
     pace: Pace,
+    /// The least time of load for the workloads that have needed more than they got, such as for a lease to expire.
+    needs: BTreeMap<String, Duration>,
 }
 
 /// How the real time of a round follows from the length of its load.
@@ -33,7 +39,7 @@ impl Pace {
 
 impl Budget {
     pub(super) fn new(end: Instant, pace: Pace) -> Budget {
-        Budget { end, pace }
+        Budget { end, pace, needs: BTreeMap::new() }
     }
 
     pub(super) fn left(&self) -> Duration {
@@ -53,6 +59,29 @@ impl Budget {
         (longest >= LENGTH_MIN || is_first).then_some(longest.max(LENGTH_MIN))
     }
 
+    /// Gives a round the time that its workload needs, as far as `longest` allows. Random faults also last as long as the rest of the round,
+    /// so that a store with a slow start spends half of its time under them.
+    pub(super) fn lengthen(&self, round: &mut Request, longest: Duration) {
+        let overhead = match self.pace {
+            Pace::Plus(extra_s) if !round.has_steps() => {
+                Duration::from_secs(extra_s as u64).min(LENGTHENED[1])
+            }
+            Pace::Plus(_) | Pace::Times(_) => Duration::ZERO,
+        };
+        let least =
+            self.needs.get(round.workload()).map_or(overhead, |need| overhead.max(*need)).min(longest);
+        if least > round.load.time_limit.unwrap_or_default() {
+            round.load.time_limit = Some(least);
+        }
+    }
+
+    /// Takes note of a round whose checks had too little evidence.
+    pub(super) fn note_too_short(&mut self, round: &Request) {
+        let doubled = (round.load.time_limit.unwrap_or_default() * 2).clamp(LENGTHENED[0], LENGTHENED[1]);
+        let need = self.needs.entry(round.workload().to_owned()).or_default();
+        *need = doubled.max(*need);
+    }
+
     pub(super) fn note(&mut self, took: Duration, length: Duration) {
         let is_virtual = matches!(self.pace, Pace::Times(_));
         let (Pace::Plus(latest) | Pace::Times(latest)) = Pace::of(took, length, is_virtual);
@@ -64,6 +93,23 @@ impl Budget {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rounds_grow_for_a_slow_start_and_for_evidence() {
+        let mut budget = Budget::new(Instant::now(), Pace::Plus(15.0));
+        let round = |workload: &str| {
+            Request::default().with(|round| {
+                round.load.workload = Some(workload.to_owned());
+                round.load.time_limit = Some(Duration::from_secs(12));
+            })
+        };
+        budget.note_too_short(&round("fencing"));
+        for (workload, longest_s, expected_s) in [("lock", 99, 15), ("fencing", 99, 24), ("fencing", 20, 20)]
+        {
+            let longer = round(workload).with(|round| budget.lengthen(round, Duration::from_secs(longest_s)));
+            assert_eq!(longer.time_limit().as_secs(), expected_s, "{workload}");
+        }
+    }
 
     #[test]
     fn last_rounds_are_shortened() {

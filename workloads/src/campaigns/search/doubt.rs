@@ -5,6 +5,9 @@ use crate::request::Request;
 use crate::run::runner::ASSERTIONS;
 use crate::run::setup::rounds::VALUE_BYTES;
 
+/// Far below the time limit of a check.
+const QUICK_MS: u64 = 5000;
+
 pub(super) struct NoVerdict {
     pub(super) kind: &'static str,
     pub(super) sentence: String,
@@ -38,6 +41,16 @@ impl NoVerdict {
         };
         Some(NoVerdict { kind, sentence: results.sentence(), may_repeat: true })
     }
+}
+
+/// Whether nothing is wrong with a run but that a check has seen too little. One that has run out of time would not profit from more.
+pub(super) fn lacks_evidence(results: &Results) -> bool {
+    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
+    results.verdict == Conclusion::Unknown
+        && results.doubts.is_empty()
+        && checks
+            .filter(|check| check.verdict == Conclusion::Unknown)
+            .any(|check| check.elapsed_ms < QUICK_MS)
 }
 
 /// The kind and the description of answers or assertions that cannot be judged.

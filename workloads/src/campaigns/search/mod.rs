@@ -24,7 +24,7 @@ use crate::run::runner::Stop;
 use crate::run::setup::rounds::{Draw, Space};
 use crate::run::trial::{self, Order, Pool, Width};
 use budget::{Budget, Pace};
-use doubt::NoVerdict;
+use doubt::{NoVerdict, lacks_evidence};
 use kinds::{Habits, Kind, Planner};
 use named::Named;
 use novelty::Tried;
@@ -130,7 +130,7 @@ impl Search {
                     kind: Kind::Mixed,
                 },
             };
-            Some(self.order(round, outcome, &mut planner, &mut tried, budget.left()))
+            Some(self.order(round, outcome, &mut planner, &mut tried, &budget))
         }) {
             outcome.duration_s = start.elapsed().as_secs_f64();
             let is_cut_off = pool.is_stopped()
@@ -140,7 +140,12 @@ impl Search {
             {
                 budget.note(trial.took, request.time_limit());
             }
-            trial.iter().for_each(|trial| planner.learn(&request, &trial.results, &out));
+            if let Ok(trial) = &trial {
+                planner.learn(&request, &trial.results, &out);
+                if lacks_evidence(&trial.results) {
+                    budget.note_too_short(&request);
+                }
+            }
             let met_no_fault = trial.as_ref().is_ok_and(|trial| {
                 trial.results.faults.is_empty() && has_doubt(&trial.results, DoubtKind::FaultWithoutEffect)
             });
@@ -193,7 +198,7 @@ impl Search {
         outcome: &Outcome,
         planner: &mut Planner<'_>,
         tried: &mut Tried,
-        left: Duration,
+        budget: &Budget,
     ) -> Order<Round> {
         let narrowed = self.space.with_sure_faults().filter(|_| round.met_no_fault);
         let space = narrowed.as_ref().unwrap_or(&self.space);
@@ -213,8 +218,9 @@ impl Search {
         let mut request = draw(round.candidate);
         // The first round gives the search a result, however little time it has.
         if round.number > 1 && round.ease == 0 && due.is_empty() {
-            round.kind = planner.specialise(&mut request, left);
+            round.kind = planner.specialise(&mut request, budget.left());
         }
+        budget.lengthen(&mut request, longest);
         tried.add(&request);
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.out.join(format!("round-{:04}{attempt}", round.number));

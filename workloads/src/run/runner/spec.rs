@@ -98,10 +98,12 @@ impl RunSpec {
     }
 
     pub(super) fn duty(&self) -> Duty {
-        match self.rough {
-            Some(_) => Duty::Sometimes,
-            None if self.has_failover => Duty::WithMajority,
-            None => Duty::WithAllNodes,
+        if self.is_rough() {
+            Duty::Sometimes
+        } else if self.has_failover {
+            Duty::WithMajority
+        } else {
+            Duty::WithAllNodes
         }
     }
 
