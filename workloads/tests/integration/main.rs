@@ -18,6 +18,7 @@ mod program;
 mod ready_stores;
 mod remedies;
 mod request;
+mod rude_clients;
 mod run;
 mod scenario;
 mod search;

@@ -66,7 +66,7 @@ fn find_crash_point(save: &str) {
     let (status, results) = assay(&folder, words, &["/usr/bin/env", "--", "python3", "-c", NODE]);
     assert_eq!(status, Some(1), "{results}");
     let (finding, out) = (&results["findings"][0], folder.join("out"));
-    assert_eq!(finding["faults"][0], "syscall-kill-at-rename", "{results}");
+    assert!(finding["faults"].to_string().contains("syscall-kill-at-rename"), "{results}");
     let report = format!("{}/report.html", finding["smallest"].as_str().unwrap());
     assert!(out.join(&report).is_file() && folder.read("out/report.html").contains(&report));
     assert!(fs::read_to_string(out.join("junit.xml")).unwrap().contains("<failure"));

@@ -243,6 +243,9 @@ impl Survey<'_> {
         }
         let mut pool = Pool::new(self.width, self.stop);
         while let Some((order, trial)) = pool.next(|| Some(Order { limit, ..waiting.pop_front()? })) {
+            let has_missed = trial
+                .as_ref()
+                .is_ok_and(|trial| trial.results.faults.iter().all(|fault| fault.miss().is_some()));
             let why = match trial {
                 Ok(trial) if trial.results.verdict == Conclusion::Valid => {
                     habits.runs_on_virtual_time |= matches!(order.tag, Variant::VirtualTime);
@@ -272,7 +275,11 @@ impl Survey<'_> {
             };
             match order.tag {
                 Variant::VirtualTime => trial::remove(&order.out),
-                Variant::CutRequests => self.space.remove_faults(|fault| fault == cut, &why),
+                Variant::CutRequests => {
+                    // If the adapter does not use its node's port, no delay reaches it either.
+                    let is_futile = |fault| fault == cut || has_missed && matches!(fault, Fault::Rude(_));
+                    self.space.remove_faults(is_futile, &why);
+                }
                 Variant::Size(size) => {
                     self.space.sizes.retain(|other| *other != size);
                     self.space.leave_out(format!("--nodes {size}"), why);

@@ -18,6 +18,8 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 const DELAYS_MS: [u32; 4] = [30, 100, 400, 1500];
+/// Time for which the start of the fault waits for an affected packet. In a scenario, the requests may come later.
+const EFFECT_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(20);
 
 words! {
@@ -41,13 +43,22 @@ fn hits(counts: Disturbed) -> u64 {
     counts.delayed + counts.lost
 }
 
+fn reach(counts: Disturbed) -> Reach {
+    match (hits(counts), counts.packets) {
+        (_, 0) => Reach::Missed(
+            "no client sent a packet to the node's port; make the adapter connect to its own node, at $IP and $PORT".to_owned(),
+        ),
+        (0, all) => Reach::Missed(format!("none of the clients' {all} packets was hit; raise --fault-time or --rate")),
+        (hits, all) => Reach::Touched(format!("{hits} of the clients' {all} packets were hit")),
+    }
+}
+
 impl Active for Tapped {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
         Box::pin(async move {
             let counts = self.tap.take().map(|tap| tap.counts()).unwrap_or_default();
             let mut proof = json!({"packets": counts, "port": await_port(scene, self.node).await?});
-            let seen = format!("{} of the clients' {} packets were hit", hits(counts), counts.packets);
-            Reach::Touched(seen).add_to(&mut proof);
+            reach(counts).add_to(&mut proof);
             Ok(proof)
         })
     }
@@ -80,11 +91,7 @@ impl Definition for RudeClient {
         }
         let act_at = Instant::now();
         let tap = scene.testbed.hosts().disturb_clients(node, disturbance).await?;
-        while hits(tap.counts()) == 0 {
-            // The clients beside this node may use another one, or a Unix socket.
-            if act_at.elapsed() > scene.patience() {
-                return Ok(None);
-            }
+        while hits(tap.counts()) == 0 && act_at.elapsed() < EFFECT_TIMEOUT {
             sleep(POLL).await;
         }
         let proof = Ok(json!({"packets": tap.counts()}));
