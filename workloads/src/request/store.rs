@@ -86,10 +86,10 @@ pub struct Pods {
 }
 
 /// Parses the path of a folder in a container.
-fn inner_folder(text: &str) -> Result<String, String> {
+fn inner_folder(text: &str) -> Result<String, &'static str> {
     match text.trim_end_matches('/') {
         path if path.starts_with('/') => Ok(path.to_owned()),
-        _ => Err("write the absolute path of a folder in the container, such as /var/lib/db".to_owned()),
+        _ => Err("write the absolute path of a folder in the container, such as /var/lib/db"),
     }
 }
 

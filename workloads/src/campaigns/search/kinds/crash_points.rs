@@ -1,6 +1,6 @@
 //! Rounds that crash or cut off nodes at the kinds of sends and calls to the disk that the store is seen to make.
 
-use super::Dice;
+use super::dice::Dice;
 use crate::campaigns::turns::{Turn, quoted};
 use crate::cluster::events::DiskCall;
 use crate::report::{Results, figures};

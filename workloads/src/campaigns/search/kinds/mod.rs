@@ -1,6 +1,7 @@
 //! The kinds of rounds. Each begins as the mixed round of its seed, and changes what it is about.
 
 mod crash_points;
+mod dice;
 mod election;
 mod old_messages;
 mod rude;
@@ -12,6 +13,7 @@ use crate::report::Results;
 use crate::request::Request;
 use crate::run::setup::rounds::{Choice, Space, set_load};
 use crash_points::CrashPoints;
+use dice::Dice;
 pub(super) use election::Election;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -68,28 +70,6 @@ impl Kind {
 pub(super) struct Habits {
     pub(super) election: Option<Election>,
     pub(super) runs_on_virtual_time: bool,
-}
-
-/// The random choices of a round, and the limits of the store's promise.
-struct Dice<'a> {
-    rng: ChaCha8Rng,
-    faults: &'a FaultSet,
-    may_overlap: bool,
-    nodes: usize,
-}
-
-impl Dice<'_> {
-    fn allows(&self, fault: &str) -> bool {
-        self.faults.contains(fault.parse().expect("it is in the catalogue"))
-    }
-
-    fn chance(&mut self, probability: f64) -> bool {
-        self.rng.random_bool(probability)
-    }
-
-    fn choose<T: Copy>(&mut self, values: &[T]) -> T {
-        *values.choose(&mut self.rng).expect("there is a choice")
-    }
 }
 
 /// Chooses the kind of each round, and remembers what the rounds have tried.

@@ -1,6 +1,6 @@
 //! Rounds in which the store has only its clients and its neighbours against it.
 
-use super::Dice;
+use super::dice::Dice;
 use crate::campaigns::turns::{Turn, quoted};
 use crate::run::setup::promise;
 use crate::run::setup::rounds::VALUE_BYTES;

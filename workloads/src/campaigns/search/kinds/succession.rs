@@ -2,7 +2,7 @@
 //!
 //! Between two turns, the role `new` is the latest leader, and `friend` another node. `old` is the node that a turn deposes.
 
-use super::Dice;
+use super::dice::Dice;
 use super::election::Election;
 use crate::campaigns::turns::{Turn, quoted};
 use harness::duration;
