@@ -45,7 +45,8 @@ stores! {
     "minio": "confirm_objects.py";
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
-    "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py";
+    "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py"
+        "rejected-write.scenario.toml" "repeated-write.scenario.toml";
     "nomad": "confirm_locks.py"
         "endless-lock.scenario.toml" "forgotten-ttl.scenario.toml"
         "late-release.scenario.toml" "stale-mode.scenario.toml";
