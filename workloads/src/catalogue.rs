@@ -57,7 +57,8 @@ stores! {
         "confirm_leader_changed.py" "confirm_stuck_follower.py" "confirm_truncated_without_conflict.py"
         "server.py"
         "commit-in-snapshot.scenario.toml" "journal-cleared.scenario.toml"
-        "leader-changed.scenario.toml" "stuck-follower.scenario.toml";
+        "leader-changed.scenario.toml" "stuck-follower.scenario.toml"
+        "truncated-without-conflict.scenario.toml";
     "rabbitmq": "holds.sh";
     "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
     "redis": "torn-multi.sh"
