@@ -50,7 +50,8 @@ stores! {
     "nomad": "confirm_locks.py"
         "endless-lock.scenario.toml" "forgotten-ttl.scenario.toml"
         "late-release.scenario.toml" "stale-mode.scenario.toml";
-    "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
+    "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
+        "delta-snapshot.scenario.toml" "early-trim.scenario.toml";
     "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
     "postgresql": "schema.sql";
     "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
