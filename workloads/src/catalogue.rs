@@ -38,7 +38,8 @@ stores! {
     "galera": "schema.sql" "start.sh";
     "garage": "layout.py" "prepare.sh" "s3.py";
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
-        "server.go";
+        "server.go"
+        "verify-leader.scenario.toml";
     "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
         "confirm_second_cluster.py" "confirm_skipped_write.py"
         "local_cluster.py" "manifest.toml" "server.rs";
