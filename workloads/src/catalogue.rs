@@ -43,7 +43,8 @@ stores! {
     "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
         "confirm_second_cluster.py" "confirm_skipped_write.py"
         "local_cluster.py" "manifest.toml" "server.rs";
-    "minio": "confirm_objects.py";
+    "minio": "confirm_objects.py"
+        "aborted-put.scenario.toml" "stale-listing.scenario.toml";
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
     "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py"
