@@ -42,7 +42,9 @@ stores! {
         "verify-leader.scenario.toml";
     "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
         "confirm_second_cluster.py" "confirm_skipped_write.py"
-        "local_cluster.py" "manifest.toml" "server.rs";
+        "local_cluster.py" "manifest.toml" "server.rs"
+        "deleted-wal.scenario.toml" "read-at-start.scenario.toml"
+        "second-cluster.scenario.toml" "skipped-write.scenario.toml";
     "minio": "confirm_objects.py"
         "aborted-put.scenario.toml" "stale-listing.scenario.toml";
     "mongodb": "admin.py";
