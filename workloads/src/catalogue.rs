@@ -65,7 +65,8 @@ stores! {
         "leader-changed.scenario.toml" "stuck-follower.scenario.toml"
         "truncated-without-conflict.scenario.toml";
     "rabbitmq": "holds.sh";
-    "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
+    "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
+        "batch-append.scenario.toml";
     "redis": "torn-multi.sh"
         "sync-every-second.scenario.toml";
     "redis-cluster";
