@@ -38,27 +38,35 @@ stores! {
     "galera": "schema.sql" "start.sh";
     "garage": "layout.py" "prepare.sh" "s3.py";
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
-        "server.go";
+        "server.go"
+        "verify-leader.scenario.toml";
     "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
         "confirm_second_cluster.py" "confirm_skipped_write.py"
-        "local_cluster.py" "manifest.toml" "server.rs";
-    "minio": "confirm_objects.py";
+        "local_cluster.py" "manifest.toml" "server.rs"
+        "deleted-wal.scenario.toml" "read-at-start.scenario.toml"
+        "second-cluster.scenario.toml" "skipped-write.scenario.toml";
+    "minio": "confirm_objects.py"
+        "aborted-put.scenario.toml" "stale-listing.scenario.toml";
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
-    "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py";
+    "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py"
+        "rejected-write.scenario.toml" "repeated-write.scenario.toml";
     "nomad": "confirm_locks.py"
         "endless-lock.scenario.toml" "forgotten-ttl.scenario.toml"
         "late-release.scenario.toml" "stale-mode.scenario.toml";
-    "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
+    "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
+        "delta-snapshot.scenario.toml" "early-trim.scenario.toml";
     "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
     "postgresql": "schema.sql";
     "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
         "confirm_leader_changed.py" "confirm_stuck_follower.py" "confirm_truncated_without_conflict.py"
         "server.py"
         "commit-in-snapshot.scenario.toml" "journal-cleared.scenario.toml"
-        "leader-changed.scenario.toml" "stuck-follower.scenario.toml";
+        "leader-changed.scenario.toml" "stuck-follower.scenario.toml"
+        "truncated-without-conflict.scenario.toml";
     "rabbitmq": "holds.sh";
-    "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs";
+    "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
+        "batch-append.scenario.toml";
     "redis": "torn-multi.sh"
         "sync-every-second.scenario.toml";
     "redis-cluster";
