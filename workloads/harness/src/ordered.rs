@@ -91,7 +91,10 @@ impl<L: Load> Ordered<L> {
             let op = load.next();
             let drawn = L::invocation(&op);
             functions.insert(drawn.f);
-            let is_kind = kind == "any" || kind == drawn.f || kind == "write" && WRITES.contains(&drawn.f);
+            let only_reads = drawn.f == "txn"
+                && drawn.value.as_array().is_some_and(|steps| steps.iter().all(|step| step[0] == "r"));
+            let is_write = WRITES.contains(&drawn.f) && !only_reads;
+            let is_kind = kind == "any" || kind == drawn.f || kind == "write" && is_write;
             // Such a read may be stale, which is not what a step asks for.
             let is_weak = kind == "read" && drawn.value.get("serializable").is_some();
             if is_kind && !is_weak && key.as_ref().is_none_or(|name| keys.claim(name, &drawn.key)) {
@@ -100,13 +103,13 @@ impl<L: Load> Ordered<L> {
             load.on_abandoned(&op, &Completion::Fail(error("not_sent")));
         }
         Err(Impossible(match key {
+            Some(_) if kind == "read" && !functions.contains("read") => {
+                "this workload reads no single key; leave out `key`".to_owned()
+            }
             Some(name) if keys.named.contains_key(name) => {
                 format!(
                     "the workload draws no `{kind}` of the key `{name}` any more; raise `uses-per-key` in `load`"
                 )
-            }
-            Some(_) if kind == "read" && !functions.contains("read") => {
-                "this workload reads no single key; leave out `key`".to_owned()
             }
             _ => format!(
                 "the workload draws no `{kind}`, only {}",

@@ -40,7 +40,7 @@ struct ListedFinding {
     shown_by: Vec<String>,
     sign: Option<Sign>,
     /// Runs read it to recognise the finding.
-    #[serde(rename = "evidence", alias = "with-defaults")]
+    #[serde(rename = "evidence")]
     _evidence: Option<IgnoredAny>,
 }
 

@@ -26,7 +26,6 @@ struct Known {
     #[serde(default)]
     shown_by: Vec<String>,
     /// A finding without it is never recognised.
-    #[serde(alias = "with-defaults")]
     evidence: Option<Evidence>,
 }
 

@@ -98,6 +98,8 @@ impl Tree {
         let fits_thread = |pid: Pid, thread: Pid| match state(thread) {
             None | Some('Z' | 'X') => true,
             Some('D') if pause => all.iter().any(|child| stat(*child).is_some_and(|stat| stat.parent == pid)),
+            // A tracer holds the thread. It stops as soon as it is released.
+            Some('t') => true,
             Some(state) => (state == 'T') == pause,
         };
         // A thread stops only after its system call, such as a sync.
