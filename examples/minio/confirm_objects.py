@@ -3,7 +3,7 @@
 MinIO promises consistency on XFS, so the drives are on an image with that file system. The script moves into mount and network
 namespaces of its own, so the machine's mounts and firewall stay as they are.
 
-Usage: confirm_objects.py aborted-put|stale-listing|false-404
+Usage: confirm_objects.py aborted-put|stale-listing|hidden-put|false-404
 """
 
 import ctypes
@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
@@ -117,6 +118,28 @@ def stale_listing() -> None:
     print(f"the server that is cut off answers a listing with success, and lacks {count_missing(after, 3)} of 20 objects")
 
 
+def is_put_hidden(key: str) -> bool:
+    """A conditional put has passed its check, and waits for its body. A plain put comes meanwhile, so it must win."""
+    etag = clients[0].put_object(Bucket="test", Key=key, Body=b"old")["ETag"]
+    url = urlsplit(clients[1].generate_presigned_url("put_object", {"Bucket": "test", "Key": key, "IfMatch": etag}))
+    with closing(HTTPConnection(url.netloc)) as connection, ThreadPoolExecutor() as pool:
+        connection.request("PUT", f"{url.path}?{url.query}", headers={"If-Match": etag, "Content-Length": "11"})
+        time.sleep(0.5)
+        plain = pool.submit(put, key, "plain")
+        time.sleep(0.5)
+        connection.send(b"conditional")
+        has_matched = connection.getresponse().status == 200
+        plain.result()
+    return has_matched and get(key) != "plain"
+
+
+def hidden_put() -> None:
+    """No server fails."""
+    print(f"control: without versioning, {sum(is_put_hidden(f'a{n}') for n in range(10))} of 10 puts are hidden")
+    clients[0].put_bucket_versioning(Bucket="test", VersioningConfiguration={"Status": "Enabled"})
+    print(f"with versioning, {sum(is_put_hidden(f'b{n}') for n in range(10))} of 10 puts are hidden")
+
+
 def false_404() -> None:
     """The last server is down during 20 puts, and returns. The first one, which would repair it, goes down before."""
     keys = [str(n) for n in range(20)]
@@ -132,7 +155,8 @@ def false_404() -> None:
     print(f"four servers have {sum(get(key) == 'new' for key in keys)} of them")
 
 
-case = {"aborted-put": aborted_put, "stale-listing": stale_listing, "false-404": false_404}.get("".join(sys.argv[1:]))
+cases = {"aborted-put": aborted_put, "stale-listing": stale_listing, "hidden-put": hidden_put, "false-404": false_404}
+case = cases.get("".join(sys.argv[1:]))
 if not case:
     sys.exit(__doc__)
 if ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) != 0:
