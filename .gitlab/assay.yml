@@ -1,4 +1,4 @@
-# A job that verifies an etcd-compatible store with Assay. Include it, and say what to run:
+# A job that verifies or measures a store with Assay. Include it, and say what to run:
 #
 #   include:
 #     - project: group/assay
@@ -9,8 +9,14 @@
 #     variables:
 #       ASSAY_ARGUMENTS: --profile smoke --store etcd --etcd-bin /usr/bin
 #
+#   latency:
+#     extends: .assay
+#     variables:
+#       ASSAY_COMMAND: bench
+#       ASSAY_ARGUMENTS: --system-file store.toml --rate 500 --require p95<20ms
+#
 # The job fails on an anomaly (exit 1) and on wrong usage (exit 2). A verdict that could not be reached (exit 3) is a
-# failure too, unless the job says `allow_failure: { exit_codes: 3 }`. Checks and faults are shown as tests, and the
+# failure too, unless the job says `allow_failure: { exit_codes: 3 }`. Checks, objectives and faults are shown as tests, and the
 # whole folder of the run, report.html first of all, is kept as an artifact.
 .assay:
   # Any image with glibc will do, and `iproute2` and `iptables` in it give clusters in network namespaces.
@@ -20,8 +26,10 @@
     # the program of ASSAY_RELEASE, a tag or `latest`, from the GitHub repository whose URL you set in ASSAY_REPOSITORY.
     ASSAY_BINARY: target/release/assay
     ASSAY_RELEASE: latest
+    # `run`, `search` or `bench`. The last two ignore the default of the arguments.
+    ASSAY_COMMAND: run
     ASSAY_ARGUMENTS: --profile smoke
-    # Folder of an earlier run that this one must not serve worse than.
+    # Folder of an earlier run that this one must not serve worse than; only for `run`.
     ASSAY_BASELINE: ""
     ASSAY_BASELINE_TOLERANCE: "25"
   script:
@@ -43,7 +51,8 @@
         ASSAY_BINARY=$folder/assay
       fi
     - if [ -n "$ASSAY_BASELINE" ]; then gate="--baseline $ASSAY_BASELINE --baseline-tolerance $ASSAY_BASELINE_TOLERANCE"; fi
-    - $ASSAY_BINARY run $ASSAY_ARGUMENTS ${gate:-} --out assay-run
+    - if [ "$ASSAY_COMMAND" != run ] && [ "$ASSAY_ARGUMENTS" = "--profile smoke" ]; then ASSAY_ARGUMENTS=; fi
+    - $ASSAY_BINARY "$ASSAY_COMMAND" $ASSAY_ARGUMENTS ${gate:-} --out assay-run
   artifacts:
     when: always
     expose_as: Assay report

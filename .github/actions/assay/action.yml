@@ -4,11 +4,11 @@ description: >-
   be reached; the summary is on the job's page, the report among its artifacts.
 inputs:
   command:
-    description: "`run` for one run, or `search` for many short rounds until the first finding."
+    description: "`run` for one run, `search` for many short rounds until the first finding, or `bench` for a load with objectives."
     default: run
   arguments:
     description: >-
-      Arguments of the command, as on a command line (no quotes or expansions). A search ignores the default, and takes
+      Arguments of the command, as on a command line (no quotes or expansions). A search or a bench ignores the default. A search takes
       `--time-limit` for all its rounds together.
     default: --profile smoke
   binary:
@@ -94,11 +94,11 @@ runs:
         }
         case $COMMAND in
           run) ;;
-          search)
-            [ -z "$BASELINE" ] || refuse "a search has no baseline; leave that input out"
+          search | bench)
+            [ -z "$BASELINE" ] || refuse "a $COMMAND has no baseline; leave that input out"
             [ "$ARGUMENTS" != "--profile smoke" ] || ARGUMENTS=
             ;;
-          *) refuse "the input command must be run or search" ;;
+          *) refuse "the input command must be run, search or bench" ;;
         esac
         folder="$RUNNER_TEMP/assay-$GITHUB_RUN_ID-$GITHUB_RUN_ATTEMPT-$RANDOM"
         gate=()

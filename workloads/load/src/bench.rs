@@ -24,7 +24,7 @@ const PRELOAD_CLIENTS: usize = 256;
 /// Consecutive intervals without a single written key after which the run gives up.
 const PRELOAD_IDLE_MAX: u32 = 10;
 
-const EVENT: &str = "watch-event";
+pub(super) const EVENT: &str = "watch-event";
 
 /// The client that sends the requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -111,14 +111,24 @@ fn write_hlog(
 /// # Errors
 /// A text that names the file and the error.
 pub fn read_hlog(path: &Path) -> Result<TaggedHistograms, String> {
-    let name = path.display();
-    let octets = std::fs::read(path).map_err(|error| format!("{name}: {error}"))?;
     let mut tags = TaggedHistograms::new();
+    let visit = |tag: &str, start_s, times| tags.entry(tag.to_owned()).or_default().push((start_s, times));
+    visit_hlog(path, visit).map_err(|error| error.to_string())?;
+    Ok(tags)
+}
+
+/// Passes on each interval of a histogram log, with its tag and its start in s.
+pub(super) fn visit_hlog(path: &Path, mut visit: impl FnMut(&str, f64, Histogram<u64>)) -> io::Result<()> {
+    let name = path.display();
+    let octets =
+        std::fs::read(path).map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))?;
     let mut deserializer = Deserializer::new();
     for entry in IntervalLogIterator::new(&octets) {
-        let entry = entry.map_err(|error| format!("{name} is no histogram log: {error:?}"))?;
+        let entry =
+            entry.map_err(|error| io::Error::other(format!("{name} is no histogram log: {error:?}")))?;
         let LogEntry::Interval(interval) = entry else { continue };
-        let wrong = |why: String| format!("{name}: the interval at {:?} {why}", interval.start_timestamp());
+        let start = interval.start_timestamp();
+        let wrong = |why: String| io::Error::other(format!("{name}: the interval at {start:?} {why}"));
         let coded = base64::engine::general_purpose::STANDARD
             .decode(interval.encoded_histogram())
             .map_err(|error| wrong(format!("is not base64: {error}")))?;
@@ -130,10 +140,9 @@ pub fn read_hlog(path: &Path) -> Result<TaggedHistograms, String> {
         for value in histogram.iter_recorded() {
             usual.saturating_record_n(value.value_iterated_to(), value.count_at_value());
         }
-        let tag = interval.tag().map_or("", |tag| tag.as_str()).to_owned();
-        tags.entry(tag).or_default().push((interval.start_timestamp().as_secs_f64(), usual));
+        visit(interval.tag().map_or("", |tag| tag.as_str()), start.as_secs_f64(), usual);
     }
-    Ok(tags)
+    Ok(())
 }
 
 /// Writes a percentile table in ms, in the format of HdrHistogram's own tools.

@@ -25,6 +25,7 @@ mod keys;
 mod mix;
 mod mix_file;
 mod null_server;
+mod objective;
 mod outage;
 mod part;
 mod request;
@@ -57,6 +58,10 @@ pub use keys::Distribution;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};
 #[doc(hidden)]
+pub use objective::Judged;
+#[doc(hidden)]
+pub use objective::Outcome;
+#[doc(hidden)]
 pub use outage::Demand;
 pub use outage::Outage;
 #[doc(hidden)]
@@ -68,6 +73,8 @@ pub use part::PartResults;
 pub use resources::{MonitoredServer, Sampler, Usage, folder_bytes};
 pub use schedule::{Arrivals, Shape};
 pub use slo::{Found, Probe, Slo, search};
+#[doc(hidden)]
+pub use summary::is_about_lag;
 pub use summary::{BenchResults, Checked, Collected, Generator, Machine, OpSummary, Quantiles, Row};
 pub use trace::{Act, Trace};
 pub use values::{Size, VALUE_BYTES_MAX};

@@ -53,12 +53,11 @@ impl BenchResults {
     /// Judges the generator of each named part instead of their sum, in which one slow part could hide.
     #[doc(hidden)]
     pub fn judge_parts(&mut self, parts: &[(&str, &PartResults)], is_one_machine: bool) {
-        let response_ms = self.all.response.p99_ms;
-        let [late, busy, machine] = self.generator.doubts(response_ms);
+        let [late, busy, machine] = self.generator.doubts(&self.all);
         let of_sum = [late, busy, machine.filter(|_| !is_one_machine)];
         self.invalid.retain(|reason| !of_sum.iter().flatten().any(|doubt| doubt == reason));
         let doubts: Vec<_> =
-            parts.iter().map(|(name, part)| (*name, part.generator.doubts(response_ms))).collect();
+            parts.iter().map(|(name, part)| (*name, part.generator.doubts(&self.all))).collect();
         for kind in 0..of_sum.len() {
             let mut found = doubts.iter().filter_map(|(name, all)| Some((*name, all[kind].as_ref()?)));
             if let Some((name, doubt)) = found.next() {

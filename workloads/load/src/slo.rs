@@ -4,59 +4,27 @@
 //! result is confirmed by a longer run. A rate fails only after two violations in three attempts. Attempts in which the
 //! generator itself was late are repeated a few times.
 
-use super::summary::{BenchResults, LATE, Quantiles};
+use super::files::HLOG;
+use super::objective::{self, Bound, DONE_MIN, Judged, Objective, Outcome, Period};
+use super::summary::{BenchResults, Quantiles};
 use serde::{Deserialize, Serialize};
-use std::fmt;
+use std::path::Path;
 use std::str::FromStr;
+use std::time::Duration;
+use std::{fmt, io};
 
 /// The search ends when the upper limit is at most this factor above the lower one.
 const NARROW: f64 = 1.02;
-/// A store that completes a smaller share of the due operations is not keeping up.
-const DONE_MIN: f64 = 0.98;
 /// Maximum number of attempts per rate that are ignored because the generator was late.
 const EXCUSED_MAX: u32 = 2;
 /// Maximum numbers of doublings and of failed confirmations.
 const DOUBLINGS_MAX: u32 = 24;
 const CONFIRMATIONS_MAX: u32 = 6;
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Bound {
-    /// Response time at a quantile, in ms. Quantile 1 is the maximum.
-    Quantile(f64, f64),
-    /// Mean response time, in ms.
-    Mean(f64),
-    /// Share of failed operations.
-    Errors(f64),
-}
-
-impl Bound {
-    /// Describes the violation of this limit, if there is one. `lag` is not counted as response time.
-    fn violation(self, probe: &Probe, lag: &Quantiles) -> Option<String> {
-        let (name, limit_ms, time_ms): (_, _, fn(&Quantiles) -> f64) = match self {
-            Bound::Errors(most) => {
-                let [failed, allowed] = [probe.errors, most].map(|share| (share * 1e8).round() / 1e6);
-                return (probe.errors > most)
-                    .then(|| format!("{failed} % of the operations failed, and the limit is {allowed} %"));
-            }
-            Bound::Mean(ms) => ("mean", ms, |q| q.mean_ms),
-            Bound::Quantile(0.5, ms) => ("p50", ms, |q| q.p50_ms),
-            Bound::Quantile(0.9, ms) => ("p90", ms, |q| q.p90_ms),
-            Bound::Quantile(0.99, ms) => ("p99", ms, |q| q.p99_ms),
-            Bound::Quantile(0.999, ms) => ("p99.9", ms, |q| q.p999_ms),
-            Bound::Quantile(0.9999, ms) => ("p99.99", ms, |q| q.p9999_ms),
-            Bound::Quantile(_, ms) => ("maximum", ms, |q| q.max_ms),
-        };
-        let measured_ms = time_ms(&probe.response);
-        (measured_ms - time_ms(lag) >= limit_ms).then(|| {
-            format!("the {name} response time was {measured_ms:.3} ms, and the limit is {limit_ms} ms")
-        })
-    }
-}
-
 /// An objective. All its limits must hold.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Slo {
-    bounds: Vec<Bound>,
+    parts: Vec<Objective>,
     text: String,
 }
 
@@ -71,48 +39,12 @@ impl FromStr for Slo {
 
     /// Parses `p99<10ms,errors<0.1%`.
     fn from_str(text: &str) -> Result<Slo, String> {
-        let mut bounds = Vec::new();
-        for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-            let wrong = || {
-                format!(
-                    "`{part}` is no objective: write p50, p90, p99, p99.9, p99.99, max or mean, then `<` and a time such as \
-                     10ms, or errors<0.1%"
-                )
-            };
-            let (what, limit) = part.split_once('<').ok_or_else(wrong)?;
-            let limit = limit.trim_start_matches('=');
-            let bound = match what.trim() {
-                "errors" => Bound::Errors(share(limit).ok_or_else(wrong)?),
-                "mean" => Bound::Mean(time_ms(limit).ok_or_else(wrong)?),
-                "max" => Bound::Quantile(1.0, time_ms(limit).ok_or_else(wrong)?),
-                "p50" => Bound::Quantile(0.5, time_ms(limit).ok_or_else(wrong)?),
-                "p90" => Bound::Quantile(0.9, time_ms(limit).ok_or_else(wrong)?),
-                "p99" => Bound::Quantile(0.99, time_ms(limit).ok_or_else(wrong)?),
-                "p99.9" => Bound::Quantile(0.999, time_ms(limit).ok_or_else(wrong)?),
-                "p99.99" => Bound::Quantile(0.9999, time_ms(limit).ok_or_else(wrong)?),
-                _ => return Err(wrong()),
-            };
-            bounds.push(bound);
-        }
-        if bounds.is_empty() {
+        let parts = objective::parse(text).map_err(|error| error.to_string())?;
+        if parts.is_empty() {
             return Err("an objective has at least one bound, such as p99<10ms".to_owned());
         }
-        Ok(Slo { bounds, text: text.to_owned() })
+        Ok(Slo { parts, text: text.to_owned() })
     }
-}
-
-fn time_ms(text: &str) -> Option<f64> {
-    let text = text.trim();
-    let mut units = [("us", 0.001), ("ms", 1.0), ("s", 1000.0)].into_iter();
-    let (number, unit_ms) = units.find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, ms)))?;
-    let value: f64 = number.trim().parse().ok()?;
-    (value > 0.0 && value < 1e9).then_some(value * unit_ms)
-}
-
-fn share(text: &str) -> Option<f64> {
-    let text = text.trim();
-    let (number, unit) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 0.01));
-    number.trim().parse::<f64>().ok().map(|value| value * unit).filter(|share| (0.0..=1.0).contains(share))
 }
 
 /// Result of a run at one rate.
@@ -143,71 +75,82 @@ impl Probe {
     }
 }
 
+impl Probe {
+    /// Whether a part of an objective holds; `None` if these figures do not tell.
+    fn meets(&self, part: &Objective) -> Option<bool> {
+        let Quantiles { mean_ms, p50_ms, p90_ms, p99_ms, p999_ms, p9999_ms, max_ms, .. } = self.response;
+        let known = [
+            (50.0, p50_ms),
+            (90.0, p90_ms),
+            (99.0, p99_ms),
+            (99.9, p999_ms),
+            (99.99, p9999_ms),
+            (100.0, max_ms),
+        ];
+        match part.bound {
+            _ if part.kind.is_some() || part.period != Period::Whole => None,
+            Bound::Errors(most) => Some(self.errors <= most),
+            Bound::Rate(least) => Some(self.per_s >= least),
+            Bound::Mean(limit_ms) => Some(mean_ms < limit_ms),
+            Bound::Percentile(percent, limit_ms) => {
+                known.iter().find(|(other, _)| *other == percent).map(|(_, ms)| *ms < limit_ms)
+            }
+            Bound::Outage(_) => None,
+        }
+    }
+}
+
 impl Slo {
-    /// Whether the objective holds: all its limits hold, and the store keeps up with the rate.
+    /// Whether the objective holds: all its limits hold, and the store keeps up with the rate. For a limit that the probe has no figure
+    /// for, such as p95, its field `kept` decides.
     pub fn is_kept(&self, probe: &Probe) -> bool {
-        let holds = |bound: &Bound| bound.violation(probe, &Quantiles::default()).is_none();
         // Errors that the objective allows are not counted as missing throughput.
-        let allowed = if self.limits_errors() { probe.errors } else { 0.0 };
+        let limits_errors = self.parts.iter().any(|part| matches!(part.bound, Bound::Errors(_)));
+        let allowed = if limits_errors { probe.errors } else { 0.0 };
         let done = probe.per_s >= probe.rate * (1.0 - allowed) * DONE_MIN;
-        done && probe.per_s > 0.0 && probe.response.count > 0 && self.bounds.iter().all(holds)
+        let holds = |part| probe.meets(part).unwrap_or(probe.kept);
+        done && probe.per_s > 0.0 && probe.response.count > 0 && self.parts.iter().all(holds)
     }
 
-    fn limits_errors(&self) -> bool {
-        self.bounds.iter().any(|bound| matches!(bound, Bound::Errors(_)))
-    }
-
-    /// A sentence for each part of the objective that a benchmark has missed, its rate included. Without a limit for errors,
-    /// no operation may fail.
+    /// Judges each part by the results of a benchmark, and by the histograms in its folder.
     #[doc(hidden)]
-    pub fn misses(&self, results: &BenchResults) -> Vec<String> {
-        self.misses_beyond(results, &Quantiles::default())
+    pub fn judge(&self, results: &BenchResults, dir: &Path) -> io::Result<Vec<Judged>> {
+        objective::judge(&self.parts, results, &dir.join(HLOG))
     }
 
-    /// Whether the objective is missed, and no flaw of the measurement can explain that.
+    /// The result of a benchmark at this rate, for [`search`].
     #[doc(hidden)]
-    pub fn is_missed_by_store(&self, results: &BenchResults) -> bool {
-        if results.all.ok == 0 {
-            return !results.partial && results.all.failed > 0;
+    pub fn probe(&self, rate: f64, results: &BenchResults, dir: &Path) -> io::Result<Probe> {
+        let mut probe = Probe { kept: true, ..Probe::of(rate, results) };
+        for (part, judged) in self.parts.iter().zip(self.judge(results, dir)?) {
+            if probe.meets(part).is_none() && judged.outcome != Outcome::Met {
+                probe.kept = false;
+                let doubt = (judged.outcome == Outcome::Undecided).then_some(judged.sentence);
+                probe.invalid.extend(doubt);
+            }
         }
-        let lag = if results.invalid.is_empty() { Quantiles::default() } else { results.generator.lag };
-        is_at_worst_late(results) && !self.misses_beyond(results, &lag).is_empty()
+        Ok(probe)
     }
 
-    /// Whether the objective is met. A late generator cannot have helped, since its lag is part of the response times.
+    /// The kinds of operations that it names.
     #[doc(hidden)]
-    pub fn is_met(&self, results: &BenchResults) -> bool {
-        is_at_worst_late(results) && self.misses(results).is_empty()
+    pub fn kinds(&self) -> impl Iterator<Item = &str> {
+        self.parts.iter().filter_map(|part| part.kind.as_deref())
     }
 
-    fn misses_beyond(&self, results: &BenchResults, lag: &Quantiles) -> Vec<String> {
-        if results.all.ok == 0 {
-            return vec![format!("none of {} operations succeeded", results.all.failed)];
-        }
-        let probe = Probe::of(results.target_per_s.unwrap_or_default(), results);
-        let bounds = self.bounds.iter().copied().chain((!self.limits_errors()).then_some(Bound::Errors(0.0)));
-        let violations = bounds.filter_map(|bound| bound.violation(&probe, lag));
-        missed_rate(results, lag).into_iter().chain(violations).collect()
+    #[doc(hidden)]
+    pub fn needs_faults(&self) -> bool {
+        self.parts.iter().any(|part| part.period == Period::DuringFaults)
     }
-}
 
-/// Whether a measurement is complete, and has no other flaw than a late generator.
-fn is_at_worst_late(results: &BenchResults) -> bool {
-    !results.partial && results.invalid.iter().all(|flaw| flaw.contains(LATE))
-}
-
-/// A sentence if an open loop has ended too few operations within its time.
-fn missed_rate(results: &BenchResults, lag: &Quantiles) -> Option<String> {
-    let rate = results.target_per_s?;
-    // Each due operation has a lag, so this count is exact for random arrivals too.
-    let due = results.generator.lag.count as f64;
-    let ended: u64 = results.rows.iter().filter(|row| !row.outside).map(|row| row.ok + row.failed).sum();
-    // Even a store without a queue has operations in flight at the end.
-    let medians_ms = results.rows.iter().filter(|row| row.ok > 0).map(|row| row.response.p50_ms);
-    let in_flight = rate * (medians_ms.reduce(f64::min)? + lag.max_ms) / 1000.0;
-    let allowance = in_flight + 3.0 * in_flight.sqrt() + 1.0;
-    (ended as f64 + allowance < due * DONE_MIN)
-        .then(|| format!("the store served {:.0}/s of the {rate:.0}/s that were due", results.per_s))
+    /// The length of the intervals that tells an outage to a tenth of its limit, as far as that is affordable.
+    #[doc(hidden)]
+    pub fn interval(&self) -> Option<Duration> {
+        let limit_ms = |part: &Objective| if let Bound::Outage(ms) = part.bound { Some(ms) } else { None };
+        let shortest_ms = self.parts.iter().filter_map(limit_ms).reduce(f64::min)?;
+        let fitting = [250, 100, 50].into_iter().find(|ms| f64::from(*ms) * 20.0 <= shortest_ms);
+        Some(Duration::from_millis(fitting.unwrap_or(25_u32).into()))
+    }
 }
 
 /// Result of a search.
@@ -335,7 +278,6 @@ fn holds_at(
 mod tests {
     use super::*;
     use crate::interval::histogram;
-    use crate::summary::Row;
 
     /// Simulates a server with one queue and a throughput of `knee` operations per second, with evenly spaced arrivals
     /// for `seconds`.
@@ -419,58 +361,17 @@ mod tests {
         assert_eq!(hopeless.rate, None);
     }
 
-    /// Ten seconds at 100 operations a second, of which these numbers end in time, each after `ms`.
-    fn bench(ok: u64, failed: u64, ms: f64) -> BenchResults {
-        let response = Quantiles { count: ok + failed, p50_ms: ms, p99_ms: ms, ..Quantiles::default() };
-        let rows = vec![Row { ok, failed, response, ..Row::default() }];
-        let per_s = ok as f64 / 10.0;
-        let mut results = BenchResults { rows, per_s, target_per_s: Some(100.0), ..BenchResults::default() };
-        results.all = crate::OpSummary { ok, failed, response, ..Default::default() };
-        results.generator.lag.count = 1000;
-        results
-    }
-
-    #[test]
-    fn objective_includes_the_rate_and_failed_operations() {
-        for (objective, results, miss) in [
-            ("p99<20ms", bench(1000, 0, 5.0), ""),
-            ("p99<1s", bench(950, 0, 500.0), ""),
-            ("p99<20ms,errors<10%", bench(950, 50, 5.0), ""),
-            ("p99<20ms", bench(1000, 0, 25.0), "the p99 response time was 25.000 ms, and the limit is 20 ms"),
-            ("p99<20ms", bench(950, 0, 5.0), "the store served 95/s of the 100/s that were due"),
-            ("p99<20ms", bench(999, 1, 5.0), "0.1 % of the operations failed, and the limit is 0 %"),
-            ("errors<100%", bench(0, 1000, 5.0), "none of 1000 operations succeeded"),
-        ] {
-            let slo: Slo = objective.parse().unwrap();
-            assert_eq!(slo.misses(&results).concat(), miss);
-            assert_eq!(slo.is_missed_by_store(&results), !miss.is_empty(), "{miss}");
-        }
-    }
-
-    #[test]
-    fn late_generator_excuses_only_its_own_lag() {
-        let mut results = bench(1000, 0, 25.0);
-        results.generator.lag.p99_ms = 10.0;
-        results.invalid.extend(results.generator.doubts(25.0).into_iter().flatten());
-        let is_missed = |objective: &str| objective.parse::<Slo>().unwrap().is_missed_by_store(&results);
-        assert_eq!(["p99<20ms", "p99<10ms"].map(is_missed), [false, true]);
-        let is_met = |objective: &str| objective.parse::<Slo>().unwrap().is_met(&results);
-        assert_eq!(["p99<30ms", "p99<20ms"].map(is_met), [true, false]);
-    }
-
     #[test]
     fn quick_errors_do_not_keep_a_rate() {
         let slo: Slo = "p99<20ms".parse().unwrap();
-        assert!(!slo.is_kept(&Probe::of(100.0, &bench(500, 500, 5.0))));
+        assert!(!slo.is_kept(&Probe { per_s: 50.0, errors: 0.5, ..queue(1e6, 100.0, 1.0) }));
     }
 
     #[test]
-    fn objectives_are_parsed() {
-        let slo: Slo = "p99.9 < 2s, mean<300us, errors<1%".parse().unwrap();
-        assert_eq!(slo.bounds, [Bound::Quantile(0.999, 2000.0), Bound::Mean(0.3), Bound::Errors(0.01)]);
-        for text in ["", "p99", "p98<1ms", "p99<fast", "p99<-1ms", "errors<200%", "p99<10"] {
-            let error = text.parse::<Slo>().unwrap_err();
-            assert!(error.contains("objective"), "{text}: {error}");
-        }
+    fn probe_without_the_figure_must_be_judged_before() {
+        let slo: Slo = "p95<20ms".parse().unwrap();
+        let is_kept = |kept| slo.is_kept(&Probe { kept, ..queue(1e6, 100.0, 1.0) });
+        assert_eq!([false, true].map(is_kept), [false, true]);
+        assert!("".parse::<Slo>().is_err());
     }
 }

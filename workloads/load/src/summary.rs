@@ -11,16 +11,16 @@ use std::collections::BTreeMap;
 
 /// Version of the format of `results.json`.
 pub const VERSION: u32 = 1;
-/// If the generator's lag exceeds this share of the response time, both at the 99th percentile, the run is invalid...
+/// The generator's lag spoils a figure if it can make up more than this share of it...
 const LAG_SHARE_MAX: f64 = 0.1;
-/// ...unless the lag is below this limit, which is the generator's timer resolution.
+/// ...unless that is below this limit, which is the generator's timer resolution.
 const LAG_MS_FREE: f64 = 0.2;
 /// Maximum busy share of a worker's time. Above it, the worker may miss its schedule.
 const BUSY_MAX: f64 = 0.95;
 const MACHINE_SHARE_MAX: f64 = 0.5;
 
 /// The beginning of the doubt about the generator's lag.
-pub(super) const LATE: &str = "the generator was late";
+const LATE: &str = "the generator was late";
 /// Name of the client for adapters, which has one worker.
 pub(super) const ADAPTER_CLIENT: &str = "JSON";
 
@@ -216,16 +216,36 @@ pub struct Generator {
     pub lag: Quantiles,
 }
 
+/// Whether a reason in [`BenchResults::invalid`] concerns only the response times that it names.
+pub fn is_about_lag(flaw: &str) -> bool {
+    flaw.contains(LATE)
+}
+
 impl Generator {
-    /// Whether it was late, was too busy, and used too much of the machine. `response` is the 99th percentile of the
-    /// response time, in ms.
-    pub(super) fn doubts(&self, response: f64) -> [Option<String>; 3] {
+    /// The response times that its lag may have changed, each with its least true value. A service time has no lag in it.
+    fn spoiled_figures(&self, all: &OpSummary) -> Vec<String> {
+        let is_notable = |part_ms: f64, of_ms: f64| part_ms > LAG_MS_FREE && part_ms > LAG_SHARE_MAX * of_ms;
+        if !is_notable(self.lag.p99_ms, all.response.p99_ms) {
+            return Vec::new();
+        }
+        let figures = |of: &Quantiles| [of.mean_ms, of.p50_ms, of.p90_ms, of.p99_ms];
+        let [response, service, lag] = [&all.response, &all.service, &self.lag].map(figures);
+        let spoiled = |(at, name): (usize, &str)| {
+            let least = service[at].max(response[at] - lag[at]);
+            is_notable(response[at] - least, response[at])
+                .then(|| format!("{name} {least:.2} instead of {:.2} ms", response[at]))
+        };
+        ["mean", "p50", "p90", "p99"].into_iter().enumerate().filter_map(spoiled).collect()
+    }
+
+    /// Whether it was late, was too busy, and used too much of the machine.
+    pub(super) fn doubts(&self, all: &OpSummary) -> [Option<String>; 3] {
         let or_workers = if self.client == ADAPTER_CLIENT { "" } else { " or add --threads" };
-        let lag = self.lag.p99_ms;
-        let late = (lag > LAG_MS_FREE && lag > LAG_SHARE_MAX * response).then(|| {
+        let spoiled = self.spoiled_figures(all);
+        let late = (!spoiled.is_empty()).then(|| {
             format!(
-                "{LATE}: its lag has a p99 of {lag:.2} ms, where the response time has {response:.2} ms; \
-                 free the machine, or lower the rate{or_workers}"
+                "{LATE}, so the store may have {}; the counts hold. Free the machine, or lower the rate{or_workers}",
+                spoiled.join(", ")
             )
         });
         let busy = (self.busy_max > BUSY_MAX).then(|| {
@@ -459,7 +479,7 @@ fn curve(histogram: &Histogram<u64>) -> Vec<(f64, f64)> {
 }
 
 fn invalid(results: &BenchResults) -> Vec<String> {
-    let doubts = results.generator.doubts(results.all.response.p99_ms);
+    let doubts = results.generator.doubts(&results.all);
     let mut reasons: Vec<String> = doubts.into_iter().flatten().collect();
     if results.all.ok == 0 {
         let kinds = results.all.errors.iter().map(|(kind, count)| format!("{count} x {kind}"));
@@ -487,7 +507,7 @@ mod tests {
     fn interval(index: u64, latencies_ms: &[u64], lag_ms: u64) -> Interval {
         let mut interval = Interval::new(index, 1);
         for ms in latencies_ms {
-            interval.record(0, 0, Some(0), ms * 1_000_000, &Ok(Default::default()));
+            interval.record(0, 0, Some(lag_ms * 1_000_000), ms * 1_000_000, &Ok(Default::default()));
             interval.lag.saturating_record(lag_ms * 1_000_000);
         }
         interval
@@ -521,7 +541,11 @@ mod tests {
     #[test]
     fn a_generator_that_was_late_or_busy_makes_the_run_invalid() {
         let late = collect(&[interval(1, &[10; 20], 5)]);
-        assert!(late.invalid[0].contains("was late"), "{:?}", late.invalid);
+        assert!(late.invalid[0].contains("p99 5.00 instead of 10.0"), "{:?}", late.invalid);
+        // The late operations are not the slow ones.
+        let mut harmless = interval(1, &[10; 20], 0);
+        harmless.add_serial(&interval(1, &[3], 2));
+        assert_eq!(collect(&[harmless]).invalid, [""; 0]);
         let slow_server = collect(&[interval(1, &[100; 20], 5)]);
         assert!(slow_server.invalid.is_empty());
         let mut busy = interval(1, &[10; 20], 0);

@@ -37,7 +37,9 @@ pub use baseline::{
     CHECK as BASELINE, FaultService, Tolerance, compare, compare_all, differs, service_by_fault,
 };
 pub use bench::{BenchMetrics, Dashboard, Search, bench_html, bench_text, curve_html};
-pub(crate) use bench::{JudgedBench, OBJECTIVE, judged_curve_html, judged_html, judged_screen, judged_text};
+pub(crate) use bench::{
+    JudgedBench, judged_curve_html, judged_html, judged_screen, judged_summary, judged_text,
+};
 pub(crate) use chart::{Axis, HEIGHT, Line};
 pub use doubt::{Doubt, DoubtKind};
 pub(crate) use fact::{Fact, UNTESTED};

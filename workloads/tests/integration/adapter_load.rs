@@ -84,22 +84,29 @@ fn missed_objective_exits_with_1() {
             "50 % of the operations failed",
         ),
     ] {
-        let args = format!("--nodes 1 --rate 40 --deadline {deadline} --require p99<60s");
+        let args = format!("--nodes 1 --rate 40 --deadline {deadline} --require p90<60s");
         let Some((status, results, page)) = bench_node(line, &args) else { return };
         let reasons = results["reasons"].to_string();
         assert!(
             status == 1 && results["verdict"] == "anomaly" && reasons.contains(miss),
             "{line}: {reasons}"
         );
-        assert!(page.contains("p99&lt;60s is missed") && page.contains(miss), "{line}");
+        assert!(page.contains(" is missed") && page.contains(miss), "{line}");
     }
 }
 
 #[test]
 fn met_objective_exits_with_0() {
-    let args = "--nodes 1 --rate 1 --deadline 60s --require p99<60s";
+    let args = "--nodes 1 --rate 1 --deadline 60s --require max{put}<60s";
     let Some((status, results, page)) = bench_node("pass", args) else { return };
-    assert!(status == 0 && page.contains("p99&lt;60s is met"), "{}", results["reasons"]);
+    assert!(status == 0 && page.contains("max{put}&lt;60s is met"), "{}", results["reasons"]);
+}
+
+#[test]
+fn objective_about_nothing_is_refused() {
+    let dir = Folder::new();
+    dir.run("bench --require p99{scan}<1s").refuses("the load has no `scan`");
+    dir.run("bench --require p99{during-faults}<1s").refuses("needs --faults");
 }
 
 #[test]

@@ -297,7 +297,10 @@ impl Finding {
                 all.push(format!("the store promises the level {level}; if not, name its own with --level"))
             }
             None if self.kind == "no-recovery" => {
-                all.push("the store recovers in time; if it needs longer, raise `final-reads` in its system file".to_owned());
+                all.push(
+                    "the store recovers in time; if it needs longer, raise `final-reads` in its system file"
+                        .to_owned(),
+                );
             }
             None if self.check.is_empty() => {}
             None => all.push(format!("the store must pass the check `{}`", self.check)),

@@ -142,8 +142,8 @@ pub(in crate::cli) struct BenchArgs {
     /// Seed of all random choices.
     #[arg(long, default_value_t = 1)]
     pub(super) seed: u64,
-    /// Exit with 1 unless the store keeps up with --rate and meets this objective. Example: p99<20ms,errors<0.1%. Without
-    /// a limit for errors, no operation may fail.
+    /// Exit with 1 unless the store keeps up with --rate and meets these objectives. Example: p95<20ms,errors<0.1%. There are also mean,
+    /// max, outage<2s and rate>900; and p99{get}, p99{during-faults}, p99{outside-faults}. Without a limit for errors, no operation may fail.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["slo", "vs", "suite"])]
     pub(super) require: Option<Slo>,
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.

@@ -122,7 +122,7 @@ impl BenchJob {
     ) -> Result<BenchJob, Failure> {
         let has_faults = !started.spec.faults.is_empty();
         if has_faults || keys.is_some() {
-            generator.bench.plan.interval = INTERVAL;
+            generator.bench.plan.interval = generator.bench.plan.interval.min(INTERVAL);
         }
         let own_keys = keys.filter(|_| !matches!(generator.route, Route::Workers(..)));
         let dir = started.spec.out.clone();

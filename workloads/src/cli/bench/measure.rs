@@ -4,10 +4,11 @@ use super::job::{BenchJob, JUDGED_AS, Route};
 use super::session::Session;
 use super::setup::Setup;
 use crate::cli::Failure;
-use crate::load::{self, BenchResults, Checked, Slo};
+use crate::cli::output::tell_ci;
+use crate::load::{self, BenchResults, Checked, Judged, Outcome, Slo};
 use crate::report::{
-    self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, OBJECTIVE,
-    Results, WorkloadResult,
+    self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, Results,
+    WorkloadResult,
 };
 use crate::run::runner::{Evidence, Started};
 use checker::History;
@@ -15,6 +16,9 @@ use cluster::task::WaitFor;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
+
+/// The name of the check that sums up all objectives.
+const OBJECTIVE: &str = "objective";
 
 impl Session<'_> {
     pub(super) fn measure(&self, setup: &Setup, dir: &Path) -> Result<JudgedBench, Failure> {
@@ -26,10 +30,18 @@ impl Session<'_> {
         let mut results = self.runtime.wait_for(started.end(evidence));
         let figures = outcome
             .map_err(|failure| failure.map(|why| [&[why], &results.reasons[..]].concat().join("; ")))?;
-        let judged = self.join(figures.clone(), results.clone());
-        let Err(error) = write(dir, &judged) else { return Ok(judged) };
-        results.doubt(Doubt::new(DoubtKind::HarnessError, load::files_not_written(dir, &error)));
-        Ok(self.join(figures, results))
+        let mut objectives = Vec::new();
+        let mut judge_and_write = || {
+            if let Some(slo) = &self.args.require {
+                objectives = slo.judge(&figures, dir)?;
+            }
+            let judged = self.join(figures.clone(), results.clone(), objectives.clone());
+            self.write(dir, &judged, &results).map(|()| judged)
+        };
+        judge_and_write().or_else(|error: io::Error| {
+            results.doubt(Doubt::new(DoubtKind::HarnessError, load::files_not_written(dir, &error)));
+            Ok(self.join(figures, results, objectives))
+        })
     }
 
     fn run(
@@ -61,9 +73,9 @@ impl Session<'_> {
             });
         }
         job.generator.doubt_route(&mut figures);
-        if !self.args.require.as_ref().is_some_and(|slo| slo.is_met(&figures)) {
-            evidence.flaws.clone_from(&figures.invalid);
-        }
+        evidence.flaws.clone_from(&figures.invalid);
+        // Each objective takes account of the lag by itself.
+        evidence.flaws.retain(|flaw| self.args.require.is_none() || !load::is_about_lag(flaw));
         evidence.load.name.clone_from(&bench.plan.workload.name);
         for (name, op) in &figures.ops {
             evidence.load.counts.insert(name.clone(), Counts { ok: op.ok, fail: 0, info: op.failed });
@@ -87,12 +99,12 @@ impl Session<'_> {
         Ok(figures)
     }
 
-    fn join(&self, mut figures: BenchResults, mut results: Results) -> JudgedBench {
+    fn join(&self, mut figures: BenchResults, mut results: Results, objectives: Vec<Judged>) -> JudgedBench {
         let doubts = results.doubts.iter().map(|doubt| &doubt.sentence);
         let failed = results.checks.iter().filter(|check| check.verdict != Conclusion::Valid);
         let invalid: Vec<String> = failed.flat_map(sentences).chain(doubts).cloned().collect();
         if let Some(slo) = &self.args.require {
-            results.add_check(objective(slo, &figures, invalid.is_empty()));
+            results.add_check(sum_up(slo, &objectives, invalid.is_empty()));
         }
         figures.invalid.retain(|flaw| !invalid.contains(flaw));
         figures.invalid.splice(..0, invalid);
@@ -107,7 +119,24 @@ impl Session<'_> {
             Conclusion::Valid | Conclusion::Unknown | Conclusion::Anomaly => results.sentence(),
         };
         let Results { verdict, reasons, checks, faults: proofs, notes, left_out, .. } = results;
-        JudgedBench { verdict, sentence, reasons, checks, proofs, notes, left_out, figures }
+        JudgedBench { verdict, sentence, reasons, checks, objectives, proofs, notes, left_out, figures }
+    }
+
+    /// `results` are those of the run around the load.
+    fn write(&self, dir: &Path, judged: &JudgedBench, results: &Results) -> io::Result<()> {
+        fs::write(dir.join(report::RESULTS), serde_json::to_vec_pretty(judged)?)?;
+        fs::write(dir.join(report::PAGE), report::judged_html(judged))?;
+        let mut for_ci = results.clone();
+        for objective in &judged.objectives {
+            for_ci.add_check(check_of(objective));
+        }
+        fs::write(dir.join(report::JUNIT), report::junit(&for_ci).map_err(io::Error::other)?)?;
+        if self.second.is_some() {
+            return Ok(());
+        }
+        let summary = report::judged_summary(judged, dir);
+        tell_ci(&summary);
+        fs::write(dir.join(report::SUMMARY), summary)
     }
 }
 
@@ -115,17 +144,33 @@ fn sentences(check: &Check) -> impl Iterator<Item = &String> {
     check.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(&check.reasons)
 }
 
-fn objective(slo: &Slo, figures: &BenchResults, is_valid: bool) -> Check {
-    let check = Check { name: OBJECTIVE.into(), decided_by: slo.to_string(), ..Check::default() };
-    let misses = slo.misses(figures);
-    if slo.is_missed_by_store(figures) {
-        let anomaly = |sentence| Anomaly { kind: "missed-objective".into(), sentence, ..Anomaly::default() };
-        Check { verdict: Conclusion::Anomaly, anomalies: misses.into_iter().map(anomaly).collect(), ..check }
-    } else if is_valid && misses.is_empty() {
-        check
-    } else {
-        Check { verdict: Conclusion::Unknown, reasons: misses, ..check }
+fn check_of(Judged { objective, outcome, sentence, .. }: &Judged) -> Check {
+    let check = Check { name: objective.clone(), ..Check::default() };
+    match outcome {
+        Outcome::Met => check,
+        Outcome::Undecided => {
+            Check { verdict: Conclusion::Unknown, reasons: vec![sentence.clone()], ..check }
+        }
+        Outcome::Missed => {
+            let anomaly =
+                Anomaly { kind: "missed-objective".into(), sentence: sentence.clone(), ..Anomaly::default() };
+            Check { verdict: Conclusion::Anomaly, anomalies: vec![anomaly], ..check }
+        }
     }
+}
+
+/// `is_valid` tells whether the run around the load has no doubt.
+fn sum_up(slo: &Slo, objectives: &[Judged], is_valid: bool) -> Check {
+    let verdict = if is_valid { Conclusion::Valid } else { Conclusion::Unknown };
+    let mut all = Check { name: OBJECTIVE.into(), decided_by: slo.to_string(), verdict, ..Check::default() };
+    for one in objectives {
+        let check =
+            check_of(&Judged { sentence: format!("{}: {}", one.objective, one.sentence), ..one.clone() });
+        all.verdict = all.verdict.max(check.verdict);
+        all.anomalies.extend(check.anomalies);
+        all.reasons.extend(check.reasons);
+    }
+    all
 }
 
 /// Sums up the checks of the histories, if there are any.
@@ -141,9 +186,4 @@ fn checked(histories: &[WorkloadResult], keys: u64) -> Option<Checked> {
         }
     }
     Some(all)
-}
-
-fn write(dir: &Path, judged: &JudgedBench) -> io::Result<()> {
-    fs::write(dir.join(report::RESULTS), serde_json::to_vec_pretty(judged)?)?;
-    fs::write(dir.join(report::PAGE), report::judged_html(judged))
 }

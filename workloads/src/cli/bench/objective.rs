@@ -1,9 +1,10 @@
-//! The search for the highest rate that meets an objective.
+//! The objective of a command, and the search for the highest rate that meets it.
 
+use super::args::BenchArgs;
 use super::job::Route;
 use super::session::Session;
 use crate::cli::{Failure, Format, print};
-use crate::load::{Found, Load, Machine, Probe, Shape, Slo, search};
+use crate::load::{Found, Load, Machine, Probe, Shape, Slo, Workload, search};
 use crate::report::{self, Conclusion};
 use crate::run::runner::Evidence;
 use checker::sort::SharedSort;
@@ -18,6 +19,34 @@ const PROBE: Duration = Duration::from_secs(3);
 const RATE_MAX: f64 = 1e6;
 /// The terminal shows the last attempts, which are nearest to the result. The report has all.
 const PROBES_SHOWN: usize = 15;
+
+impl BenchArgs {
+    pub(super) fn objective(&self) -> Option<&Slo> {
+        self.require.as_ref().or(self.slo.as_ref())
+    }
+
+    /// Refuses an objective about operations or faults that the load cannot have.
+    pub(super) fn check_objective(&self, workload: &Workload) -> Result<(), Failure> {
+        let Some(slo) = self.objective() else { return Ok(()) };
+        let refuse = |why: String| Err(Failure::Usage(format!("the objective {slo}: {why}")));
+        if slo.needs_faults()
+            && (self.slo.is_some() || self.faults.as_ref().is_none_or(|names| names == "none"))
+        {
+            return refuse("`during-faults` needs --faults and --require".to_owned());
+        }
+        // The workloads of adapters tell their names only when they run.
+        let names = workload.names();
+        let is_unknown = |kind: &&str| {
+            !names.contains(kind) && workload.watching.is_none() && self.own_workload().is_none()
+        };
+        slo.kinds().find(is_unknown).map_or(Ok(()), |kind| {
+            refuse(format!(
+                "the load has no `{kind}`; write {}, during-faults or outside-faults",
+                names.join(", ")
+            ))
+        })
+    }
+}
 
 impl Session<'_> {
     fn slo_command(&self, slo: &Slo) -> String {
@@ -46,12 +75,13 @@ impl Session<'_> {
             }
             generator.route = route.get_or_insert(generator.route).clone();
             generator.prepare(&started, None)?;
-            let mut figures = generator.generate(None)?;
+            let files = tempfile::tempdir_in(&self.dir)?;
+            let mut figures = generator.generate(Some(files.path()))?;
             if figures.partial {
                 return Err(Failure::Unknown("interrupted before the search had finished".into()));
             }
             generator.doubt_route(&mut figures);
-            Ok(Probe::of(rate, &figures))
+            Ok(slo.probe(rate, &figures, files.path())?)
         };
         let found = search(slo, start, RATE_MAX, |rate, longer| match probe(rate, longer) {
             Ok(probe) => {

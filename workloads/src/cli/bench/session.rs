@@ -5,7 +5,7 @@ use super::job::{Generator, Route};
 use super::setup::Setup;
 use crate::campaigns::workers::{Site, Team};
 use crate::cli::{Failure, out};
-use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Workload};
+use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Slo, Workload};
 use crate::report::{self, BenchMetrics, Dashboard, StatusLine};
 use crate::run::bench;
 use crate::run::runner::{Api, Started, Stop};
@@ -44,6 +44,7 @@ impl<'a> Session<'a> {
     pub(super) fn new(args: &'a BenchArgs, program: &'a str) -> Result<Session<'a>, Failure> {
         let workload = args.workload()?;
         let load = args.load()?;
+        args.check_objective(&workload)?;
         let checked_keys = args.check_keys(&workload)?;
         let site = Site::of(args.on.as_ref(), &args.remote)?;
         let (first, second) = args.setups()?;
@@ -95,7 +96,8 @@ impl<'a> Session<'a> {
             ..BenchResults::default()
         };
         let as_guest = setup.guest.as_ref().map(|(_, prefix)| self.args.as_guest(&self.workload, prefix));
-        let bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
+        let mut bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
+        bench.plan.interval = self.args.objective().and_then(Slo::interval).unwrap_or(bench.plan.interval);
         let stop = Arc::clone(&self.is_stopped);
         let show = Box::new(self.show());
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };

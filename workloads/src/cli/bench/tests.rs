@@ -59,7 +59,12 @@ fn invalid_arguments_are_refused_with_a_remedy() {
         let Err(Failure::Usage(text)) = outcome else { panic!("taken: {words:?}") };
         assert!(text.contains(say), "{words:?}: {text}");
     }
-    for words in [&["--slo", "p98<1ms"][..], &["--value-size", "big"], &["--clients", "5", "--rate", "7"]] {
+    for words in [
+        &["--slo", "p101<1ms"][..],
+        &["--require", "p99{a,b}<1s"],
+        &["--value-size", "big"],
+        &["--clients", "5", "--rate", "7"],
+    ] {
         assert!(parse(words).is_err(), "{words:?}");
     }
 }

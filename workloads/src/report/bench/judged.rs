@@ -1,10 +1,8 @@
 //! The figures of a benchmark together with its verdict.
 
-use crate::load::BenchResults;
+use crate::load::{BenchResults, Judged, Outcome};
 use crate::report::results::{Check, Conclusion, FaultResult};
 use serde::Serialize;
-
-pub(crate) const OBJECTIVE: &str = "objective";
 
 /// The content of a benchmark's `results.json`. Apart from the figures, the fields are as in the results of a run.
 #[derive(Debug, Serialize)]
@@ -14,6 +12,8 @@ pub(crate) struct JudgedBench {
     pub sentence: String,
     pub reasons: Vec<String>,
     pub checks: Vec<Check>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub objectives: Vec<Judged>,
     pub proofs: Vec<FaultResult>,
     pub notes: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -23,15 +23,16 @@ pub(crate) struct JudgedBench {
 }
 
 impl JudgedBench {
-    /// The outcome of `--require` in a few words, and the parts of it that were missed.
-    pub(super) fn objective(&self) -> Option<(String, Vec<&String>)> {
-        let check = self.checks.iter().find(|check| check.name == OBJECTIVE)?;
-        let outcome = match check.verdict {
-            Conclusion::Valid => "met",
-            Conclusion::Unknown => "undecided",
-            Conclusion::Anomaly => "missed",
-        };
-        let misses = check.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(&check.reasons);
-        Some((format!("{} is {outcome}", check.decided_by), misses.collect()))
+    /// A line for each objective. One that the user has not written has a line only if it is not met.
+    pub(super) fn objective_lines(&self) -> impl Iterator<Item = String> {
+        let shown = self.objectives.iter().filter(|one| !one.is_implied || one.outcome != Outcome::Met);
+        shown.map(|Judged { objective, outcome, sentence, .. }| {
+            let outcome = match outcome {
+                Outcome::Met => "met",
+                Outcome::Undecided => "undecided",
+                Outcome::Missed => "missed",
+            };
+            checker::render::visible(&format!("{objective} is {outcome}: {sentence}")).into_owned()
+        })
     }
 }

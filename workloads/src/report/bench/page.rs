@@ -14,12 +14,12 @@ pub fn bench_html(results: &BenchResults) -> String {
 
 /// The same with the verdict.
 pub(crate) fn judged_html(judged: &JudgedBench) -> String {
-    let objective = judged.objective().map(|(outcome, _)| format!("The objective {outcome}."));
+    let objective = judged.objective_lines().map(|line| format!("Objective: {line}."));
     let left_out = judged.left_out.iter().map(|part| format!("Not tested: {}", visible(part)));
     let head = Head {
         verdict: Some(judged.verdict),
         sentence: &visible(&judged.sentence),
-        remarks: objective.into_iter().chain(left_out).collect(),
+        remarks: objective.chain(left_out).collect(),
         ..Head::default()
     };
     page(&judged.figures, head, &judged.reasons, &judged.notes)

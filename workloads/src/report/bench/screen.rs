@@ -2,6 +2,7 @@
 
 use super::judged::JudgedBench;
 use super::text::{QUANTILES_HEAD, quantiles, throughput};
+use crate::load::is_about_lag;
 use crate::report::fact::UNTESTED;
 use crate::report::screen::{Priority, Screen};
 use crate::report::{PAGE, paint};
@@ -18,10 +19,9 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     screen.always("");
     screen.always(format!("verdict    {}  {}", paint(judged.verdict, colour), visible(&judged.sentence)));
     screen.add(Priority::High, judged.left_out.iter().map(|what| format!("  {UNTESTED}{}", visible(what))));
-    if let Some((outcome, misses)) = judged.objective() {
-        screen.always(row("objective", &outcome));
-        screen.add(Priority::High, misses.iter().map(|miss| format!("  {}", visible(miss))));
-    }
+    screen.add(Priority::Always, judged.objective_lines().map(|line| row("objective", &line)));
+    let label =
+        |flaw| if is_about_lag(flaw) && !judged.objectives.is_empty() { "inexact" } else { "INVALID" };
     screen.add(
         Priority::High,
         figures
@@ -29,7 +29,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
             .iter()
             .filter(|flaw| !judged.sentence.contains(*flaw))
             .take(FLAWS_MAX)
-            .map(|flaw| row("INVALID", flaw)),
+            .map(|flaw| row(label(flaw), flaw)),
     );
     screen.add(Priority::High, figures.partial.then(|| row("partial", "the run was interrupted")));
     screen.always("");
@@ -64,6 +64,13 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     screen.text(false)
 }
 
+/// The same as Markdown, for the page of a CI job.
+pub(crate) fn judged_summary(judged: &JudgedBench, dir: &Path) -> String {
+    let lines: String =
+        judged_screen(judged, dir, false).lines().map(|line| format!("    {line}\n")).collect();
+    format!("## Assay, bench: {}\n{lines}", judged.verdict)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -83,6 +90,7 @@ mod tests {
             sentence: "the reason".into(),
             reasons: Vec::new(),
             checks: Vec::new(),
+            objectives: Vec::new(),
             proofs: Vec::new(),
             notes: vec!["a note".into(); 20],
             left_out: Vec::new(),

@@ -112,10 +112,7 @@ fn write(
     }
     if let Some(judged) = judged {
         judged.notes.iter().try_for_each(|note| writeln!(out, "note       {}", visible(note)))?;
-        if let Some((outcome, misses)) = judged.objective() {
-            writeln!(out, "\nobjective  {outcome}")?;
-            misses.iter().try_for_each(|miss| writeln!(out, "  {red}{miss}{plain}"))?;
-        }
+        judged.objective_lines().try_for_each(|line| writeln!(out, "objective  {line}"))?;
         writeln!(out, "\nverdict    {bold}{}{plain}  {}", judged.verdict, visible(&judged.sentence))?;
     }
     if let Some(dir) = dir {

@@ -1,0 +1,124 @@
+use super::Outcome::{Met, Missed, Undecided};
+use super::*;
+use crate::files::{HLOG, Journal};
+use crate::http2::Failure;
+use crate::interval::Interval;
+use crate::outage::Outage;
+use crate::summary::{BenchResults, Collected, Machine};
+use std::time::UNIX_EPOCH;
+
+const MS: u64 = 1_000_000;
+
+/// Ten seconds after one of warm-up, each with 50 puts and 50 gets. `operation` takes the second, the kind and the number within them. It
+/// gives the lag and the service time in ms, and whether the operation succeeds.
+fn judged(text: &str, operation: impl Fn(u64, u8, u64) -> (u64, u64, bool)) -> Vec<Judged> {
+    let dir = tempfile::tempdir().unwrap();
+    let names = vec!["put", "get"];
+    let mut journal = Journal::create(dir.path(), names.clone(), UNIX_EPOCH, "").unwrap();
+    let mut collected = Collected::new(names, 1.0, 1, 11, 1);
+    for second in 0..11 {
+        let mut interval = Interval::new(second, 2);
+        for (kind, number) in (0..2).flat_map(|kind| (0..50).map(move |number| (kind, number))) {
+            let (lag, service, is_ok) = operation(second, kind, number);
+            let outcome = if is_ok { Ok(Default::default()) } else { Err(Failure::Deadline) };
+            interval.record(kind, 0, Some(lag * MS), (lag + service) * MS, &outcome);
+            interval.lag.saturating_record(lag * MS);
+        }
+        journal.add(&interval, collected.add(&interval)).unwrap();
+    }
+    let base =
+        BenchResults { machine: Machine { cores: 2, ..Machine::default() }, ..BenchResults::default() };
+    let mut results = collected.finish(base, "raw");
+    results.target_per_s = Some(100.0);
+    results.faults =
+        vec![Outage { start_s: 4.5, end_s: Some(5.5), recovery_s: Some(1.0), ..Outage::default() }];
+    judge(&parse(text).unwrap(), &results, &dir.path().join(HLOG)).unwrap()
+}
+
+#[test]
+fn objectives_select_by_kind_and_by_faults() {
+    // The warm-up and the fault are slow, and gets are quicker than puts.
+    let operation =
+        |second, kind, _| (0, if [0, 5, 6].contains(&second) { 900 } else { [20, 2][kind as usize] }, true);
+    for (text, expected) in [
+        ("p75<21ms", Met),
+        ("p(85) < 21ms", Missed),
+        ("med{get}<3ms", Met),
+        ("p50{put}<3ms", Missed),
+        ("max{outside-faults}<21ms", Met),
+        ("avg{get,outside-faults}<3ms", Met),
+        ("p90{during-faults}<800ms", Missed),
+        ("rate>=100/s", Met),
+        ("rate{get}>51", Missed),
+        ("p99{scan}<1s", Undecided),
+    ] {
+        let first = judged(text, operation).remove(0);
+        assert_eq!(first.outcome, expected, "{first:?}");
+    }
+}
+
+#[test]
+fn percentile_of_too_few_operations_names_its_need() {
+    let all = judged("p99.9<1s,p99.9{get}<1s", |_, _, _| (0, 1, true));
+    assert_eq!([all[0].outcome, all[1].outcome], [Met, Undecided]);
+    assert!(all[1].sentence.starts_with("p99.9 needs 1000 operations, and there were 500"), "{all:?}");
+}
+
+#[test]
+fn errors_need_a_limit_for_their_kind() {
+    let operation = |_, _, number| (0, 1, number > 0);
+    for (text, missed) in [
+        ("p50<1s", &["errors<=0"][..]),
+        ("errors<2%", &[]),
+        ("errors<1%", &["errors<1%"]),
+        ("errors{get}<5%", &["errors{put}<=0"]),
+    ] {
+        let all = judged(text, operation);
+        let found: Vec<&str> =
+            all.iter().filter(|one| one.outcome != Met).map(|one| &*one.objective).collect();
+        assert_eq!(found, missed, "{all:?}");
+    }
+    let without_gets = judged("p50{get}<1s,errors<100%", |_, kind, _| (0, 1, kind == 0));
+    assert_eq!(without_gets[0].sentence, "none of 500 operations succeeded");
+    assert!(judged("errors<100%", |_, _, _| (0, 1, false)).iter().all(|one| one.outcome == Missed));
+}
+
+#[test]
+fn outage_is_known_to_two_rows() {
+    let operation = |second, _, _| (0, 1, !(4..7).contains(&second));
+    for (text, expected) in [
+        ("outage<3s", Missed),
+        ("outage<4s", Undecided),
+        ("outage<5.1s", Met),
+        ("outage{outside-faults}<3s", Met),
+    ] {
+        assert_eq!(judged(text, operation)[0].outcome, expected, "{text}");
+    }
+}
+
+#[test]
+fn lag_leaves_open_only_the_objectives_that_it_could_change() {
+    let operation = |_, _, number| (if number < 5 { 10 } else { 0 }, 15, true);
+    for (text, expected) in [
+        ("p99<30ms", Met),
+        ("p99<20ms", Undecided),
+        ("p99<10ms", Missed),
+        ("p50<16ms", Met),
+        ("mean<15.5ms", Undecided),
+    ] {
+        assert_eq!(judged(text, operation)[0].outcome, expected, "{text}");
+    }
+}
+
+#[test]
+fn mistakes_name_their_part() {
+    let bounds: Vec<Bound> =
+        parse("p99.9 < 2s, MEAN<300us, errors<1%").unwrap().iter().map(|one| one.bound).collect();
+    assert_eq!(bounds, [Bound::Percentile(99.9, 2000.0), Bound::Mean(0.3), Bound::Errors(0.01)]);
+    for text in
+        "p99 p101<1ms p0<1ms p99<fast p99<-1ms errors<200% p99<10 rate<5 max>1s p9{a<1s p9{a,b}<1s".split(' ')
+    {
+        let error = parse(&format!("max<1s,{text}")).unwrap_err().to_string();
+        assert!(error.starts_with(&format!("`{text}` is no objective")), "{error}");
+    }
+}
