@@ -57,6 +57,12 @@ impl SystemFile {
         self.failover.unwrap_or(true)
     }
 
+    /// The most faults at a time that the store survives, if the file tells.
+    #[doc(hidden)]
+    pub fn overlap(&self) -> Option<usize> {
+        self.overlap.map(|count| count.get().into())
+    }
+
     pub(crate) fn own_faults(&self) -> Vec<Fault> {
         self.custom_faults.keys().map(|name| Fault::Custom(name.0)).collect()
     }

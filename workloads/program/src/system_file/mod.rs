@@ -24,6 +24,7 @@ use faults::Upgrade;
 use roles::Group;
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -85,6 +86,7 @@ pub struct SystemFile {
     #[serde(default, deserialize_with = "duration")]
     pub(crate) fault_time: Option<Duration>,
     pub(crate) failover: Option<bool>,
+    pub(crate) overlap: Option<NonZeroU8>,
     /// The workloads of a run that names none, and their settings.
     #[serde(default)]
     pub workloads: Workloads,

@@ -108,7 +108,8 @@ fn add_faults(
     usual: &str,
     space: &mut Space,
 ) -> Result<(), Failure> {
-    let of_file = tested.properties().file.is_some_and(|file| file.default_faults().is_some());
+    let file = tested.properties().file;
+    let of_file = file.is_some_and(|file| file.default_faults().is_some());
     let is_named = request.faults.names.is_some() || of_file;
     let parse = |names: &str| -> FaultSet {
         let sets = names.split(',').flat_map(|name| tested.parse_faults(name));
@@ -125,9 +126,9 @@ fn add_faults(
     if !promised.is_empty() && request.pods.statefulset.is_none() {
         promised = promised.iter().chain(parse(promise::ALWAYS).iter()).collect();
     }
-    if is_named || request.faults.overlap.is_some() {
-        space.overlap_max = request.overlap();
-    }
+    let stated = if request.faults.names.is_none() { file.and_then(SystemFile::overlap) } else { None };
+    space.overlap_max =
+        request.faults.overlap.or(stated).unwrap_or(if is_named { 1 } else { space.overlap_max });
     if is_named {
         space.sizes.retain(|size| *size > 1);
     }
@@ -138,7 +139,10 @@ fn add_faults(
     let (possible, lacking) = tested.possible(all.clone());
     space.faults = possible.iter().filter(|fault| promised.contains(*fault)).collect();
     if space.overlap_max == 1 && space.faults.families().len() > 1 {
-        space.leave_out("simultaneous faults", "allow them with --overlap 3");
+        space.leave_out(
+            "simultaneous faults",
+            "allow them with --overlap 3, or with `overlap = 3` in a system file",
+        );
     }
     let beyond = "beyond the store's promise; name them with --faults, or under `faults` in a system file";
     // No key or flag gives a store the faults of another kind of store.

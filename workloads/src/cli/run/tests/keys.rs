@@ -15,7 +15,7 @@ const SYSTEM_KEYS: &str = "
     start-in-turn = true; setup = 'z'; leader = 'z'; recovered = 'z'; join = 'z'\nleave = 'z'; leave = 'z'\njoin = 'z';
     after-setup = 'z'; repair = 'z'; clock = 'z'; log-files = 'z'; data-files = 'z'; crash-patterns = 'z'; crash = 'anomaly';
     time-limits = { stop = 1 }; environment = { A = 1 }; vary = { A = [2] }\nenvironment = { A = 1 };
-    promises = { txn-list-append = 'serializable' }; faults = 'kill'; fault-time = 1; failover = false;
+    promises = { txn-list-append = 'serializable' }; faults = 'kill'; fault-time = 1; failover = false; overlap = 2;
     workloads = { txn-list-append = {} };
     groups = { gate = { nodes = 1, start = 'z' } }; custom-faults = { z = { start = 'z', prove = 'z', end = 'z' } };
     upgrade = { image = 'z' }; about = 'z'; path = 'z'; version = 'z'; memory = '1KiB';
