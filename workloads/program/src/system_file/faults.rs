@@ -60,7 +60,8 @@ impl SystemFile {
     /// The most faults at a time that the store survives, if the file tells.
     #[doc(hidden)]
     pub fn overlap(&self) -> Option<usize> {
-        self.overlap.map(|count| count.get().into())
+        // A run takes no more.
+        self.overlap.map(|count| count.get().min(8).into())
     }
 
     pub(crate) fn own_faults(&self) -> Vec<Fault> {
