@@ -41,9 +41,11 @@ impl Screen {
         let first_with = |mark: char| witness.lines().position(|line| line.trim_start().starts_with(mark));
         let last = witness.lines().count().saturating_sub(1);
         let culprit = first_with('>').or(first_with('#')).unwrap_or(last);
-        let shown =
-            witness.lines().skip((culprit + 1).saturating_sub(WITNESS_LINES_MAX)).take(WITNESS_LINES_MAX);
+        let first = (culprit + 1).saturating_sub(WITNESS_LINES_MAX);
+        let shown = witness.lines().skip(first).take(WITNESS_LINES_MAX);
         self.add(Priority::High, shown.map(|line| format!("  {line}")));
+        let rest = witness.lines().skip(first + WITNESS_LINES_MAX).count();
+        self.add(Priority::High, (rest > 0).then(|| format!("      ... and {rest} more in the report")));
     }
 
     pub(crate) fn text(mut self, is_verbose: bool) -> String {

@@ -44,7 +44,16 @@ impl<'a> Director<'a> {
         let Some(sighting) = found? else {
             let limit = duration::format(*within);
             let instead = if *event == Event::Leader { self.late_lines().await } else { others };
-            let why = format!("it did not happen at {place} within {limit}; {}", self.listed(&instead));
+            let why = match nth {
+                2.. if instead.examples().is_empty() => {
+                    format!("it did not happen {nth} times at {place} within {limit}")
+                }
+                2.. => format!(
+                    "it did not happen {nth} times at {place} within {limit}; {}",
+                    self.listed(&instead)
+                ),
+                _ => format!("it did not happen at {place} within {limit}; {}", self.listed(&instead)),
+            };
             return if *is_optional { Ok(json!({SKIPPED: why})) } else { Err(Miss::Unreached(why)) };
         };
         // The next step may wait for a line that came in the same write.

@@ -18,7 +18,8 @@ pub(super) struct NoVerdict {
 impl NoVerdict {
     pub(super) fn of(request: &Request, results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
         let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
-        let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery");
+        let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery")
+            && (results.verdict == Conclusion::Anomaly || find(DoubtKind::NotSettled).is_some());
         let malformed = malformed(results);
         let kind = match results.verdict {
             Conclusion::Valid => return None,

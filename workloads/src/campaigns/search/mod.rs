@@ -88,6 +88,7 @@ impl Search {
             tries_virtual_time: self.tries_virtual_time,
         }
         .run();
+        self.space.demand_restart();
         outcome.named = Named::of(&self.space);
         match surveyed {
             Ok((pace, habits)) if outcome.new_findings() == 0 || self.keeps_going => {
@@ -233,7 +234,18 @@ impl Search {
         missed.retain(|name| !outcome.coverage.has(name));
 
         for name in missed {
-            self.space.leave_out(name, "not drawn in this time, or without a moment to take effect");
+            self.space
+                .leave_out(name, "not drawn in this time, or without effect in a round that got a verdict");
+        }
+        let has_own_length = self.request.faults.fault_time.or(self.request.faults.rough).is_some();
+        if !has_own_length
+            && !self.space.faults.is_empty()
+            && !outcome.coverage.kinds.contains_key(Kind::Long.name())
+        {
+            self.space.leave_out(
+                "long faults",
+                "faults of 20 s or more had no round; raise --time-limit, or give --fault-time 30s",
+            );
         }
         if self.stop.is_stopped() {
             outcome.doubt("the search was interrupted");

@@ -5,6 +5,7 @@ use super::named::{Counts, Named};
 use crate::campaigns::shrink::scenario::Reliability;
 use crate::report::{self, Check, Conclusion, Fact, Results, figures};
 use crate::run::runner::ASSERTIONS;
+use checker::isolation::levels::STRONGEST;
 use harness::scenario::SOME_SKIPPED;
 use serde::{Deserialize, Serialize};
 use std::collections::btree_map::Entry;
@@ -330,7 +331,10 @@ impl Finding {
             sentence: anomaly.sentence.clone(),
             witness: anomaly.text.clone(),
             check: check.name.clone(),
-            level: (!levels.is_empty()).then(|| levels.join(" and ")),
+            level: match &levels[..] {
+                [] => (check.name == "isolation").then(|| STRONGEST.to_owned()),
+                named => Some(named.join(" and ")),
+            },
             known,
             rounds: 1,
             found_s: None,

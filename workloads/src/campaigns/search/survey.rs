@@ -269,7 +269,12 @@ impl Survey<'_> {
                     continue;
                 }
                 Ok(trial) => {
-                    format!("a calm run with that was {}; see {}", trial.results.verdict, order.out.display())
+                    let Results { verdict, .. } = trial.results;
+                    format!(
+                        "a calm run with that was {verdict}: {}; see {}",
+                        trial.results.sentence(),
+                        order.out.display()
+                    )
                 }
                 Err(failure) => failure.to_string(),
             };

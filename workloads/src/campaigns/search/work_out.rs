@@ -27,6 +27,10 @@ impl Search {
             let [smallest, first] = [&finding.smallest, &finding.first].map(|run| self.out.join(run));
             let share = if hands_over { left() / 2 } else { left() };
             match scenario::write(&smallest, &first, Pool::new(self.width, &self.stop), share) {
+                Ok(None) => say(&format!(
+                    "{} has no scenario: no try of its steps failed in time; raise --shrink-time",
+                    finding.kind
+                )),
                 Ok(reliability) => finding.scenario = reliability,
                 Err(failure) => say(&format!("{} has no scenario: {failure}", finding.kind)),
             }
@@ -37,7 +41,10 @@ impl Search {
             pool.end_at(end);
             if let Err(failure) = handover::hand_over(finding, &self.out, pool) {
                 let why = failure.to_string();
-                finding.exactness = Some(format!("not exact: {}", why.lines().next().unwrap_or_default()));
+                finding.exactness = Some(format!(
+                    "not exact, since virtual time cannot run it: {}",
+                    why.lines().next().unwrap_or_default()
+                ));
             }
         }
     }

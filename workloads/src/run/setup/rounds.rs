@@ -159,6 +159,15 @@ impl Space {
         self.workloads.iter().flat_map(|workload| workload.name.split([',', '+'])).map(str::to_owned)
     }
 
+    /// Treats `kill` as named if no fault is. Without a restart, a store that forgets everything would be `valid`.
+    pub(crate) fn demand_restart(&mut self) {
+        let is_plain_kill = |fault: &Fault| matches!(fault, Fault::Kill(_)) && fault.needs().is_empty();
+        let kills: FaultSet = self.faults.iter().filter(is_plain_kill).collect();
+        if self.named_faults.is_empty() && !kills.is_empty() {
+            self.named_faults.insert(Family::Kill.to_string(), kills);
+        }
+    }
+
     /// Takes faults out of the rounds, and names the reason.
     pub(crate) fn remove_faults(&mut self, is_removed: impl Fn(Fault) -> bool, reason: &str) {
         let (removed, kept): (Vec<Fault>, Vec<Fault>) =

@@ -127,8 +127,11 @@ fn add_faults(
         promised = promised.iter().chain(parse(promise::ALWAYS).iter()).collect();
     }
     let stated = if request.faults.names.is_none() { file.and_then(SystemFile::overlap) } else { None };
-    space.overlap_max =
-        request.faults.overlap.or(stated).unwrap_or(if is_named { 1 } else { space.overlap_max });
+    space.overlap_max = request.faults.overlap.or(stated).unwrap_or(if is_named || !space.has_failover {
+        1
+    } else {
+        space.overlap_max
+    });
     if is_named {
         space.sizes.retain(|size| *size > 1);
     }

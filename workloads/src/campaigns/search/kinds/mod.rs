@@ -119,10 +119,12 @@ impl<'a> Planner<'a> {
         kind
     }
 
-    /// Mixed rounds get about a third of the CPU time. A succession on messages takes less than half as much as one of them.
+    /// Mixed rounds get about a third of the CPU time. A succession on messages takes less than half as much as one of them. A kind that
+    /// has had no round comes soon.
     fn weight(&self, kind: Kind) -> u32 {
         match kind {
             Kind::Succession if self.habits.election.is_some() => 28,
+            _ if !self.rounds.contains_key(&kind) => 12,
             Kind::Mixed | Kind::Succession => 10,
             // Little happens in such a store during a fault, so the number of faults counts.
             Kind::Rapid if !self.space.has_failover => 12,
