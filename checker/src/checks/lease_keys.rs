@@ -23,7 +23,8 @@ pub(super) fn judge(life: &LeaseLife) -> Option<String> {
     if *keys != life.attached {
         return Some(format!("a lease had the keys {:?}, but the store listed {keys:?}", life.attached));
     }
-    (ttl_s > granted_ttl_s || *granted_ttl_s != life.ttl_s).then(|| {
+    // The time that is left may exceed the grant: a new leader of etcd adds its election timeout (`lessor.Promote`).
+    (*granted_ttl_s != life.ttl_s).then(|| {
         let asked_s = life.ttl_s;
         format!("a lease of {asked_s} s was granted, but the store reported {ttl_s} s of {granted_ttl_s} s")
     })
@@ -51,9 +52,11 @@ mod tests {
         finds(LeaseLife { told: told(&["a"]), ..life.clone() });
         finds(LeaseLife { missing: keys(&["c"]), ..life.clone() });
         finds(LeaseLife { gone: vec![("c".into(), 9)], ..life.clone() });
-        finds(LeaseLife {
-            told: Some(LeaseStatus { ttl_s: 4, granted_ttl_s: 3, keys: keys(&["a", "b"]) }),
-            ..life
-        });
+        let reporting = |ttl_s, granted_ttl_s| LeaseLife {
+            told: Some(LeaseStatus { ttl_s, granted_ttl_s, keys: keys(&["a", "b"]) }),
+            ..life.clone()
+        };
+        finds(reporting(2, 4));
+        assert_eq!(judge(&reporting(4, 3)), None, "a new leader may extend a lease");
     }
 }
