@@ -12,10 +12,13 @@ from common import Body
 from disk import Disk
 from raft import Raft
 
+# With PYTHONUNBUFFERED set, `sys.stdout` drops the rest of a long line if a pause interrupts the write.
+OUTPUT = open(sys.stdout.fileno(), "w", closefd=False)  # noqa: SIM115
+
 
 def send(src: str, dest: str, body: Body) -> None:
-    sys.stdout.write(json.dumps({"src": src, "dest": dest, "body": body}) + "\n")
-    sys.stdout.flush()
+    OUTPUT.write(json.dumps({"src": src, "dest": dest, "body": body}) + "\n")
+    OUTPUT.flush()
 
 
 def start(init: Body) -> Raft:

@@ -89,8 +89,10 @@ impl Outcome {
         let covered = &self.coverage;
         let faults: u64 = covered.faults.values().sum();
         let took = duration::format(Duration::from_secs(self.duration_s as u64));
+        let is_early = covered.rounds == 0 && !self.findings.is_empty();
+        let early = if is_early { "; a calm run before the first round has found it" } else { "" };
         format!(
-            "{} {}, {} operations, {faults} proved faults, {took}",
+            "{} {}, {} operations, {faults} proved faults, {took}{early}",
             covered.rounds,
             if covered.rounds == 1 { "round" } else { "rounds" },
             covered.operations

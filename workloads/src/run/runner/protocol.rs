@@ -346,8 +346,8 @@ impl Running for RunningProtocol {
         }
         if unjudged_answers > 0 {
             collected.notes.push(format!(
-                "{unjudged_answers} writes count as timed out although they were acknowledged later: the final reads had \
-                 begun, or the model has a `judge` and does not set `learns_late`"
+                "{unjudged_answers} writes count as timed out although they were acknowledged later; see \
+                 docs/verdicts.md#late-answers"
             ));
         }
         collected.notes.extend(troubles);
