@@ -2,7 +2,9 @@
 
 use crate::complaint::ComplaintKind;
 use crate::network::Network;
-use cluster::virtual_time::Untrapped;
+use cluster::virtual_time::{self, Untrapped};
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc::PIPE_BUF;
 use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, Read};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -17,6 +19,8 @@ use tokio::task::coop::consume_budget;
 const LINE_BYTES_MAX: usize = 16 << 20;
 /// Read buffer size in bytes.
 const BUFFER_BYTES: usize = 1 << 16;
+/// Linux's default limit for the capacity of a pipe. Source: pipe(7).
+const WIDE_PIPE_BYTES: i32 = 1 << 20;
 /// Antithesis's SDK for Python prints this when it opens its file.
 const SDK_BANNER: &[u8] = b"Assertion output will be sent to: ";
 
@@ -42,6 +46,7 @@ struct LineReader {
     /// The start of a line whose end has not been read.
     line: Vec<u8>,
     is_too_long: bool,
+    is_pipe_wide: bool,
     is_lent: bool,
     has_ended: bool,
 }
@@ -106,9 +111,17 @@ impl Output {
         self.read_with(&mut self.lock(), take).unwrap_or(true)
     }
 
+    /// A pause cuts short a long write that waits for a full pipe, and unbuffered Python then drops the rest of the line. A
+    /// user's pipes share a quota, so this may fail, which would make a run on virtual time depend on other processes.
+    fn widen_pipe(&self) {
+        if !virtual_time::is_chosen() {
+            let _ = fcntl(&self.pipe, FcntlArg::F_SETPIPE_SZ(WIDE_PIPE_BYTES));
+        }
+    }
+
     /// The only error is an empty pipe.
     fn read_with(&self, state: &mut LineReader, take: Take<'_>) -> io::Result<bool> {
-        let LineReader { buffer, line, is_too_long, has_ended, .. } = state;
+        let LineReader { buffer, line, is_too_long, is_pipe_wide, has_ended, .. } = state;
         let length = match Untrapped(&self.pipe).read(buffer) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Err(error),
             // A pipe that fails has ended too.
@@ -118,6 +131,9 @@ impl Output {
         let mut rest = &buffer[..length];
         while !rest.is_empty() {
             rest.read_until(b'\n', line).expect("memory can be read");
+            if line.len() > PIPE_BUF && !std::mem::replace(is_pipe_wide, true) {
+                self.widen_pipe();
+            }
             if line.len() > LINE_BYTES_MAX && !std::mem::replace(is_too_long, true) {
                 let number = self.lines.load(Relaxed) + 1;
                 let text = String::from_utf8_lossy(&line[..1000]);

@@ -10,7 +10,7 @@ mod succession;
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::generator::Rate;
 use crate::report::Results;
-use crate::request::Request;
+use crate::request::{Nodes, Request};
 use crate::run::setup::rounds::{Choice, Space, set_load};
 use crash_points::CrashPoints;
 use dice::Dice;
@@ -21,7 +21,7 @@ use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
-use succession::Succession;
+use succession::{Succession, Theme};
 
 const STREAM: u64 = 0x6b69_6e64;
 /// Steps take as long as the store needs, so they are drawn only if this much time is left.
@@ -169,7 +169,15 @@ impl<'a> Planner<'a> {
         round.load.rate = self.user.load.rate.or(Rate::new(if has_load { RATE_OF_SUCCESSION } else { 0 }));
         round.clock.virtual_time |= self.has_virtual_succession();
         one_workload(round, dice);
-        let turns = Succession { dice, election: self.habits.election.as_ref() }.turns();
+        let election = self.habits.election.as_ref();
+        let theme = Theme::of_round(self.rounds.get(&Kind::Succession).copied().unwrap_or(0));
+        if let Some(nodes) =
+            theme.nodes().filter(|nodes| election.is_some() && self.space.sizes.contains(nodes))
+        {
+            round.hosts.nodes = Some(Nodes::Count(nodes));
+            dice.nodes = nodes;
+        }
+        let turns = Succession { dice, election }.turns(theme);
         round.set_turns(&turns);
     }
 

@@ -19,6 +19,49 @@ const PATIENCE: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(20)
 /// Short enough that a node meets the messages for its last process.
 pub(super) const RESTART: &str = r#"for = "10ms""#;
 
+/// The share of the turns that the theme of a round gets.
+const THEME_SHARE: f64 = 0.5;
+
+/// The move that a round mostly tries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Theme {
+    ShortReigns,
+    Rivals,
+    Stutters,
+    Comebacks,
+    Restarts,
+    LateAcknowledgements,
+    Echoes,
+}
+
+impl Theme {
+    /// Rounds take the themes in turn, so that a short search has each.
+    pub(super) fn of_round(number: u64) -> Theme {
+        const ALL: [Theme; 8] = [
+            Theme::ShortReigns,
+            Theme::Rivals,
+            Theme::Stutters,
+            Theme::Comebacks,
+            Theme::Restarts,
+            Theme::LateAcknowledgements,
+            Theme::ShortReigns,
+            Theme::Echoes,
+        ];
+        ALL[number as usize % ALL.len()]
+    }
+
+    /// The number of nodes that the move needs.
+    pub(super) fn nodes(self) -> Option<usize> {
+        match self {
+            // One voter must decide the election.
+            Theme::Rivals => Some(3),
+            // A minority must have two nodes.
+            Theme::Stutters | Theme::LateAcknowledgements => Some(5),
+            Theme::ShortReigns | Theme::Comebacks | Theme::Restarts | Theme::Echoes => None,
+        }
+    }
+}
+
 pub(super) struct Succession<'a, 'b> {
     pub(super) dice: &'a mut Dice<'b>,
     /// Without it, the store itself tells who leads.
@@ -26,19 +69,21 @@ pub(super) struct Succession<'a, 'b> {
 }
 
 impl Succession<'_, '_> {
-    pub(super) fn turns(&mut self) -> Vec<Turn> {
+    pub(super) fn turns(&mut self, theme: Theme) -> Vec<Turn> {
         let mut opening = Turn::default();
         self.await_leader(&mut opening, "all");
         opening.step(r#"request = "write", to = "new", count = "1..24", burst = true"#);
         let mut turns = vec![opening];
         let may_overlap = self.dice.may_overlap;
         let may_visit = may_overlap && self.dice.allows("message-drop");
-        // As with faults, a round has only some of the moves.
-        let [echoes, rivals, comebacks, restarts] =
-            [0.3, 0.4, 0.4, 0.4].map(|share| self.dice.choose(&[0.0, 0.0, 0.0, share]));
         let has_pairs = self.dice.nodes >= 5 && self.dice.allows("partition-minority");
-        let [stutters, late_acknowledgements] =
-            [0.3, 0.3].map(|share| if has_pairs { self.dice.choose(&[0.0, share]) } else { 0.0 });
+        // Some rounds combine their theme with another move.
+        let mut share =
+            |other: Theme| if other == theme || self.dice.chance(0.1) { THEME_SHARE } else { 0.0 };
+        let [echoes, rivals, comebacks, restarts] =
+            [Theme::Echoes, Theme::Rivals, Theme::Comebacks, Theme::Restarts].map(&mut share);
+        let [stutters, late_acknowledgements] = [Theme::Stutters, Theme::LateAcknowledgements]
+            .map(|other| if has_pairs { share(other) } else { 0.0 });
         let mut reign = 1;
         for _ in 0..TURNS {
             let special = match self.election {
