@@ -2,7 +2,7 @@
 
 use crate::report::{Conclusion, DoubtKind, Results};
 use crate::request::Request;
-use crate::run::runner::ASSERTIONS;
+use crate::run::runner::{ASSERTIONS, MOSTLY_LATE};
 use crate::run::setup::rounds::VALUE_BYTES;
 
 /// Far below the time limit of a check.
@@ -21,10 +21,13 @@ impl NoVerdict {
         let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery")
             && (results.verdict == Conclusion::Anomaly || find(DoubtKind::NotSettled).is_some());
         let malformed = malformed(results);
+        let may_be_slow = !results.is_virtual() && only_timed_out && malformed.is_none();
         let kind = match results.verdict {
             Conclusion::Valid => return None,
-            _ if is_overloaded && !results.is_virtual() && only_timed_out && malformed.is_none() => {
-                "overloaded-machine"
+            _ if may_be_slow && is_overloaded => "overloaded-machine",
+            // A store that is stuck does not answer at all.
+            _ if may_be_slow && results.notes.iter().any(|note| note.ends_with(MOSTLY_LATE)) => {
+                "overloaded-store"
             }
             Conclusion::Anomaly => return None,
             Conclusion::Unknown => {
@@ -82,6 +85,15 @@ mod tests {
                 "{kind}"
             );
         }
+    }
+
+    #[test]
+    fn store_with_mostly_late_answers_gets_a_gentler_round() {
+        let mut results = Results::default();
+        let anomalies = vec![Anomaly { kind: "no-recovery".into(), ..Anomaly::default() }];
+        results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
+        results.notes.push(format!("3360 of 4724 answers came after 500ms; {MOSTLY_LATE}"));
+        assert!(NoVerdict::of(&Request::default(), &results, false).is_some_and(|doubt| doubt.may_repeat));
     }
 
     #[test]

@@ -24,6 +24,9 @@ use serde_json::{Value, json};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
+/// The end of the note of a run in which most answers came after the deadline.
+pub(crate) const MOSTLY_LATE: &str = "raise --deadline";
+
 /// Maximum length of a quoted error, in characters.
 const CRASH_CHARS_MAX: usize = 240;
 
@@ -337,7 +340,7 @@ impl Running for RunningProtocol {
         if late_answers * 2 > requests {
             let deadline = duration::format(self.spec.deadline);
             let sentence =
-                format!("{late_answers} of {requests} answers came after {deadline}; raise --deadline");
+                format!("{late_answers} of {requests} answers came after {deadline}; {MOSTLY_LATE}");
             if late_answers * 4 > requests * 3 && !self.is_rough() {
                 collected.doubts.push(Doubt::new(DoubtKind::HardlyServed, sentence))
             } else {

@@ -26,6 +26,8 @@ use succession::{Succession, Theme};
 const STREAM: u64 = 0x6b69_6e64;
 /// Steps take as long as the store needs, so they are drawn only if this much time is left.
 const STEPS_TIME: Duration = Duration::from_secs(20);
+/// Number of mixed rounds that come early, since most bugs need no special order of events.
+const MIXED_FIRST: u64 = 6;
 /// One round of crash points in so many looks for further calls, under other settings.
 const TOUR_EVERY: u64 = 3;
 const RATE_OF_SUCCESSION: u64 = 5;
@@ -123,6 +125,7 @@ impl<'a> Planner<'a> {
     /// has had no round comes soon.
     fn weight(&self, kind: Kind) -> u32 {
         match kind {
+            Kind::Mixed if self.rounds.get(&kind).is_none_or(|rounds| *rounds < MIXED_FIRST) => 50,
             Kind::Succession if self.habits.election.is_some() => 28,
             _ if !self.rounds.contains_key(&kind) => 12,
             Kind::Mixed | Kind::Succession => 10,
