@@ -491,3 +491,32 @@ mod plant {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::Limits;
+    use crate::fake::Fake;
+    use crate::proto::etcdserverpb::PutRequest;
+
+    #[tokio::test]
+    async fn progress_waits_for_the_revision_of_sent_events() {
+        let api = Arc::new(Api::new(Fake::new(), Limits::default()));
+        let mut session = Session::new(Arc::clone(&api), stream::pending(), End::new(&api, false));
+        session.create(WatchCreateRequest { key: "k".into(), ..WatchCreateRequest::default() });
+        assert!(session.next().await.unwrap().unwrap().created);
+        // The hub has filled the outbox, but has not announced the revision yet.
+        let announced = watch::Sender::new(1);
+        session.delivered = announced.subscribe();
+        api.put(PutRequest { key: "k".into(), ..PutRequest::default() }).await.unwrap();
+        let events = session.next().await.unwrap().unwrap();
+        assert_eq!((events.events.len(), events.header.revision), (1, 2));
+
+        session.asked = Some(1);
+        session.send_progress();
+        assert!(session.ready.is_empty(), "progress at revision 1 follows an event of revision 2");
+        announced.send_replace(2);
+        let progress = session.next().await.unwrap().unwrap();
+        assert_eq!((progress.watch_id, progress.header.revision), (NO_WATCH, 2));
+    }
+}
