@@ -300,7 +300,8 @@ impl Member {
     /// Asks for a backup, unless one is under way.
     pub(super) fn back_up(&mut self) {
         if let Some(running) = self.running.as_mut().filter(|_| self.api.is_open()) {
-            running.backup.get_or_insert_with(|| Backup::begin(&self.api, &self.time));
+            let applied = running.node.state().applied().0;
+            running.backup.get_or_insert_with(|| Backup::begin(&self.api, &self.time, applied));
         }
     }
 

@@ -9,29 +9,36 @@ use std::time::Duration;
 
 pub(super) struct Backup {
     blobs: Streamed<SnapshotResponse>,
+    /// The last entry that the member had applied at the request.
+    applied: u64,
     /// Whether an image may have replaced the state since the request. That ends a backup.
     may_fail: bool,
 }
 
 impl Backup {
-    pub(super) fn begin(api: &MemberApi, time: &SimTime) -> Backup {
+    pub(super) fn begin(api: &MemberApi, time: &SimTime, applied: u64) -> Backup {
         let port = SimPort::new(api.clone(), time.clone(), Duration::MAX);
         let path = "/etcdserverpb.Maintenance/Snapshot";
         let blobs = port.read_stream(path, &SnapshotRequest {}, &[("token", &api.last_token())]);
-        Backup { blobs, may_fail: false }
+        Backup { blobs, applied, may_fail: false }
     }
 
     /// `None` until the backup has ended. Then, unless it had a reason to fail, its last entry and the digest of its state.
     ///
     /// # Panics
-    /// If it fails without a reason, or cannot be restored.
+    /// If it fails without a reason, cannot be restored, or is older than the request.
     pub(super) fn poll(&mut self, has_new_image: bool) -> Option<Option<(u64, StateDigest)>> {
         self.may_fail |= has_new_image;
         let Poll::Ready(read) = self.blobs.as_mut().poll(&mut Context::from_waker(Waker::noop())) else {
             return None;
         };
         Some(match read.and_then(|(blobs, end)| end.map(|()| blobs)) {
-            Ok(blobs) => Some(restore(&blobs)),
+            Ok(blobs) => {
+                let (index, digest) = restore(&blobs);
+                // An empty backup would else pass for the state before the first entry.
+                assert!(index >= self.applied, "a backup after entry {} ends at entry {index}", self.applied);
+                Some((index, digest))
+            }
             // The workload `api` enables authentication.
             Err(error) if error.denial().is_some() => None,
             Err(_) if self.may_fail => None,
