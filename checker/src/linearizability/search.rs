@@ -12,6 +12,8 @@
 //! oldest. A configuration is dropped if another one reaches the same with fewer indeterminate operations. An operation
 //! waits for open operations with an earlier place, if responses tell the places.
 
+mod guide;
+
 use super::SequentialSpec;
 use super::backtrack::{Backtrack, Moment};
 use super::call::Call;
@@ -19,6 +21,7 @@ use super::frontier::{Bit, Frontier, Layout};
 use super::table::{Class, Problem, SEVERAL, StateId, Table, Transitions};
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
+use guide::{Guide, RankedWrite};
 
 /// Width of the frontier where nothing has failed.
 pub(crate) const WIDTH_FIRST: usize = 8;
@@ -185,6 +188,8 @@ struct OpenCalls {
     writes: Vec<OpenCall>,
     reads: Vec<OpenCall>,
     infos: Vec<IndeterminateClass>,
+    /// Writes of the guessed order, sorted by rank.
+    ranked: Vec<RankedWrite>,
 }
 
 struct Search<'a> {
@@ -195,6 +200,7 @@ struct Search<'a> {
     events: Vec<Boundary>,
     width: usize,
     backtrack: Backtrack<OpenCalls>,
+    guide: Guide,
     steps: u32,
     taken: usize,
     /// Buffer for the configuration under construction.
@@ -220,6 +226,7 @@ impl<'a> Search<'a> {
         let row = vec![0; layout.stride()];
         Search {
             budget,
+            guide: Guide::new(problem),
             transitions: Transitions::new(problem),
             layout,
             bits,
@@ -284,9 +291,15 @@ impl<'a> Search<'a> {
             if self.width > WIDTH_FIRST && self.width < usize::MAX && self.transitions.problem().is_opaque() {
                 self.add_eager(&window, &frontier, event, &mut open);
             }
-            let complete = match self.advance(&window, &frontier, returns, &mut open, &mut spare) {
-                Ok(complete) => complete,
-                Err(stop) => return Err(End::Stopped { stop, done }),
+            let is_guided = self.backtrack.is_narrow() && self.guide.is_trusted(done);
+            if is_guided {
+                self.follow_guess(&window, &frontier, (event, returns), &mut spare);
+            }
+            let complete = if is_guided && !spare.is_empty() {
+                false
+            } else {
+                self.advance(&window, &frontier, returns, &mut open, &mut spare)
+                    .map_err(|stop| End::Stopped { stop, done })?
             };
             if !complete && self.backtrack.wants(done) {
                 let (window, frontier) = (window.clone(), frontier.clone());
@@ -295,9 +308,13 @@ impl<'a> Search<'a> {
             if !spare.is_empty() {
                 std::mem::swap(&mut frontier, &mut spare);
                 window.close(returns);
+                self.guide.close(&mut window, returns);
                 event += 1;
                 done += 1;
                 continue;
+            }
+            if is_guided {
+                self.guide.count_failure();
             }
             // The frontier died. If nothing was dropped, there is no order.
             let Some(back) = self.backtrack.back_from(done) else {
@@ -318,6 +335,7 @@ impl<'a> Search<'a> {
     fn open(&mut self, window: &mut OpenCalls, call: usize) {
         let problem = self.transitions.problem();
         let (bit, class) = (self.bits[call], problem.class(call));
+        self.guide.open(window, call, bit);
         match problem.returned(call) {
             None => match window.infos.iter_mut().find(|infos| infos.class == class) {
                 Some(infos) => infos.bits.push(bit),

@@ -101,6 +101,15 @@ pub(crate) trait Problem {
         _next: &mut dyn Iterator<Item = usize>,
     ) {
     }
+    /// Calls that write, in the order that the search tries first.
+    fn guessed_order(&self) -> &[usize] {
+        &[]
+    }
+    /// Announces batches of steps: the first in `state`, and each other in the state after the first step of the previous batch.
+    /// Returns the states of the batches that were fetched.
+    fn walk(&mut self, _state: StateId, _batches: Vec<Vec<Class>>) -> Vec<StateId> {
+        Vec::new()
+    }
     fn states(&self) -> usize;
     /// Drops all states except the given ones, which get new numbers.
     fn keep_only(&mut self, kept: &mut [StateId]);

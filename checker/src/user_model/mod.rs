@@ -3,6 +3,7 @@
 mod check;
 mod difference;
 mod explain;
+mod guess;
 mod judge;
 mod order;
 mod session;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::explain::explain;
+use super::guess;
 use super::session::{Failure, Session};
 use super::shown::plain;
 use super::steps::{Explored, Steps};
@@ -133,8 +134,9 @@ fn decide(
 ) -> Result<Verdict, Failure> {
     let (mut steps, calls) = Steps::load(session, context.history, &part.name.to_string(), &part.operations)?;
     let early = until.map(|until| cut_at(&calls, until));
-    let found =
-        steps.search(&steps.initial.clone(), early.as_ref().unwrap_or(&calls), WIDTH_FIRST, budget)?;
+    let judged = early.as_ref().unwrap_or(&calls);
+    let guess = guess::order(context.history, judged, |class| !steps.is_read_only(class));
+    let found = steps.search_with_guess(&steps.initial.clone(), judged, &guess, WIDTH_FIRST, budget)?;
     steps.repeat(matches!(found, Explored::DeadEnd(..)), context.budget)?;
     let name = if part.name.is_null() || part.name == "" { String::new() } else { plain(&part.name) };
     Ok(match found {

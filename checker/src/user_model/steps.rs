@@ -40,10 +40,12 @@ struct Initial {
     states: Vec<Box<RawValue>>,
 }
 
+/// The next states for each operation of a batch. Go writes an empty list as null.
+type Successors = Vec<Option<Vec<Box<RawValue>>>>;
+
 #[derive(Deserialize)]
-struct Successors {
-    /// Go writes an empty list as null.
-    next: Vec<Option<Vec<Box<RawValue>>>>,
+struct Answer<T> {
+    next: T,
 }
 
 struct CallKind {
@@ -115,14 +117,34 @@ impl<'a> Steps<'a> {
         width: usize,
         budget: &Budget,
     ) -> Result<Explored, Failure> {
+        self.search_with_guess(starts, calls, &[], width, budget)
+    }
+
+    /// Like [`Steps::search`], but first tries the writes in the order of the indices in `guess`.
+    pub(super) fn search_with_guess(
+        &mut self,
+        starts: &[Start],
+        calls: &[Call<Class>],
+        guess: &[usize],
+        width: usize,
+        budget: &Budget,
+    ) -> Result<Explored, Failure> {
         let place = |id: &OpId| calls.binary_search_by_key(id, |call| call.id).ok();
         let numbered = |(state, used): &Start| Configuration {
             state: self.states.number(Rc::clone(state)),
             used: used.iter().filter_map(place).collect(),
         };
         let starts: Vec<Configuration> = starts.iter().map(numbered).collect();
-        let mut problem =
-            Searched { steps: self, calls, budget, expected: Vec::new(), fetched: 0, done: 0, end: None };
+        let mut problem = Searched {
+            steps: self,
+            calls,
+            guess,
+            budget,
+            expected: Vec::new(),
+            fetched: 0,
+            done: 0,
+            end: None,
+        };
         let found = explore(&mut problem, &starts, budget, width);
         if let Some(end) = problem.end {
             return end;
@@ -166,10 +188,48 @@ impl<'a> Steps<'a> {
     fn ask(&mut self, state: StateId, classes: &[Class]) -> Result<Vec<Option<StateId>>, Failure> {
         let request =
             format!(r#"{{"type":"step","state":{},"operations":{classes:?}}}"#, self.states.get(state));
-        let Successors { next } = self.session.ask(&request).map_err(|why| {
-            let listed: Vec<&str> = classes.iter().map(|class| &**self.texts.get(*class)).collect();
-            Failure(format!("{why}; the operations were {}", quoted(&listed.join(", "))))
-        })?;
+        let Answer { next } = self.session.ask(&request).map_err(|why| self.with_operations(why, classes))?;
+        self.number_states(state, classes, next)
+    }
+
+    /// Asks for the batches of a walk, and returns the states of those that the model has answered.
+    fn walk(&mut self, mut state: StateId, batches: Vec<Vec<Class>>) -> Result<Vec<StateId>, Failure> {
+        let request =
+            format!(r#"{{"type":"walk","state":{},"operations":{batches:?}}}"#, self.states.get(state));
+        let Answer::<Vec<Successors>> { next } =
+            self.session.ask(&request).map_err(|why| self.with_operations(why, &batches.concat()))?;
+        let mut states = Vec::new();
+        for (classes, next) in batches.into_iter().zip(next) {
+            let results = self.number_states(state, &classes, next)?;
+            self.remember(state, classes, &results);
+            states.push(state);
+            let Some(after) = results[0].filter(|after| after & SEVERAL == 0) else { break };
+            state = after;
+        }
+        Ok(states)
+    }
+
+    fn remember(&mut self, state: StateId, classes: Vec<Class>, results: &[Option<StateId>]) {
+        for (class, next) in classes.iter().zip(results) {
+            self.session.steps += 1;
+            self.session.refused += usize::from(next.is_none());
+            self.known.insert((state, *class), *next);
+        }
+        self.batches.push((state, classes));
+    }
+
+    fn with_operations(&self, why: Failure, classes: &[Class]) -> Failure {
+        let listed: Vec<&str> = classes.iter().map(|class| &**self.texts.get(*class)).collect();
+        Failure(format!("{why}; the operations were {}", quoted(&listed.join(", "))))
+    }
+
+    /// Checks the answer to a batch, and replaces its states by their numbers.
+    fn number_states(
+        &mut self,
+        state: StateId,
+        classes: &[Class],
+        next: Successors,
+    ) -> Result<Vec<Option<StateId>>, Failure> {
         if next.len() != classes.len() {
             let sentence = format!("the model answered {} of {} steps", next.len(), classes.len());
             return Err(self.wrong_step(&sentence, state, classes[0]));
@@ -221,6 +281,7 @@ impl<'a> Steps<'a> {
 struct Searched<'s, 'a> {
     steps: &'s mut Steps<'a>,
     calls: &'s [Call<Class>],
+    guess: &'s [usize],
     budget: &'s Budget,
     expected: Vec<Class>,
     /// Number of batches since the last return.
@@ -247,13 +308,21 @@ impl Searched<'_, '_> {
         }
         classes.sort_unstable();
         classes.dedup();
-        for (class, next) in classes.iter().zip(steps.ask(state, &classes)?) {
-            steps.session.steps += 1;
-            steps.session.refused += usize::from(next.is_none());
-            steps.known.insert((state, *class), next);
-        }
-        steps.batches.push((state, classes));
+        let results = steps.ask(state, &classes)?;
+        steps.remember(state, classes, &results);
         Ok(())
+    }
+
+    /// Asks the model, unless the search must end.
+    fn attempt<T>(&mut self, ask: impl FnOnce(&mut Self) -> Result<T, Failure>) -> Option<T> {
+        if self.end.is_some() {
+            return None;
+        }
+        if let Err(stop) = self.budget.go_on() {
+            self.end = Some(Ok(Explored::Stopped(stop, self.done)));
+            return None;
+        }
+        ask(self).map_err(|failure| self.end = Some(Err(failure))).ok()
     }
 }
 
@@ -295,13 +364,21 @@ impl Problem for Searched<'_, '_> {
     }
 
     fn step(&mut self, state: StateId, class: Class) -> Option<StateId> {
-        if self.end.is_none() && !self.steps.known.contains_key(&(state, class)) {
-            self.end = match self.budget.go_on() {
-                Ok(()) => self.fetch(state, class).err().map(Err),
-                Err(stop) => Some(Ok(Explored::Stopped(stop, self.done))),
-            };
+        if !self.steps.known.contains_key(&(state, class)) {
+            self.attempt(|this| this.fetch(state, class));
         }
         *self.steps.known.get(&(state, class)).filter(|_| self.end.is_none())?
+    }
+
+    fn guessed_order(&self) -> &[usize] {
+        self.guess
+    }
+
+    fn walk(&mut self, state: StateId, batches: Vec<Vec<Class>>) -> Vec<StateId> {
+        if !self.steps.session.can("walk") || self.steps.states.get(state).len() > SMALL_STATE {
+            return Vec::new();
+        }
+        self.attempt(|this| this.steps.walk(state, batches)).unwrap_or_default()
     }
 
     fn is_opaque(&self) -> bool {
