@@ -240,7 +240,7 @@ fn kv(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
 }
 
 fn append_checks(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
-    let result = isolation::lists(context, &decode::lists(context.history)?);
+    let result = isolation::lists(context, &decode::lists(context.history, context.options.threads)?);
     let mut strict = Vec::new();
     if context.options.engine == Engine::Stateright && context.history.header().clock != CLOCK_SESSIONS {
         let decoded: Decoded<ListTxn> = sound(decode::append(context.history))?;

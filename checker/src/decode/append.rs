@@ -2,20 +2,26 @@
 
 use std::borrow::Cow;
 use std::fmt::Display;
+use std::panic::resume_unwind;
 use std::sync::Arc;
+use std::thread;
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
+use super::known_list::KnownList;
 use super::{Decoded, Typed, decode_each, decode_into, unknown, wrong};
 use crate::history::codes::Codes;
 use crate::history::event::CLOCK_SESSIONS;
 use crate::history::lint::{Problem, ProblemKind};
-use crate::history::text::{natural_numbers, parts as parts_of, string, triple};
+use crate::history::text::{parts as parts_of, string, triple};
 use crate::history::{History, Json, Operation};
 use crate::isolation::txns::Lists;
 use crate::linearizability::Call;
 use crate::spec::append::{ListStep, ListTxn};
+
+/// Number of operations that pay for another thread.
+const OPERATIONS_PER_THREAD: usize = 2000;
 
 /// Decodes a history of the `append` workload.
 pub fn append(history: &History) -> Decoded<ListTxn> {
@@ -26,20 +32,37 @@ pub fn append(history: &History) -> Decoded<ListTxn> {
 ///
 /// # Errors
 /// The values that do not fit the workload.
-pub(crate) fn lists(history: &History) -> Result<Lists, Vec<Problem>> {
-    let mut lists = Lists::default();
-    lists.sessions_only = history.header().clock == CLOCK_SESSIONS;
-    let add = |call: Call<ListTxn>| lists.add(&call, history.operation(call.id).process);
-    let Decoded { failed, problems, .. } = decode_into(history, typed_txn(history), add);
+pub(crate) fn lists(history: &History, threads: usize) -> Result<Lists, Vec<Problem>> {
+    let decode = |operations: &[Operation]| {
+        let mut lists = Lists::default();
+        let add = |call: Call<ListTxn>| lists.add(&call, history.operation(call.id).process);
+        let Decoded { failed, problems, .. } = decode_into(operations, typed_txn(history), add);
+        (lists, failed, problems)
+    };
+    let share = history.operations().len().div_ceil(threads.max(1)).max(OPERATIONS_PER_THREAD);
+    let mut shares = history.operations().chunks(share);
+    let first = shares.next().unwrap_or_default();
+    let (mut lists, failed, problems) = thread::scope(|scope| {
+        let others: Vec<_> = shares.map(|operations| scope.spawn(|| decode(operations))).collect();
+        let mut all = decode(first);
+        for other in others {
+            let (lists, failed, problems) = other.join().unwrap_or_else(|panic| resume_unwind(panic));
+            all.0.extend(&lists);
+            all.1.extend(failed);
+            all.2.extend(problems);
+        }
+        all
+    });
     if !problems.is_empty() {
         return Err(problems);
     }
+    lists.sessions_only = history.header().clock == CLOCK_SESSIONS;
     failed.iter().for_each(|call| lists.add_failed(call));
     Ok(lists)
 }
 
 fn typed_txn(history: &History) -> impl FnMut(&Operation) -> Result<Typed<ListTxn>, ProblemKind> {
-    let mut keys: FxHashMap<String, Arc<str>> = FxHashMap::default();
+    let mut keys: FxHashMap<Arc<str>, KnownList> = FxHashMap::default();
     move |operation| {
         if operation.f != "txn" {
             return Err(unknown(operation));
@@ -80,7 +103,7 @@ fn typed_step(
     operation: &Operation,
     asked: StepText<'_>,
     answered: Option<StepText<'_>>,
-    keys: &mut FxHashMap<String, Arc<str>>,
+    keys: &mut FxHashMap<Arc<str>, KnownList>,
     codes: &Codes,
 ) -> Result<ListStep, ProblemKind> {
     let (name, key, argument) = text_parts(operation, asked)?;
@@ -94,10 +117,11 @@ fn typed_step(
         }
         None => None,
     };
-    let key = match keys.get(&*key) {
-        Some(interned) => interned.clone(),
-        None => keys.entry(key.to_string()).or_insert_with(|| Arc::from(&*key)).clone(),
+    let known = match keys.get_mut(&*key) {
+        Some(known) => known,
+        None => keys.entry(Arc::from(&*key)).or_insert_with_key(|key| KnownList::new(key.clone())),
     };
+    let key = known.key.clone();
     match &*name {
         "append" => {
             let element = codes.number_of_text(argument);
@@ -106,9 +130,10 @@ fn typed_step(
             }
             Ok(ListStep::Append { key, element })
         }
-        "r" => {
-            Ok(ListStep::Read { key, found: answer.map(|list| found(operation, list, codes)).transpose()? })
-        }
+        "r" => Ok(ListStep::Read {
+            key,
+            found: answer.map(|list| found(operation, list, known, codes)).transpose()?,
+        }),
         _ => Err(wrong(operation, format!("no step is called `{name}`"))),
     }
 }
@@ -125,12 +150,17 @@ fn no_step(operation: &Operation, step: impl Display) -> ProblemKind {
     wrong(operation, format!("a step is [name, key, argument], not {step}"))
 }
 
-fn found(operation: &Operation, list: &str, codes: &Codes) -> Result<Vec<i64>, ProblemKind> {
+fn found(
+    operation: &Operation,
+    list: &str,
+    known: &mut KnownList,
+    codes: &Codes,
+) -> Result<Vec<i64>, ProblemKind> {
     // An absent list is empty.
     if list == "null" {
         return Ok(Vec::new());
     }
-    if let Some(numbers) = natural_numbers(list) {
+    if let Some(numbers) = known.parse(list) {
         return Ok(numbers);
     }
     let elements =

@@ -5,6 +5,7 @@ pub(crate) mod bank;
 mod conditional;
 mod counter;
 pub(crate) mod kafka;
+mod known_list;
 mod kv;
 pub(crate) mod lock;
 mod objects;
@@ -81,19 +82,19 @@ fn decode_each<Op>(
     typed: impl FnMut(&Operation) -> Result<Typed<Op>, ProblemKind>,
 ) -> Decoded<Op> {
     let mut calls = Vec::new();
-    let decoded = decode_into(history, typed, |call| calls.push(call));
+    let decoded = decode_into(history.operations(), typed, |call| calls.push(call));
     Decoded { calls, ..decoded }
 }
 
-/// Decodes all operations of a history. `take` gets those that took effect or may have, instead of the result.
+/// Decodes operations. `take` gets those that took effect or may have, instead of the result.
 fn decode_into<Op>(
-    history: &History,
+    operations: &[Operation],
     mut typed: impl FnMut(&Operation) -> Result<Typed<Op>, ProblemKind>,
     mut take: impl FnMut(Call<Op>),
 ) -> Decoded<Op> {
     let mut decoded =
         Decoded { calls: Vec::new(), serializable: Vec::new(), failed: Vec::new(), problems: Vec::new() };
-    for operation in history.operations() {
+    for operation in operations {
         if let Some(rev) = operation.rev().filter(|rev| !REVISIONS.contains(rev)) {
             let kind = wrong(operation, format!("{rev} is no revision"));
             decoded.problems.push(Problem { line: None, kind });

@@ -4,6 +4,8 @@
 
 use std::borrow::Cow;
 
+use memchr::{memchr, memchr2, memchr3};
+
 pub(super) const NULL: &str = "null";
 
 /// Iterates over the elements of an array, as text.
@@ -22,32 +24,6 @@ pub(crate) fn parts(text: &str) -> Option<Parts<'_>> {
 #[inline]
 fn after(text: &str, first: u8) -> Option<&str> {
     if text.as_bytes().first() == Some(&first) { text.get(1..) } else { None }
-}
-
-/// Returns the elements of an array that holds only natural numbers, without spaces; `None` for another value.
-pub(crate) fn natural_numbers(text: &str) -> Option<Vec<i64>> {
-    const DIGITS_MAX: usize = 18;
-    let [b'[', elements @ .., b']'] = text.as_bytes() else { return None };
-    if elements.is_empty() {
-        return Some(Vec::new());
-    }
-    let mut numbers = Vec::with_capacity(1 + elements.iter().filter(|byte| **byte == b',').count());
-    let (mut number, mut digits) = (0, 0);
-    for byte in elements {
-        match byte {
-            b'0'..=b'9' if digits < DIGITS_MAX => {
-                number = number * 10 + i64::from(byte - b'0');
-                digits += 1;
-            }
-            b',' if digits > 0 => {
-                numbers.push(number);
-                (number, digits) = (0, 0);
-            }
-            _ => return None,
-        }
-    }
-    numbers.push(number);
-    (digits > 0).then_some(numbers)
 }
 
 /// Returns the three elements of an array; `None` if the value is not an array of three.
@@ -82,7 +58,7 @@ pub(crate) fn fields(text: &str) -> Option<impl Iterator<Item = (&str, &str)>> {
 pub(crate) fn string(text: &str) -> Option<Cow<'_, str>> {
     let [b'"', .., b'"'] = text.as_bytes() else { return None };
     let quoted = text.get(1..text.len() - 1)?;
-    if find(quoted.as_bytes(), |byte| byte == b'\\').is_some() {
+    if find_quote_or_escape(quoted.as_bytes()).is_some() {
         serde_json::from_str(text).ok().map(Cow::Owned)
     } else {
         Some(quoted.into())
@@ -144,6 +120,14 @@ fn length(bytes: &[u8]) -> usize {
 
 /// Returns the length of the array or object at the start of `bytes`.
 fn nested_length(bytes: &[u8]) -> usize {
+    // Most long arrays hold only numbers.
+    if bytes[0] == b'['
+        && bytes.get(1).is_some_and(u8::is_ascii_digit)
+        && let Some(end) = memchr(b']', bytes)
+        && memchr3(b'"', b'[', b'{', &bytes[1..end]).is_none()
+    {
+        return end + 1;
+    }
     let (mut at, mut depth) = (1, 1_usize);
     // `[` and `{`, like `]` and `}`, differ only in one bit.
     while let Some(found) = find(&bytes[at..], |byte| byte == b'"' || matches!(byte | 0x20, b'{' | b'}')) {
@@ -166,8 +150,7 @@ fn nested_length(bytes: &[u8]) -> usize {
 #[inline]
 fn string_length(bytes: &[u8]) -> usize {
     let mut at = 1;
-    while let Some(found) = bytes.get(at..).and_then(|rest| find(rest, |byte| byte == b'"' || byte == b'\\'))
-    {
+    while let Some(found) = bytes.get(at..).and_then(find_quote_or_escape) {
         at += found;
         if bytes[at] == b'"' {
             return at + 1;
@@ -176,6 +159,17 @@ fn string_length(bytes: &[u8]) -> usize {
         at += 2;
     }
     bytes.len()
+}
+
+#[inline]
+fn find_quote_or_escape(bytes: &[u8]) -> Option<usize> {
+    /// Most strings are names and keys, which end before a vector search pays off.
+    const SHORT_BYTES: usize = 12;
+    let (start, rest) = bytes.split_at(bytes.len().min(SHORT_BYTES));
+    match start.iter().position(|byte| matches!(byte, b'"' | b'\\')) {
+        None if !rest.is_empty() => memchr2(b'"', b'\\', rest).map(|at| SHORT_BYTES + at),
+        found => found,
+    }
 }
 
 #[cfg(test)]
@@ -216,16 +210,6 @@ mod tests {
         assert_eq!(triples("[]"), Some(vec![]));
         for other in ["[1]", "[[1,2]]", "[[1,2,3,4]]", "{}", "[[1,2,3],4]", "[[1,2,3"] {
             assert_eq!(triples(other), None, "{other}");
-        }
-    }
-
-    #[test]
-    fn natural_numbers_are_read_at_once() {
-        assert_eq!(natural_numbers("[]"), Some(vec![]));
-        assert_eq!(natural_numbers("[7]"), Some(vec![7]));
-        assert_eq!(natural_numbers("[0,12,999999999999999999]"), Some(vec![0, 12, 999_999_999_999_999_999]));
-        for other in ["7", "[-1]", "[1.5]", "[1, 2]", "[1,[2]]", "[\"1\"]", "[1000000000000000000]", "[1,]"] {
-            assert_eq!(natural_numbers(other), None, "{other}");
         }
     }
 

@@ -209,6 +209,24 @@ impl Lists {
         }
     }
 
+    /// Adds the transactions of `later`, which were invoked after all of these.
+    pub(crate) fn extend(&mut self, later: &Lists) {
+        let keys: Vec<Key> = later.txns.keys.iter().map(|name| self.txns.key(name)).collect();
+        let offset = self.elements.len();
+        self.elements.extend_from_slice(&later.elements);
+        for txn in later.txns.all() {
+            self.txns.begin(*later.txns.span(txn));
+            for mut step in later.txns.steps(txn).iter().copied() {
+                let (ListAccess::Append { key, .. } | ListAccess::Read { key, .. }) = &mut step;
+                *key = keys[*key as usize];
+                if let ListAccess::Read { from, .. } = &mut step {
+                    *from = number(offset + *from as usize);
+                }
+                self.txns.step(step);
+            }
+        }
+    }
+
     pub(crate) fn add_failed(&mut self, call: &Call<ListTxn>) {
         for step in &call.op.0 {
             if let ListStep::Append { key, element } = step {

@@ -7,12 +7,12 @@ use std::path::Path;
 
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Header, History, Reader};
-use super::ahead::{BatchSender, ahead};
 use super::dialect::Dialect;
 use super::elements::Notation;
 use super::events::EventReader;
 use super::line::Line;
 use super::mapping::Mapping;
+use super::pipeline::pipeline;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
 use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, unused, verbatim};
@@ -20,8 +20,6 @@ use crate::budget::{Budget, Stop};
 use crate::text_file::plain_text;
 
 const BUFFER_BYTES: usize = 1 << 18;
-/// Size of a file for which a second thread pays off.
-const LARGE_BYTES: u64 = 1 << 20;
 /// Number of bytes from which a mapping is proposed.
 const HEAD_BYTES: u64 = 1 << 15;
 const STDIN: &str = "-";
@@ -107,12 +105,7 @@ impl Mapping {
             return read_once(open(path, budget)?, path, self);
         }
         // Nearly all files have their events in order, so first try without keeping them in memory for sorting.
-        let read = if file.is_ok_and(|file| file.len() >= LARGE_BYTES) {
-            read_ahead(path, budget, self)
-        } else {
-            read_text(open(path, budget)?, path, Lines::AsTheyStand, self)
-        };
-        match read {
+        match read_text(open(path, budget)?, path, Lines::AsTheyStand, self) {
             Ok(Some(read)) => Ok(read),
             Ok(None) => read_once(open(path, budget)?, path, self),
             Err(error) => Err(match open(path, budget).and_then(|mut input| head(&mut input, path)) {
@@ -312,29 +305,6 @@ fn notation(form: Form) -> Notation {
     if form == Form::Json { Notation::Json } else { Notation::Edn }
 }
 
-/// Reads a history like [`read_text`] with [`Lines::AsTheyStand`]. Events of other tools, whose parsing takes most of the
-/// time, are parsed on another thread.
-fn read_ahead(path: &Path, budget: &Budget, mapping: &Mapping) -> Result<Option<(Form, History)>, ReadError> {
-    let (form, _) = text(open(path, budget)?, path, mapping)?;
-    if !matches!(form, Form::Edn | Form::Json) {
-        return read_text(open(path, budget)?, path, Lines::AsTheyStand, mapping);
-    }
-    let mut dialect = Dialect::default();
-    let parse = |sender: &mut BatchSender<(u64, Line), ReadError>| {
-        let mut events =
-            EventReader::new(text(open(path, budget)?, path, mapping)?.1, path, notation(form), mapping);
-        while let Some(line) = events.next()? {
-            if !sender.send(line) {
-                break;
-            }
-        }
-        dialect = events.into_dialect();
-        Ok(())
-    };
-    let history = ahead(parse, |lines| jepsen::as_it_stands(|| lines.next(), path, mapping))?;
-    history.map(|history| Ok((form, jepsen::with_notes(history, &dialect, path, mapping)?))).transpose()
-}
-
 /// Reads a history; `None` if its lines are not in order although `lines` assumes that.
 fn read_text(
     input: impl Read,
@@ -359,7 +329,9 @@ fn read_text(
         Form::Edn | Form::Json => {
             let mut events = EventReader::new(input, path, notation(form), mapping);
             let history = match lines {
-                Lines::AsTheyStand => jepsen::as_it_stands(|| events.next(), path, mapping)?,
+                Lines::AsTheyStand => {
+                    pipeline(|| events.next(), |lines| jepsen::as_it_stands(|| lines.next(), path, mapping))?
+                }
                 Lines::InAnyOrder => Some(jepsen::in_order(|| events.next(), path, mapping)?),
             };
             history

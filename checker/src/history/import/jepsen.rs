@@ -29,7 +29,7 @@ use super::hints::Hints;
 use super::line::{Client, Line, tells_more};
 use super::mapping::Mapping;
 use super::names::Names;
-use super::normalize::{normalize, take_key};
+use super::normalize::{normalize, normalize_txn, take_key};
 use super::order::{self, OrderCheck, Sorted};
 use super::time::{Clock, NS_PER_S};
 use super::unnamed::AnonymousCalls;
@@ -155,6 +155,8 @@ struct JepsenReader {
     unused: UnusedArguments,
     /// The answer to the last `acquire` of each process and lock.
     tokens: FxHashMap<(u64, Option<String>), String>,
+    /// For each operation, whether it was converted at its completion.
+    is_normal: Vec<bool>,
 }
 
 impl JepsenReader {
@@ -176,6 +178,7 @@ impl JepsenReader {
             offsets: results::Offsets::default(),
             columns: Columns::default(),
             tokens: FxHashMap::default(),
+            is_normal: Vec::new(),
             versions: CallParts::new(&mapping.versions),
             unused: UnusedArguments::new(mapping),
         }
@@ -289,6 +292,7 @@ impl JepsenReader {
         let end = match kind {
             Kind::Invoke => {
                 self.seen.invocation(f, &value);
+                self.is_normal.push(false);
                 let (f, key) = (f.to_owned(), key.map(str::to_owned));
                 self.builder.invoke(number, Invocation { at, client: p, node: None, f, key, value });
                 return Ok(());
@@ -300,7 +304,12 @@ impl JepsenReader {
             Kind::Fail => End::Fail(error()),
             Kind::Info => End::Info(error()),
         };
+        let is_txn = f == "txn" && another.is_none() && !self.mapping.is_verbatim;
         let id = self.builder.complete(number, at, p, end);
+        // Its text is still in the processor's cache, and the parser keeps another core busy.
+        if let Some(id) = id.filter(|_| is_txn) {
+            self.is_normal[id.index()] = normalize_txn(&mut self.builder.operations_mut()[id.index()]);
+        }
         if let (Some(id), Some((f, key))) = (id, another) {
             self.builder.compare_call(number, p, id, &f, key.as_deref());
         }
@@ -388,8 +397,10 @@ impl JepsenReader {
         let spec = Spec::named(guess.workload);
         let unused_value = unused::value(self.builder.operations(), spec, &self.mapping);
         self.builder.origin_mut().unjudged.extend(unused_value);
-        for operation in self.builder.operations_mut() {
-            normalize(operation, spec);
+        for (operation, is_normal) in self.builder.operations_mut().iter_mut().zip(self.is_normal) {
+            if !is_normal {
+                normalize(operation, spec);
+            }
         }
         results::settle(self.builder.operations_mut(), spec);
         guess.workload.clone_into(&mut self.builder.header_mut().scenario);

@@ -2,7 +2,6 @@
 //!
 //! [`mod@file`] detects the format of a file and reads it. All guessing about a file happens here. The result is a plain
 //! [`History`](super::History), whose [`Origin`](super::Origin) lists what was assumed.
-mod ahead;
 mod answers;
 mod arguments;
 mod bad_line;
@@ -36,12 +35,14 @@ mod names;
 mod nemesis;
 mod normalize;
 mod number;
+mod number_list;
 mod objects;
 mod order;
 mod outcome;
 mod output;
 mod parse;
 mod picked;
+mod pipeline;
 pub mod porcupine;
 mod printed;
 mod proposal;

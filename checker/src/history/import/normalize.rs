@@ -15,14 +15,7 @@ const ONLY_REGISTER: &str = "r";
 const ONLY_LIST: &str = "list";
 
 pub(super) fn normalize(operation: &mut Operation, spec: Spec) {
-    if let Some(txn) = name_keys(&operation.value) {
-        operation.value = txn;
-        if let Outcome::Ok { value, .. } = &mut operation.outcome
-            && let Some(answer) = name_keys(value)
-        {
-            *value = answer;
-        }
-        operation.f = "txn".to_owned();
+    if normalize_txn(operation) {
         return;
     }
     let name = match (spec, operation.f.as_str()) {
@@ -46,6 +39,19 @@ pub(super) fn normalize(operation: &mut Operation, spec: Spec) {
         Spec::Append => make_txn(operation),
         _ => {}
     }
+}
+
+/// Converts an operation whose value is a transaction, which needs no workload. Returns whether it is one.
+pub(super) fn normalize_txn(operation: &mut Operation) -> bool {
+    let Some(txn) = name_keys(&operation.value) else { return false };
+    operation.value = txn;
+    if let Outcome::Ok { value, .. } = &mut operation.outcome
+        && let Some(answer) = name_keys(value)
+    {
+        *value = answer;
+    }
+    "txn".clone_into(&mut operation.f);
+    true
 }
 
 /// Converts an operation on a list to a transaction with one step.
@@ -273,10 +279,10 @@ impl<'a> Arguments<'a> {
 
 /// Converts the keys of a transaction's steps to text, and shortens the step names. `None` for another value.
 fn name_keys(value: &Json) -> Option<Json> {
-    /// Enough for the quotes around the keys of most transactions.
-    const MORE_BYTES: usize = 16;
     let steps = steps(value)?;
-    let mut text = String::with_capacity(value.text_length() + MORE_BYTES);
+    // Usually the exact length, so that the text is allocated only once.
+    let unquoted = steps.iter().filter(|[_, key, _]| JsonKind::of(key) != JsonKind::String).count();
+    let mut text = String::with_capacity(value.text_length() + 2 * unquoted);
     for [name, key, argument] in steps {
         text.push(if text.is_empty() { '[' } else { ',' });
         let name = match name {
@@ -325,7 +331,7 @@ pub(super) fn steps(value: &Json) -> Option<Vec<[&str; 3]>> {
 /// Returns the name of a step in lower case and without spaces, in quotes.
 fn step_name(name: &str) -> Option<&'static str> {
     const NAMES: [&str; 5] = ["\"append\"", "\"r\"", "\"w\"", "\"read\"", "\"write\""];
-    let known = |name: &str| NAMES.into_iter().find(|known| *known == name);
+    let known = |name: &str| NAMES.iter().copied().find(|known| *known == name);
     known(name).or_else(|| match string(name)?.trim().to_ascii_lowercase().as_str() {
         "get" => Some("\"r\""),
         "put" | "set" => Some("\"w\""),

@@ -71,6 +71,13 @@ impl Output {
         }
     }
 
+    /// Adds eight bytes, the lowest first.
+    #[inline]
+    pub(super) fn push_word(&mut self, word: u64) {
+        self.push_all(&word.to_le_bytes());
+    }
+
+    #[inline]
     pub(super) fn push_all(&mut self, bytes: &[u8]) {
         let end = self.length + bytes.len();
         if end > self.buffer.len() {

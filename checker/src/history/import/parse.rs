@@ -14,8 +14,8 @@ use serde::Serialize;
 
 use super::super::text::{fields, find, plain};
 use super::elements::{ElementError, Notation};
-use super::number;
 use super::output::Output;
+use super::{number, number_list};
 
 /// Maximum nesting depth; deeper values would overflow the stack.
 const DEPTH_MAX: usize = 64;
@@ -175,7 +175,8 @@ impl<'a> Parser<'a> {
     pub(super) fn list(&mut self, end: u8, depth: usize) -> Result<(), ElementError> {
         self.at += 1;
         self.text.push(b'[');
-        if self.natural_numbers(end) {
+        if let Some(length) = number_list::convert(&self.bytes[self.at..], end, self.text) {
+            self.at += length;
             return Ok(());
         }
         let start = self.text.len();
@@ -197,24 +198,6 @@ impl<'a> Parser<'a> {
                 self.text.truncate(before);
             }
         }
-    }
-
-    /// Converts the rest of a list that holds only natural numbers with one separator between them, as nearly all long
-    /// lists do. Returns whether it does.
-    fn natural_numbers(&mut self, end: u8) -> bool {
-        let rest = &self.bytes[self.at..];
-        let Some(length) = find(rest, |byte| !byte.is_ascii_digit() && !is_separator(byte)) else {
-            return false;
-        };
-        if rest[length] != end || !are_natural_numbers(&rest[..length]) {
-            return false;
-        }
-        let start = self.text.len();
-        self.text.push_all(&rest[..length]);
-        self.text[start..].iter_mut().for_each(|byte| *byte = if *byte == b' ' { b',' } else { *byte });
-        self.text.push(b']');
-        self.at += length + 1;
-        true
     }
 
     pub(super) fn map(&mut self, depth: usize, namespace: Option<&[u8]>) -> Result<(), ElementError> {
@@ -466,32 +449,6 @@ fn integer_length(bytes: &[u8]) -> Option<usize> {
     let length = sign + digits;
     let is_json = (1..=DIGITS_MAX).contains(&digits) && (bytes[sign] != b'0' || length == 1);
     (is_json && !is_token(bytes[length])).then_some(length)
-}
-
-#[inline]
-fn is_separator(byte: u8) -> bool {
-    byte == b' ' || byte == b','
-}
-
-/// Returns whether digits and separators are numbers of 64 bits in the only form that JSON has for them, with one
-/// separator between them. Has no branch for each byte, so that the compiler uses vector instructions.
-fn are_natural_numbers(list: &[u8]) -> bool {
-    const DIGITS_MAX: usize = 18;
-    /// A longer number fills at least one block of this size.
-    const BLOCK_BYTES: usize = 8;
-    let [first, .., last] = list else { return list.first().is_some_and(u8::is_ascii_digit) };
-    let begins_with_zero = *first == b'0' && !is_separator(list[1]);
-    if is_separator(*first) || is_separator(*last) || begins_with_zero {
-        return false;
-    }
-    let triples = list.iter().zip(&list[1..]).zip(&list[2..]);
-    let is_wrong = triples.fold(false, |wrong, ((one, two), three)| {
-        let begins_with_zero = (*two == b'0') & !is_separator(*three);
-        wrong | is_separator(*one) & (is_separator(*two) | begins_with_zero)
-    });
-    let has_end = |block: &[u8]| block.iter().fold(false, |found, byte| found | is_separator(*byte));
-    let are_short = || list.split(|byte| is_separator(*byte)).all(|number| number.len() <= DIGITS_MAX);
-    !is_wrong && (list.chunks_exact(BLOCK_BYTES).all(has_end) || are_short())
 }
 
 pub(super) fn syntax(why: impl Into<String>) -> ElementError {
