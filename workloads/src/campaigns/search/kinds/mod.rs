@@ -33,6 +33,8 @@ const TOUR_EVERY: u64 = 3;
 const RATE_OF_SUCCESSION: u64 = 5;
 const RATE_OF_CRASH_POINTS: u64 = 50;
 const RATE_OF_RUDE: u64 = 40;
+/// The moment at which a power loss is most likely to lose a write.
+const RAPID_POWER_LOSS: &str = "disk-power-loss-at-sync";
 /// A long round has this many faults.
 const LONG_FAULTS: u32 = 2;
 const LONG_FAULT_TIMES_S: [u64; 3] = [20, 45, 90];
@@ -129,13 +131,17 @@ impl<'a> Planner<'a> {
             Kind::Succession if self.habits.election.is_some() => 28,
             _ if !self.rounds.contains_key(&kind) => 12,
             Kind::Mixed | Kind::Succession => 10,
-            // Little happens in such a store during a fault, so the number of faults counts.
-            Kind::Rapid if !self.space.has_failover => 12,
+            // Little happens during a fault unless another node takes over, so the number of faults counts.
+            Kind::Rapid if !self.space.has_failover || !self.knows_leader() => 16,
             Kind::CrashPoints | Kind::Rapid => 6,
             Kind::Rude if self.space.faults.families().contains(&Family::Client) => 4,
             Kind::Rude => 1,
             Kind::Long => 1,
         }
+    }
+
+    fn knows_leader(&self) -> bool {
+        self.habits.election.is_some() || self.space.tells_leader
     }
 
     fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
@@ -218,16 +224,29 @@ impl<'a> Planner<'a> {
     /// The faults that need no special moment, and take no time to begin or to end.
     fn simple_faults(&self, dice: &Dice<'_>) -> impl Iterator<Item = Fault> {
         let nodes = dice.nodes;
-        self.space.faults.iter().filter(move |fault| {
+        let all = &self.space.faults;
+        // A minority of a small cluster is one node.
+        let is_repeat = move |fault: &Fault| {
+            let alike = fault.to_string().strip_suffix("-minority").map(|family| format!("{family}-one"));
+            nodes < 5 && alike.and_then(|name| name.parse().ok()).is_some_and(|one| all.contains(one))
+        };
+        all.iter().filter(move |fault| {
             let is_simple = matches!(fault.family(), Family::Kill | Family::Pause | Family::Partition);
-            is_simple && fault.nodes_min() <= nodes && !matches!(fault, Fault::KillAt(_))
+            is_simple && fault.nodes_min() <= nodes && !matches!(fault, Fault::KillAt(_)) && !is_repeat(fault)
         })
     }
 
     /// Gives the round one fault: of a drawn family, the one that has had the fewest rounds.
-    fn one_fault(&mut self, round: &mut Request, dice: &mut Dice<'_>, gap: Duration, time: Duration) {
-        let faults: FaultSet = self.simple_faults(dice).collect();
-        let family = dice.choose(&faults.families().into_iter().collect::<Vec<_>>());
+    fn one_fault(
+        &mut self,
+        round: &mut Request,
+        dice: &mut Dice<'_>,
+        faults: &FaultSet,
+        [gap, time]: [Duration; 2],
+    ) {
+        let families: Vec<Family> = faults.families().into_iter().collect();
+        let weight = |family: &Family| if matches!(family, Family::Kill | Family::Partition) { 2 } else { 1 };
+        let family = *families.choose_weighted(&mut dice.rng, weight).expect("the kind has a fault");
         let candidates = faults.iter().filter(|fault| fault.family() == family);
         let fault = candidates.min_by_key(|fault| (self.alone.get(fault).copied(), dice.rng.random::<u32>()));
         *self.alone.entry(fault.expect("a family has a fault")).or_default() += 1;
@@ -240,7 +259,9 @@ impl<'a> Planner<'a> {
     fn rapid(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
         let [gap, time] =
             [dice.choose(&[300, 600]), dice.choose(&[50, 200, 200, 400])].map(Duration::from_millis);
-        self.one_fault(round, dice, gap, time);
+        let power_loss = self.space.faults.iter().filter(|fault| fault.to_string() == RAPID_POWER_LOSS);
+        let faults: FaultSet = self.simple_faults(dice).chain(power_loss).collect();
+        self.one_fault(round, dice, &faults, [gap, time]);
         // The answers that a fault has delayed must still count.
         Choice::Deadline(Duration::from_secs(3)).apply(self.user, round);
     }
@@ -254,7 +275,8 @@ impl<'a> Planner<'a> {
 
     fn long(&mut self, round: &mut Request, dice: &mut Dice<'_>, left: Duration) {
         let time = dice.choose(&self.long_times(left));
-        self.one_fault(round, dice, time / 4, time);
+        let faults: FaultSet = self.simple_faults(dice).collect();
+        self.one_fault(round, dice, &faults, [time / 4, time]);
         round.clock.virtual_time |= self.habits.runs_on_virtual_time;
         round.load.time_limit = Some(time * LONG_FAULTS + time / 2);
         round.load.rate = self.user.load.rate.or(Rate::new(RATE_OF_LONG));
