@@ -14,7 +14,7 @@ use super::{Decoded, Typed, decode_each, decode_into, unknown, wrong};
 use crate::history::codes::Codes;
 use crate::history::event::CLOCK_SESSIONS;
 use crate::history::lint::{Problem, ProblemKind};
-use crate::history::text::{parts as parts_of, string, triple};
+use crate::history::text::{string, triple};
 use crate::history::{History, Json, Operation};
 use crate::isolation::txns::Lists;
 use crate::linearizability::Call;
@@ -160,12 +160,7 @@ fn found(
     if list == "null" {
         return Ok(Vec::new());
     }
-    if let Some(numbers) = known.parse(list) {
-        return Ok(numbers);
-    }
-    let elements =
-        parts_of(list).ok_or_else(|| wrong(operation, format!("a read finds an array, not {list}")))?;
-    Ok(elements.map(|element| codes.number_of_text(element)).collect())
+    known.decode(list, codes).ok_or_else(|| wrong(operation, format!("a read finds an array, not {list}")))
 }
 
 pub(super) fn steps<'a>(operation: &Operation, value: &'a Value) -> Result<&'a [Value], ProblemKind> {

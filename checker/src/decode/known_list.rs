@@ -1,38 +1,46 @@
-//! Parses the reads of one list. Most reads repeat an earlier one in part, so only their new elements are parsed.
+//! Decodes the reads of one list. Most reads repeat an earlier one in part, so only their new elements are parsed.
 
 use std::sync::Arc;
+
+use crate::history::codes::Codes;
+use crate::history::text::Parts;
 
 /// The longest version of a list that recent reads agree with.
 pub(super) struct KnownList {
     pub(super) key: Arc<str>,
-    /// Its elements as text, each followed by a comma.
+    /// Its elements as JSON, each followed by a comma.
     text: String,
+    /// The position of each of these commas.
+    ends: Vec<usize>,
     numbers: Vec<i64>,
 }
 
 impl KnownList {
     pub(super) fn new(key: Arc<str>) -> KnownList {
-        KnownList { key, text: String::new(), numbers: Vec::new() }
+        KnownList { key, text: String::new(), ends: Vec::new(), numbers: Vec::new() }
     }
 
-    /// Returns the elements of an array that holds only natural numbers, without spaces; `None` for another value.
-    pub(super) fn parse(&mut self, array: &str) -> Option<Vec<i64>> {
-        let elements = array.strip_prefix('[')?.strip_suffix(']')?;
+    /// Returns the numbers that stand for the elements of an array; `None` for another value.
+    pub(super) fn decode(&mut self, array: &str, codes: &Codes) -> Option<Vec<i64>> {
+        let rest = array.strip_prefix('[')?;
+        let elements = rest.strip_suffix(']')?;
         if elements.is_empty() {
             return Some(Vec::new());
         }
-        if self.text.strip_prefix(elements).is_some_and(|rest| rest.starts_with(',')) {
-            let commas = memchr::memchr_iter(b',', elements.as_bytes()).count();
-            return Some(self.numbers[..=commas].to_vec());
+        if self.text.starts_with(elements)
+            && let Ok(last) = self.ends.binary_search(&elements.len())
+        {
+            return Some(self.numbers[..=last].to_vec());
         }
-        if !elements.starts_with(&self.text) {
+        if !rest.starts_with(&self.text) {
             self.text.clear();
+            self.ends.clear();
             self.numbers.clear();
         }
-        let new = &elements[self.text.len()..];
-        for element in new.split(',') {
-            self.numbers.push(element.parse().ok().filter(|number| *number >= 0)?);
+        for element in Parts::of_rest(&rest[self.text.len()..]) {
+            self.numbers.push(codes.number_of_text(element));
             self.text.extend([element, ","]);
+            self.ends.push(self.text.len() - 1);
         }
         Some(self.numbers.clone())
     }
@@ -40,17 +48,23 @@ impl KnownList {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     #[test]
     fn earlier_reads_do_not_change_the_result() {
-        let arrays = ["[]", "[1]", "[12]", "[1,2]", "[1,23]", "[1,2,3]", "[2,1]", "[1,-2]", "[1,\"2\"]", "7"];
-        for [one, two, three] in arrays.iter().flat_map(|one| arrays.map(|two| [*one, two, *one])) {
+        let numbers =
+            ["[]", "[ ]", "[1]", "[12]", "[1,2]", "[1,23]", "[1,2,3]", "[1, 2, 3]", "[2,1]", "[1,-2]"];
+        let others = [r#"[1,"2,3"]"#, r#"[1,"2,3",4]"#, "[1,[2,3]]", "7"];
+        let arrays = [&numbers[..], &others].concat();
+        let codes = Codes::default();
+        for [one, two] in arrays.iter().flat_map(|one| arrays.iter().map(move |two| [one, two])) {
             let mut list = KnownList::new("x".into());
-            for array in [one, two, three] {
-                let numbers = serde_json::from_str::<Vec<u32>>(array).ok();
-                let want = numbers.map(|numbers| numbers.into_iter().map(i64::from).collect());
-                assert_eq!(list.parse(array), want, "{one} {two} {three}");
+            for array in [one, two, one] {
+                let elements = serde_json::from_str::<Vec<Value>>(array).ok();
+                let want = elements.map(|all| all.iter().map(|element| codes.number(element)).collect());
+                assert_eq!(list.decode(array, &codes), want, "{one} {two}");
             }
         }
     }

@@ -88,6 +88,13 @@ pub(super) fn find(bytes: &[u8], stops: impl Fn(u8) -> bool) -> Option<usize> {
     bytes[free..].iter().position(|byte| stops(*byte)).map(|at| free + at)
 }
 
+impl<'a> Parts<'a> {
+    /// Iterates over the rest of an array, from the start of an element on.
+    pub(crate) fn of_rest(rest: &'a str) -> Parts<'a> {
+        Parts { rest }
+    }
+}
+
 impl<'a> Iterator for Parts<'a> {
     type Item = &'a str;
 

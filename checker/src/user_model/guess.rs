@@ -57,7 +57,8 @@ impl Owners {
     /// Gives a write its value: the last scalar of its input that no earlier write has, or else the last known value. Returns
     /// whether the value is new.
     fn claim(&mut self, write: usize, input: &Json) -> bool {
-        let (mut new, mut known) = (None, None);
+        let mut new = None;
+        let mut known = None;
         scalars(&input.read(), &mut |text, is_string| match self.by_text.get(text) {
             _ if text.is_empty() => {}
             Some(writes) if writes.is_empty() => {}
