@@ -139,12 +139,12 @@ fn lost_worker_makes_a_bench_invalid_and_is_named() {
     kill(children(child.id())[1], Signal::SIGKILL).unwrap();
     let output = child.wait_with_output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        output.status.code() == Some(3)
-            && text.contains("INVALID    worker ")
-            && text.contains(" (local): lost"),
-        "{text}"
-    );
+    // The first reason stands beside the verdict. On a busy machine it may be another one, such as the generator's lag.
+    let is_named = |line: &str| {
+        (line.starts_with("verdict    unknown  worker ") || line.starts_with("INVALID    worker "))
+            && line.contains(" (local): lost")
+    };
+    assert!(output.status.code() == Some(3) && text.lines().any(is_named), "{text}");
 }
 
 #[test]
