@@ -86,9 +86,10 @@ impl Owners {
             if let Some(writes) = writes(text) {
                 return found.push(writes);
             }
-            let lengths = || self.string_lengths.iter().rev().filter(|_| is_string);
-            while let Some((writes, length)) =
-                lengths().find_map(|length| Some((writes(text.get(..*length)?)?, *length)))
+            let lengths = || self.string_lengths.iter().rev();
+            while is_string
+                && let Some((writes, length)) =
+                    lengths().find_map(|length| Some((writes(text.get(..*length)?)?, *length)))
             {
                 found.push(writes);
                 text = &text[length..];

@@ -36,7 +36,7 @@ impl Model {
         let step = |number: &Value| {
             self.steps.fetch_add(1, Relaxed);
             let op = &self.operations[number.as_u64().unwrap() as usize];
-            Vec::from_iter(next(state, op["f"].as_str().unwrap(), &op["input"], &op["output"]))
+            next(state, op["f"].as_str().unwrap(), &op["input"], &op["output"]).into_iter().collect()
         };
         numbers.as_array().unwrap().iter().map(step).collect()
     }
@@ -51,7 +51,7 @@ impl Channel for Model {
             "hello" if self.can_walk => json!({ "version": 1, "can": ["step", "split", "walk"] }),
             "hello" => json!({ "version": 1, "can": ["step", "split"] }),
             "split" => {
-                let reads = Vec::from_iter(operations().map(|op| op["f"] == "get"));
+                let reads: Vec<bool> = operations().map(|op| op["f"] == "get").collect();
                 json!({ "parts": vec![(); reads.len()], "reads": reads })
             }
             "init" => json!({ "states": [""] }),
@@ -62,7 +62,7 @@ impl Channel for Model {
                     state.clone_from(&batch[0][0]);
                     batch
                 };
-                json!({ "next": Vec::from_iter(operations().map(walk)) })
+                json!({ "next": operations().map(walk).collect::<Vec<_>>() })
             }
             "load" => {
                 self.operations.extend(operations().cloned());
@@ -95,7 +95,8 @@ fn history(seed: u64, operations: u64, reach: u64, odd: f64) -> History {
     let mut events = Vec::new();
     for p in 0..operations {
         let f = ["put", "append", "append", "append", "get", "get", "get"][rng.random_range(0..7)].to_owned();
-        let (mut input, mut output) = (Value::Null, Value::Null);
+        let mut input = Value::Null;
+        let mut output = Value::Null;
         if f == "get" {
             output = json!(states[usize::from(rng.random_bool(odd))]);
         } else {
@@ -132,7 +133,8 @@ fn a_wrong_guess_changes_no_verdict() {
     let mut verdicts = BTreeSet::new();
     for seed in seeds(rounds(600)) {
         let history = history(seed, 10, 2, 0.2);
-        let want = if any_order("", &Vec::from_iter(history.operations())) { "valid" } else { "anomaly" };
+        let all: Vec<&Operation> = history.operations().iter().collect();
+        let want = if any_order("", &all) { "valid" } else { "anomaly" };
         assert_eq!(judged(&history, seed % 2 == 0).0, want, "seed {seed}");
         verdicts.insert(want);
     }

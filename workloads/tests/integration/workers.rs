@@ -139,7 +139,7 @@ fn lost_worker_makes_a_bench_invalid_and_is_named() {
     kill(children(child.id())[1], Signal::SIGKILL).unwrap();
     let output = child.wait_with_output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
-    // The first reason stands beside the verdict. On a busy machine it may be another one, such as the generator's lag.
+    // A reason stands beside the verdict, or else in a line of its own.
     let is_named = |line: &str| {
         (line.starts_with("verdict    unknown  worker ") || line.starts_with("INVALID    worker "))
             && line.contains(" (local): lost")

@@ -307,7 +307,7 @@ impl JepsenReader {
         let is_txn = f == "txn" && another.is_none() && !self.mapping.is_verbatim;
         let id = self.builder.complete(number, at, p, end);
         // Its text is still in the processor's cache, and the parser keeps another core busy.
-        if let Some(id) = id.filter(|_| is_txn) {
+        if is_txn && let Some(id) = id {
             self.is_normal[id.index()] = normalize_txn(&mut self.builder.operations_mut()[id.index()]);
         }
         if let (Some(id), Some((f, key))) = (id, another) {
