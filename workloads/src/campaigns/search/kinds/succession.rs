@@ -64,7 +64,7 @@ impl Theme {
 
 pub(super) struct Succession<'a, 'b> {
     pub(super) dice: &'a mut Dice<'b>,
-    /// Without it, the store itself tells who leads.
+    /// `None` if the store itself names its leader.
     pub(super) election: Option<&'a Election>,
 }
 
