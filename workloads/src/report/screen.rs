@@ -25,6 +25,10 @@ pub(crate) enum Priority {
     Always,
     High,
     Low,
+    /// Is shown only with `--verbose`.
+    Verbose,
+    /// Stands for the lines that only `--verbose` shows.
+    Ellipsis,
 }
 
 impl Screen {
@@ -42,13 +46,17 @@ impl Screen {
         let last = witness.lines().count().saturating_sub(1);
         let culprit = first_with('>').or(first_with('#')).unwrap_or(last);
         let first = (culprit + 1).saturating_sub(WITNESS_LINES_MAX);
-        let shown = witness.lines().skip(first).take(WITNESS_LINES_MAX);
-        self.add(Priority::High, shown.map(|line| format!("  {line}")));
+        for (at, line) in witness.lines().enumerate() {
+            let is_near = (first..first + WITNESS_LINES_MAX).contains(&at);
+            self.0.push((if is_near { Priority::High } else { Priority::Verbose }, format!("  {line}")));
+        }
         let rest = witness.lines().skip(first + WITNESS_LINES_MAX).count();
-        self.add(Priority::High, (rest > 0).then(|| format!("      ... and {rest} more in the report")));
+        self.add(Priority::Ellipsis, (rest > 0).then(|| format!("      ... and {rest} more in the report")));
     }
 
     pub(crate) fn text(mut self, is_verbose: bool) -> String {
+        let hidden = if is_verbose { Priority::Ellipsis } else { Priority::Verbose };
+        self.0.retain(|(priority, _)| *priority != hidden);
         if !is_verbose {
             self.shorten();
         }
@@ -256,5 +264,23 @@ mod tests {
             lines,
             ["  not tested: faults; name some with --faults", "  not tested: a kill of all nodes"]
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_witness_is_whole_only_if_verbose() {
+        let witness = format!("{}> wrong\n{}", "before\n".repeat(20), "after\n".repeat(5));
+        let text = |is_verbose| {
+            let mut screen = Screen::default();
+            screen.add_witness(&witness);
+            screen.text(is_verbose)
+        };
+        let terse = format!("{}  > wrong\n      ... and 5 more in the report\n", "  before\n".repeat(9));
+        assert_eq!(text(false), terse);
+        assert!(text(true).lines().map(str::trim).eq(witness.lines()));
     }
 }
