@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// An echo node. Its argument names its trouble.
 const NODE: &str = r#"
-import json, os, sys
+import json, os, sys, threading
 trouble, mark = sys.argv[1], os.environ["ASSAY_DATA_DIR"] + "/mark"
 is_restart = os.path.exists(mark)
 open(mark, "w").close()
@@ -22,18 +22,23 @@ for count, line in enumerate(sys.stdin):
     answer = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     if trouble == "crashes" and count == 20:
         sys.exit("out of luck")
-    if trouble == "stuck" and is_restart and body["type"] != "init":
+    is_late = trouble == "slow" and count > 10
+    if is_late or trouble == "stuck" and is_restart and body["type"] != "init":
         print("waiting for a lease", file=sys.stderr, flush=True)
         answer.update(type="error", code=11)
-    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)
+    line = json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}) + "\n"
+    if is_late:
+        threading.Timer(0.5, os.write, (1, line.encode())).start()
+    else:
+        print(line, end="", flush=True)
 "#;
 
 fn run(trouble: &str, flags: &str) -> Value {
     let folder = Folder::new();
     folder.write("node.py", NODE);
-    let common =
-        "run --program /usr/bin/env --workload echo --nodes 1 --rate 50 --seed 1 --deadline 20s --out out";
-    let mut command = folder.command(&format!("{common} {flags} -- python3"));
+    let common = "run --program /usr/bin/env --workload echo --nodes 1 --rate 50 --seed 1 --out out";
+    let deadline = if trouble == "slow" { "300ms" } else { "20s" };
+    let mut command = folder.command(&format!("{common} --deadline {deadline} {flags} -- python3"));
     folder.results("out", &finish(command.arg(folder.join("node.py")).arg(trouble)))
 }
 
@@ -52,6 +57,16 @@ fn dead_store_is_an_anomaly_with_its_last_words() {
         assert_eq!(results["verdict"], "anomaly", "{trouble}: {}", results["reasons"]);
         assert!(reason.starts_with(&format!("members ({kind})")) && reason.ends_with(words), "{reason}");
     }
+}
+
+#[test]
+fn outage_of_a_store_that_mostly_answers_late_is_no_finding() {
+    if without_python() {
+        return;
+    }
+    let results =
+        run("slow", "--faults pause-one --rough 2s --time-limit 6s --concurrency 50 --must-recover");
+    assert_eq!(results["verdict"], "unknown", "{}", results["reasons"]);
 }
 
 #[test]

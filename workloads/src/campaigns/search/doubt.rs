@@ -90,8 +90,7 @@ mod tests {
     #[test]
     fn store_with_mostly_late_answers_gets_a_gentler_round() {
         let mut results = Results::default();
-        let anomalies = vec![Anomaly { kind: "no-recovery".into(), ..Anomaly::default() }];
-        results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
+        results.doubt(Doubt::new(DoubtKind::NotSettled, "n1 did not serve"));
         results.notes.push(format!("3360 of 4724 answers came after 500ms; {MOSTLY_LATE}"));
         assert!(NoVerdict::of(&Request::default(), &results, false).is_some_and(|doubt| doubt.may_repeat));
     }

@@ -24,6 +24,8 @@ pub(crate) struct Collected {
     pub(super) notes: Vec<String>,
     /// Whether some answers broke the protocol, so that the histories lack them.
     pub(super) lacks_answers: bool,
+    /// Whether most answers came after the deadline.
+    pub(super) is_too_slow: bool,
     /// Whether the store was made for another workload, and reads values that this one never wrote.
     pub(super) is_foreign: bool,
     /// Whether a host was lost, with its server and its data. No plan had that, so nothing is judged.

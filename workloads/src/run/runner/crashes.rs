@@ -65,10 +65,11 @@ pub(super) fn review(spec: &RunSpec, collected: &mut Collected, is_stopped: bool
     check.anomalies.extend(members_stay_up(&in_faults, &spec.faults).anomalies);
     if spec.must_recover {
         name_failed_restarts(&mut check, collected);
-        // A member that is gone, a broken adapter or damaged files explain an outage.
+        // A member that is gone, a broken adapter, a deadline that is too short or damaged files explain an outage.
         let is_explained = check.verdict != Conclusion::Valid
             || !collected.doubts.is_empty()
             || !collected.symptoms.is_empty()
+            || collected.is_too_slow
             || records(collected).any(damages_files);
         if !is_stopped && !is_explained {
             check.anomalies.extend(collected.phases.iter().find_map(|(_, phase)| no_recovery(&phase.gaps)));

@@ -337,7 +337,8 @@ impl Running for RunningProtocol {
         let Remarks {
             requests, late_answers, unjudged_answers, messages, repeated_answers, troubles, ..
         } = remarks;
-        if late_answers * 2 > requests {
+        collected.is_too_slow = late_answers * 2 > requests;
+        if collected.is_too_slow {
             let deadline = duration::format(self.spec.deadline);
             let sentence =
                 format!("{late_answers} of {requests} answers came after {deadline}; {MOSTLY_LATE}");
