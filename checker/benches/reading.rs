@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::Path;
 use std::process::Command;
+use std::time::Instant;
 
 use checker::Options;
 use checker::history::import::file;
@@ -124,17 +125,19 @@ fn memory(name: &str) -> u64 {
 }
 
 fn measure(path: &Path) {
+    let began = Instant::now();
     let started = ProcessTime::now();
     let (_, history) = file::read(path).expect("a history");
     let (read_s, kept) = (started.elapsed().as_secs_f64(), memory("VmRSS"));
     let is_valid = checker::check(&history, &Options::default()).verdict.is_valid();
     let megabytes = fs::metadata(path).expect("a file").len() as f64 / 1e6;
     println!(
-        "| {} | {} | {megabytes:.0} | {:.0} | {:.2} | {kept} | {} | {is_valid} |",
+        "| {} | {} | {megabytes:.0} | {:.0} | {:.2} | {:.2} | {kept} | {} | {is_valid} |",
         path.file_name().unwrap_or_default().display(),
         history.operations().len(),
         megabytes / read_s,
         started.elapsed().as_secs_f64(),
+        began.elapsed().as_secs_f64(),
         memory("VmHWM"),
     );
 }
@@ -147,10 +150,10 @@ fn main() {
         return measure(Path::new(path));
     }
     println!(
-        "| file | operations | MB | read, MB per CPU s | to the verdict, CPU s | history, MiB | peak, MiB | valid |"
+        "| file | operations | MB | read, MB per CPU s | to the verdict, CPU s | elapsed s | history, MiB | peak, MiB | valid |"
     );
-    println!("|---|--:|--:|--:|--:|--:|--:|---|");
-    println!("| aim | | | 150 | 3 for registers | | twice the history | |");
+    println!("|---|--:|--:|--:|--:|--:|--:|--:|---|");
+    println!("| aim | | | 150 | 3 for registers | 3 on two cores | | twice the history | |");
     if !arguments.is_empty() {
         return arguments.iter().for_each(|path| measure_apart(Path::new(path)));
     }
