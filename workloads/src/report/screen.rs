@@ -265,11 +265,6 @@ mod tests {
             ["  not tested: faults; name some with --faults", "  not tested: a kill of all nodes"]
         );
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
 
     #[test]
     fn long_witness_is_whole_only_if_verbose() {
