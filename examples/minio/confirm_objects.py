@@ -1,9 +1,9 @@
-"""Shows bugs of MinIO without Assay, on four servers. Needs `minio` on $PATH, botocore, mkfs.xfs, ip, iptables and root.
+"""Shows bugs of MinIO without Assay, on four servers. Needs `minio` on $PATH, botocore, mkfs.xfs, fsfreeze, ip, iptables and root.
 
-MinIO promises consistency on XFS, so the drives are on an image with that file system. The script moves into mount and network
+MinIO promises consistency on XFS, so each drive is an image with that file system. The script moves into mount and network
 namespaces of its own, so the machine's mounts and firewall stay as they are.
 
-Usage: confirm_objects.py aborted-put|stale-listing|hidden-put|false-404
+Usage: confirm_objects.py aborted-put|stale-listing|hidden-put|dirty-listing|false-404
 """
 
 import ctypes
@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -140,6 +140,31 @@ def hidden_put() -> None:
     print(f"with versioning, {sum(is_put_hidden(f'b{n}') for n in range(10))} of 10 puts are hidden")
 
 
+def list_around_put(key: str, gives_up: bool) -> str:
+    """One drive stalls during a put, as under overload. The put waits for it, although the other three are a quorum."""
+    url = urlsplit(clients[0].generate_presigned_url("put_object", {"Bucket": "test", "Key": key}))
+    with closing(HTTPConnection(url.netloc)) as connection:
+        run("fsfreeze --freeze", f"{data}/{PORTS[3]}")
+        try:
+            connection.request("PUT", f"{url.path}?{url.query}", "new")
+            time.sleep(2)
+            during = "lacks" if count_missing([key], 1) else "has"
+            if gives_up:
+                connection.close()
+            time.sleep(2)
+        finally:
+            run("fsfreeze --unfreeze", f"{data}/{PORTS[3]}")
+        time.sleep(5)
+    after = "lacks" if count_missing([key], 1) else "has"
+    return f"a listing during the put {during} the object, a later one {after} it, and a read answers {get(key)}"
+
+
+def dirty_listing() -> None:
+    """No server fails, and nothing is deleted."""
+    print(f"control: if the client waits, {list_around_put('a', gives_up=False)}")
+    print(f"if it gives up, {list_around_put('b', gives_up=True)}")
+
+
 def false_404() -> None:
     """The last server is down during 20 puts, and returns. The first one, which would repair it, goes down before."""
     keys = [str(n) for n in range(20)]
@@ -155,7 +180,8 @@ def false_404() -> None:
     print(f"four servers have {sum(get(key) == 'new' for key in keys)} of them")
 
 
-cases = {"aborted-put": aborted_put, "stale-listing": stale_listing, "hidden-put": hidden_put, "false-404": false_404}
+cases = {"aborted-put": aborted_put, "stale-listing": stale_listing, "hidden-put": hidden_put,
+         "dirty-listing": dirty_listing, "false-404": false_404}
 case = cases.get("".join(sys.argv[1:]))
 if not case:
     sys.exit(__doc__)
@@ -163,10 +189,13 @@ if ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) != 0:
     sys.exit("the namespaces cannot be created; run this script as root")
 run("mount --make-rprivate /")
 run("ip link set lo up")
-with tempfile.TemporaryDirectory() as data, tempfile.NamedTemporaryFile() as image:
-    image.truncate(4 << 30)
-    run("mkfs.xfs -q", image.name)
-    run("mount -o loop", image.name, data)
+with tempfile.TemporaryDirectory() as data, ExitStack() as mounts:
+    for drive in (f"{data}/{port}" for port in PORTS):
+        with open(f"{drive}.image", "wb") as image:
+            image.truncate(4 << 30)
+        run("mkfs.xfs -q", image.name)
+        run("mount --mkdir -o loop", image.name, drive)
+        mounts.callback(run, "umount", drive)
     try:
         start(0, 1, 2, 3)
         # A server is healthy with three drives, and looks for the fourth every 15 s.
@@ -175,4 +204,3 @@ with tempfile.TemporaryDirectory() as data, tempfile.NamedTemporaryFile() as ima
         case()
     finally:
         kill(*servers)
-        run("umount", data)

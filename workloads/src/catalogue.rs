@@ -46,7 +46,8 @@ stores! {
         "deleted-wal.scenario.toml" "read-at-start.scenario.toml"
         "second-cluster.scenario.toml" "skipped-write.scenario.toml";
     "minio": "confirm_objects.py"
-        "aborted-put.scenario.toml" "hidden-put.scenario.toml" "stale-listing.scenario.toml";
+        "aborted-put.scenario.toml" "dirty-listing.scenario.toml"
+        "hidden-put.scenario.toml" "stale-listing.scenario.toml";
     "mongodb": "admin.py";
     "mysql": "my.cnf" "schema.sql";
     "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py"
