@@ -33,8 +33,9 @@ pub(super) fn stream_error(code: Code, http: StatusCode, message: &str) -> Vec<u
 
 /// Encodes an error, with the fields that clients of old and new etcd releases read.
 pub(super) fn refusal(code: Code, message: &str) -> Vec<u8> {
-    let message: String = message.chars().take(ERROR_CHARS_MAX).collect();
-    serde_json::json!({ "error": message, "code": code as i32, "message": message }).to_string().into_bytes()
+    let message = serde_json::Value::String(message.chars().take(ERROR_CHARS_MAX).collect());
+    // The order is that of etcd 3.5, for scripts that compare the text.
+    format!(r#"{{"error":{message},"code":{},"message":{message}}}"#, code as i32).into_bytes()
 }
 
 /// Decodes arbitrary bytes as several kinds of requests, for fuzzing.

@@ -236,7 +236,7 @@ async fn pages() {
     let server = Server::start().await;
     let not_found = "404 page not found\n";
     let not_allowed = "Method Not Allowed\n";
-    let wrong_method = r#"{"code":12,"error":"Method Not Allowed","message":"Method Not Allowed"}"#;
+    let wrong_method = r#"{"error":"Method Not Allowed","code":12,"message":"Method Not Allowed"}"#;
     let ready =
         "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n";
     for (method, path, code, body) in [
