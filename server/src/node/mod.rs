@@ -2,12 +2,13 @@
 //!
 //! One thread runs the replica. In each turn it handles everything that has arrived since the last turn, sends the
 //! messages that need not wait for the disk, makes the turn durable with one append and one flush, and sends the rest.
-//! Requests that arrive during the flush form the next turn: that is the group commit. A second thread applies
+//! Requests that arrive during the flush form the next turn, and a leader may wait for more. A second thread applies
 //! committed entries in order, a third writes images, a fourth passes changes to watchers, and a fifth checks the
 //! leases. Requests wait in tokio tasks.
 mod announce;
 mod apply_loop;
 pub mod corruption;
+mod group_commit;
 mod handle;
 mod images;
 mod lease_loop;

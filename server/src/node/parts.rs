@@ -1,6 +1,7 @@
 //! Puts a node together from the data on its disk. Threads run the parts in a server, single steps in a simulation.
 
 use super::apply_loop::{ApplyWorker, Snapshots, Work};
+use super::group_commit::GroupCommit;
 use super::images;
 use super::members::Members;
 use super::options::Options;
@@ -131,6 +132,7 @@ impl<F: Files> Parts<F> {
         }));
         let work = Arc::new(Queue::new());
         let raft_loop = RaftLoop {
+            group: GroupCommit::default(),
             shared: shared.clone(),
             replica,
             wal,

@@ -8,8 +8,17 @@ use std::time::Instant;
 pub(super) enum Wake {
     Now,
     UnlessExpected,
-    /// The item waits for another one, or for the consumer's deadline.
-    Never,
+    /// Only together with the others for which the consumer waits.
+    InGroup,
+}
+
+/// What need not wake a waiting consumer.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Patience {
+    /// An urgent item is certain to arrive soon.
+    pub(super) expects_urgent: bool,
+    /// The number of items with [`Wake::InGroup`] that it waits for. Above 1, it needs a deadline.
+    pub(super) group: usize,
 }
 
 /// A bounded queue with one consumer.
@@ -27,34 +36,37 @@ struct Contents<T> {
     urgent: bool,
     /// Whether an item is queued that can wait only while the consumer is expected.
     patient: bool,
-    /// The consumer will soon wake up anyway, so items that are not urgent need not wake it.
-    expected: bool,
+    /// The number of queued items with [`Wake::InGroup`].
+    grouped: usize,
+    /// That of the consumer, while it waits.
+    patience: Patience,
 }
 
 impl<T> Contents<T> {
-    fn is_due(&self, expected: bool) -> bool {
-        self.urgent || !expected && self.patient
+    fn new(items: Vec<T>) -> Contents<T> {
+        Contents {
+            items,
+            weight: 0,
+            urgent: false,
+            patient: false,
+            grouped: 0,
+            patience: Patience::default(),
+        }
+    }
+
+    fn is_due(&self, patience: Patience) -> bool {
+        self.urgent || !patience.expects_urgent && self.patient || self.grouped >= patience.group.max(1)
     }
 
     fn move_to(&mut self, items: &mut Vec<T>) {
-        std::mem::swap(&mut self.items, items);
-        (self.weight, self.urgent, self.expected) = (0, false, false);
-        self.patient = false;
+        let empty = Contents::new(std::mem::take(items));
+        *items = std::mem::replace(self, empty).items;
     }
 }
 
 impl<T> Queue<T> {
     pub(super) fn new() -> Queue<T> {
-        Queue {
-            state: Mutex::new(Contents {
-                items: Vec::new(),
-                weight: 0,
-                urgent: false,
-                patient: false,
-                expected: false,
-            }),
-            wake: Condvar::new(),
-        }
+        Queue { state: Mutex::new(Contents::new(Vec::new())), wake: Condvar::new() }
     }
 
     /// Queues an urgent item regardless of the queue's weight.
@@ -76,7 +88,8 @@ impl<T> Queue<T> {
         state.items.push(item);
         state.urgent |= wake == Wake::Now;
         state.patient |= wake == Wake::UnlessExpected;
-        let wakes = state.is_due(state.expected);
+        state.grouped += usize::from(wake == Wake::InGroup);
+        let wakes = state.is_due(state.patience);
         drop(state);
         if wakes {
             self.wake.notify_one();
@@ -84,11 +97,10 @@ impl<T> Queue<T> {
         Ok(())
     }
 
-    /// Moves all items to the empty `items`. Waits for an item, until `deadline` if there is one. With `expected`, an
-    /// urgent item is certain to arrive soon, so items that can wait do not end the waiting.
-    pub(super) fn take(&self, items: &mut Vec<T>, deadline: Option<Instant>, expected: bool) {
+    /// Moves all items to the empty `items`. Waits for an item, until `deadline` if there is one.
+    pub(super) fn take(&self, items: &mut Vec<T>, deadline: Option<Instant>, patience: Patience) {
         let mut state = self.state.lock();
-        self.wait_for_item(&mut state, deadline, expected);
+        self.wait_for_item(&mut state, deadline, patience);
         state.move_to(items);
     }
 
@@ -98,13 +110,13 @@ impl<T> Queue<T> {
     }
 
     /// Whether [`take`](Self::take) would return at once.
-    pub(super) fn is_due(&self, expected: bool) -> bool {
-        self.state.lock().is_due(expected)
+    pub(super) fn is_due(&self, patience: Patience) -> bool {
+        self.state.lock().is_due(patience)
     }
 
     /// Waits for an item, until `deadline` if there is one.
     pub(super) fn wait(&self, deadline: Option<Instant>) {
-        self.wait_for_item(&mut self.state.lock(), deadline, false);
+        self.wait_for_item(&mut self.state.lock(), deadline, Patience::default());
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -115,10 +127,10 @@ impl<T> Queue<T> {
         &self,
         state: &mut MutexGuard<'_, Contents<T>>,
         deadline: Option<Instant>,
-        expected: bool,
+        patience: Patience,
     ) {
-        state.expected = expected;
-        while !state.is_due(expected) {
+        state.patience = patience;
+        while !state.is_due(patience) {
             match deadline {
                 None => self.wake.wait(state),
                 Some(deadline) => {
@@ -139,10 +151,11 @@ mod tests {
     use std::time::Duration;
 
     const MAX: usize = 10;
+    const EXPECTING: Patience = Patience { expects_urgent: true, group: 0 };
 
-    fn taken(queue: &Queue<u32>, deadline: Option<Instant>, expected: bool) -> Vec<u32> {
+    fn taken(queue: &Queue<u32>, deadline: Option<Instant>, patience: Patience) -> Vec<u32> {
         let mut items = Vec::new();
-        queue.take(&mut items, deadline, expected);
+        queue.take(&mut items, deadline, patience);
         items
     }
 
@@ -150,18 +163,18 @@ mod tests {
     fn patient_items_wait_for_urgent_ones_or_the_deadline() {
         let queue = Queue::new();
         queue.offer(1, 1, MAX, Wake::UnlessExpected).unwrap();
-        assert_eq!(taken(&queue, None, false), [1], "nobody is expected: it is taken at once");
+        assert_eq!(taken(&queue, None, Patience::default()), [1], "nobody is expected: it is taken at once");
         queue.offer(2, 1, MAX, Wake::UnlessExpected).unwrap();
         let soon = Instant::now() + Duration::from_millis(20);
-        assert_eq!(taken(&queue, Some(soon), true), [2]);
+        assert_eq!(taken(&queue, Some(soon), EXPECTING), [2]);
         assert!(Instant::now() >= soon, "it waited");
         queue.offer(3, 1, MAX, Wake::UnlessExpected).unwrap();
         queue.push(4);
-        assert_eq!(taken(&queue, None, true), [3, 4]);
-        queue.offer(5, MAX, MAX, Wake::Never).unwrap();
-        assert!(!queue.is_due(false));
+        assert_eq!(taken(&queue, None, EXPECTING), [3, 4]);
+        queue.offer(5, MAX, MAX, Wake::InGroup).unwrap();
+        assert!(queue.is_due(EXPECTING) && !queue.is_due(Patience { group: 2, ..EXPECTING }));
         assert_eq!(queue.offer(6, 1, MAX, Wake::UnlessExpected), Err(6), "it is full");
-        assert_eq!(taken(&queue, Some(soon), true), [5]);
+        assert_eq!(taken(&queue, Some(soon), EXPECTING), [5]);
     }
 
     #[test]
@@ -169,9 +182,9 @@ mod tests {
         let queue = Arc::new(Queue::new());
         let taker = thread::spawn({
             let queue = Arc::clone(&queue);
-            move || taken(&queue, None, true)
+            move || taken(&queue, None, EXPECTING)
         });
-        while !queue.state.lock().expected {
+        while !queue.state.lock().patience.expects_urgent {
             thread::yield_now();
         }
         queue.offer(1, 1, MAX, Wake::UnlessExpected).unwrap();

@@ -1,10 +1,11 @@
 //! The thread that runs the replica.
 
 use super::apply_loop::{ApplyWorker, Work};
+use super::group_commit::{GroupCommit, Tail};
 use super::images::LiveImage;
 use super::members::Members;
 use super::outside::{Step, Transport};
-use super::queue::Queue;
+use super::queue::{Patience, Queue};
 use super::shared::{Event, Shared};
 use crate::clock::{Due, Ticker};
 use crate::disk::{Files, SaveError, Wal};
@@ -31,6 +32,7 @@ pub(super) struct RaftLoop<F: Files> {
     pub(super) worker: Arc<Mutex<ApplyWorker<F>>>,
     pub(super) ticker: Ticker,
     pub(super) members: Members,
+    pub(super) group: GroupCommit,
     /// The events that wait until this member may take part; `None` once it does.
     pub(super) deferred: Option<Vec<Event>>,
 }
@@ -52,8 +54,9 @@ impl<F: Files> RaftLoop<F> {
     pub(super) fn run(mut self) -> Result<(), SaveError> {
         let mut events = Vec::new();
         loop {
-            let deadline = self.deferred.is_none().then(|| self.ticker.next());
-            self.shared.events.take(&mut events, deadline, self.expects_event());
+            let tick = self.deferred.is_none().then(|| self.ticker.next());
+            let deadline = tick.into_iter().chain(self.group.deadline()).min();
+            self.shared.events.take(&mut events, deadline, self.patience());
             let mut next = self.handle(&mut events, Instant::now)?;
             while next == Next::Turn {
                 let unsaved = self.begin_turn();
@@ -66,9 +69,11 @@ impl<F: Files> RaftLoop<F> {
     }
 
     /// A round of reads in progress is certain to end soon, by its result or by a tick that abandons it. Reads that
-    /// arrive meanwhile must wait for that anyway, so they need not wake this thread.
-    pub(super) fn expects_event(&self) -> bool {
-        self.replica.has_reads_under_way()
+    /// arrive meanwhile must wait for that anyway, so they need not wake this thread. The first proposal of a group
+    /// must, since it sets the group's deadline.
+    pub(super) fn patience(&self) -> Patience {
+        let group = if self.group.deadline().is_some() { self.group.missing() } else { 1 };
+        Patience { expects_urgent: self.replica.has_reads_under_way(), group }
     }
 
     /// Handles the events, and the ticks that are due by `clock`.
@@ -90,6 +95,7 @@ impl<F: Files> RaftLoop<F> {
                 // Peers repeat important messages.
                 (Event::Input(Input::Receive { .. }), Some(_)) => {}
                 (event, Some(deferred)) => deferred.push(event),
+                (Event::Input(input), None) if input.is_proposal() => self.group.add(input),
                 (Event::Input(input), None) => self.step(input),
                 (Event::Send(outgoing), None) => self.send_outgoing(vec![outgoing]),
                 (Event::Roster(roster), None) => {
@@ -181,6 +187,12 @@ impl<F: Files> RaftLoop<F> {
 
     /// Does the part of a turn that need not wait for the disk.
     pub(super) fn begin_turn(&mut self) -> Unsaved {
+        let raft = self.replica.raft();
+        let tail =
+            (raft.role() == Role::Leader).then(|| Tail { commit: raft.commit(), last: raft.last_index() });
+        for proposal in self.group.take(tail, runtime::now()) {
+            self.step(proposal);
+        }
         let turn = self.replica.turn();
         self.publish();
         turn.begin(self)

@@ -16,7 +16,7 @@ use crate::state_machine::{Image, StateMachine};
 use crate::watch::Hub;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use raft::{Body, LogIndex, Membership, Message, NodeId, Role, SnapshotMeta, Term};
+use raft::{LogIndex, Membership, Message, NodeId, Role, SnapshotMeta, Term};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -104,11 +104,7 @@ impl Shared {
             Input::Read { .. } | Input::Receive { message: PeerMessage::ReadIndex { .. }, .. } => {
                 Wake::UnlessExpected
             }
-            // It commits nothing, so it can wait for a tick. Three of the four acknowledgements of a single write are such.
-            Input::Receive {
-                message: PeerMessage::Raft(Message { body: Body::Appended { matched }, .. }),
-                ..
-            } if matched.0 == self.status.committed.load(Relaxed) => Wake::Never,
+            _ if input.is_proposal() => Wake::InGroup,
             _ => Wake::Now,
         };
         self.events.offer(Event::Input(input), weight, max, wake).map_err(|_| Full)

@@ -85,6 +85,13 @@ pub enum Input {
     Change(MembershipChange),
 }
 
+impl Input {
+    /// Whether it is a proposal of this member or of a peer.
+    pub(crate) fn is_proposal(&self) -> bool {
+        matches!(self, Input::Propose { .. } | Input::Receive { message: PeerMessage::Propose { .. }, .. })
+    }
+}
+
 /// The output of a turn.
 #[derive(Debug)]
 #[must_use]

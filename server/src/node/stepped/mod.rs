@@ -193,7 +193,7 @@ impl<F: Files> Stepped<F> {
         let _entered = self.runtime.enter();
         loop {
             self.runtime.run_tasks();
-            let is_due = self.ticked.1 || self.shared.events.is_due(self.raft_loop.expects_event());
+            let is_due = self.ticked.1 || self.shared.events.is_due(self.raft_loop.patience());
             if is_due && self.unsaved.is_none() && !self.has_stopped() {
                 self.shared.events.take_now(&mut self.events);
                 let now = self.ticked.0;
