@@ -1,4 +1,4 @@
-"""Measures how many random mutants of the server the searches find, without the unit tests.
+"""Measures how many random mutants of the server the searches find, and how many of the others the tests find.
 
 Takes the sources of the commit HEAD. The same command continues an interrupted measurement.
 """
@@ -10,17 +10,23 @@ import signal
 import subprocess
 import sys
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
+from concurrent.futures import Executor, ThreadPoolExecutor
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from build import build
+from build import build, build_tests
 from draw import Mutant, draw
-from search import Search, Searcher, searches
+from search import Search, Searcher, searches, tests
 
 REPOSITORY = Path(__file__).resolve().parents[2]
+# A function may run in hundreds of tests.
+NAMED_MAX = 10
 Json = dict[str, Any]
+# Runs without a mutant what these mutants will face, and returns what has passed.
+Passing = Callable[[list[Mutant], Searcher, Executor], list[Search]]
 
 
 def arguments() -> argparse.Namespace:
@@ -57,8 +63,8 @@ def prepare(out: Path, options: Json) -> Json:
     drawn = draw(tree, options["seed"])
     program, mutants = build(tree, drawn, options["count"], options["profile"])
     shutil.copy(program, out / "assay")
-    shutil.rmtree(tree)
     stored = {"options": options, "commit": commit, "listed": len(drawn), "mutants": list(map(asdict, mutants))}
+    stored["tests"] = build_tests(tree)
     store(file, stored)
     return stored
 
@@ -81,17 +87,57 @@ def look_for(mutant: Mutant, searcher: Searcher, all_searches: list[Search]) -> 
     return {"found": None, "ran_in": ran_in}
 
 
-def summary(drawn: Json, mutants: list[Mutant], results: Json) -> str:
-    finders = Counter(result["found"] for result in results.values() if result["found"])
+def passing_searches(all_searches: list[Search], mutants: list[Mutant], searcher: Searcher, _: Executor) -> list[Search]:
+    needed = [search for search in all_searches if any(mutant.file.startswith(search.folder) for mutant in mutants)]
+    for search in needed:
+        searcher.passes_baseline(search)
+        print(f"{search.name} passes without a mutant in {searcher.baselines[search.name].seconds:.0f} s", flush=True)
+    return needed
+
+
+def passing_tests(all_tests: list[Search], _: list[Mutant], searcher: Searcher, pool: Executor) -> list[Search]:
+    """The quickest come first. Tests that read the sources fail here, since the mutants are written into those."""
+    passing = []
+    for test, passes in zip(all_tests, pool.map(searcher.passes_baseline, all_tests), strict=True):
+        if passes:
+            passing.append(test)
+        else:
+            print(f"left out, since it fails without a mutant: {searcher.log(test, 0)}", flush=True)
+    print(f"{len(passing)} tests pass without a mutant", flush=True)
+    return sorted(passing, key=lambda test: searcher.baselines[test.name].seconds)
+
+
+def measure(file: Path, mutants: list[Mutant], searcher: Searcher, jobs: int, passing: Passing) -> dict[Mutant, Json]:
+    """Looks for each mutant that has no result in the file yet."""
+    results: Json = json.loads(file.read_text()) if file.exists() else {}
+    left = [mutant for mutant in mutants if str(mutant.number) not in results]
+    with ThreadPoolExecutor(jobs) as pool:
+        try:
+            usable = passing(left, searcher, pool) if left else []
+            for mutant, result in zip(left, pool.map(lambda it: look_for(it, searcher, usable), left), strict=True):
+                results[str(mutant.number)] = result
+                store(file, results)
+                print(f"[{len(results)}/{len(mutants)}] {result['found'] or 'SURVIVED'}: {mutant.name}", flush=True)
+        except BaseException:
+            searcher.interrupted.set()
+            pool.shutdown(cancel_futures=True)
+            raise
+    return {mutant: results[str(mutant.number)] for mutant in mutants}
+
+
+def summary(drawn: Json, searched: dict[Mutant, Json], tested: dict[Mutant, Json]) -> str:
+    finders = Counter(result["found"] for result in searched.values() if result["found"])
+    by_tests = sum(1 for result in tested.values() if result["found"])
+    replaced = max(mutant.number for mutant in searched) - len(searched)
     return (
-        f"{finders.total()} of {len(mutants)} mutants found, with seed {drawn['options']['seed']} at commit "
-        f"{drawn['commit']}. They were drawn from {drawn['listed']}; {mutants[-1].number - len(mutants)} "
-        "did not compile and were replaced.\n\n"
-    ) + "".join(f"- {count} by {finder}\n" for finder, count in finders.most_common())
+        f"The searches found {finders.total()} of {len(searched)} mutants, and with the tests {finders.total() + by_tests}, "
+        f"with seed {drawn['options']['seed']} at commit {drawn['commit']}. They were drawn from {drawn['listed']}; "
+        f"{replaced} did not compile and were replaced.\n\n"
+    ) + "".join(f"- {count} by {finder}\n" for finder, count in [*finders.most_common(), ("a test", by_tests)])
 
 
 def survivor(mutant: Mutant, ran_in: list[str]) -> str:
-    ran = f"The function ran in: {', '.join(ran_in)}." if ran_in else "No search ran the function."
+    ran = f"The function ran in: {', '.join(ran_in)}." if ran_in else "No search or test ran the function."
     return f"\n## {mutant.number}: `{mutant.name}`\n\n{ran} Harmless, or a miss?\n\n```diff\n{mutant.diff}```\n"
 
 
@@ -102,28 +148,19 @@ def main() -> None:
     out = args.out.resolve() / str(args.seed)
     (out / "logs").mkdir(parents=True, exist_ok=True)
     drawn = prepare(out, {name: value for name, value in vars(args).items() if name not in ("out", "jobs")})
-    mutants = [Mutant(**mutant) for mutant in drawn["mutants"]]
-    file = out / "results.json"
-    results: Json = json.loads(file.read_text()) if file.exists() else {}
-    left = [mutant for mutant in mutants if str(mutant.number) not in results]
+    # JSON has made lists of the spans.
+    mutants = [Mutant(**it | {"function": tuple(it["function"]), "span": tuple(it["span"])}) for it in drawn["mutants"]]
     searcher = Searcher(out / "assay", out / "logs")
     all_searches = searches(args.seed, args.seeds, args.walks, args.run_flags)
-    for search in all_searches:
-        if any(mutant.file.startswith(search.folder) for mutant in left):
-            searcher.pass_baseline(search)
-            print(f"{search.name} passes without a mutant in {searcher.baselines[search.name].seconds:.0f} s", flush=True)
-    with ThreadPoolExecutor(args.jobs) as pool:
-        try:
-            for mutant, result in zip(left, pool.map(lambda it: look_for(it, searcher, all_searches), left), strict=True):
-                results[str(mutant.number)] = result
-                store(file, results)
-                print(f"[{len(results)}/{len(mutants)}] {result['found'] or 'SURVIVED'}: {mutant.name}", flush=True)
-        finally:
-            searcher.interrupted.set()
-            pool.shutdown(cancel_futures=True)
-    ended = [(mutant, results[str(mutant.number)]) for mutant in mutants]
-    survivors = "".join(survivor(mutant, result["ran_in"]) for mutant, result in ended if not result["found"])
-    head = summary(drawn, mutants, results)
+    searched = measure(out / "results.json", mutants, searcher, args.jobs, partial(passing_searches, all_searches))
+    left = [mutant for mutant in mutants if not searched[mutant]["found"]]
+    tested = measure(out / "tested.json", left, searcher, args.jobs, partial(passing_tests, tests(drawn["tests"])))
+    survivors = "".join(
+        survivor(mutant, (searched[mutant]["ran_in"] + result["ran_in"])[:NAMED_MAX])
+        for mutant, result in tested.items()
+        if not result["found"]
+    )
+    head = summary(drawn, searched, tested)
     (out / "survivors.md").write_text(f"# Surviving mutants\n\n{head}{survivors}")
     print(f"\n{head}\nJudge the survivors in {out / 'survivors.md'}")
 

@@ -1,4 +1,4 @@
-"""Builds one program that contains the first mutants of a draw that compile."""
+"""Builds one program that contains the first mutants of a draw that compile, and the tests of that code."""
 
 import json
 import os
@@ -12,6 +12,8 @@ from draw import Mutant
 from weave import Place, is_nested, weave
 
 SWITCH = Path(__file__).with_name("switch.rs").read_text()
+# `features` has no tests. It makes this build share its dependencies with others.
+TESTED = ["assay-raft", "assay-proto", "assay-http2", "assay-store", "assay-tls", "assay-held-port", "assay-server", "tests", "features"]
 
 
 class Tree:
@@ -71,6 +73,16 @@ def build(root: Path, drawn: list[Mutant], count: int, profile: str) -> tuple[Pa
             mutants = [mutant for mutant in mutants if mutant not in dropped]
     programs = [message for message in messages if message.get("executable") and message["target"]["name"] == "assay"]
     return Path(programs[0]["executable"]), mutants[:count]
+
+
+def build_tests(root: Path) -> dict[str, str]:
+    """Returns each test program of the tree as it is, with the folder in which cargo would run it."""
+    print("cargo build of the tests", flush=True)
+    errors, messages = Tree(root).cargo("build", "--tests", *(f"--package={name}" for name in TESTED))
+    if errors:
+        sys.exit(f"the tests in {root} do not compile:\n{errors[0]['rendered']}")
+    programs = [message for message in messages if message.get("executable") and message["profile"]["test"]]
+    return {program["executable"]: str(Path(program["manifest_path"]).parent) for program in programs}
 
 
 def filled(mutants: list[Mutant], waiting: Iterator[Mutant], count: int) -> list[Mutant]:

@@ -1,6 +1,7 @@
-"""Runs the searches of `assay` with one mutant switched on, or none."""
+"""Runs the searches of `assay`, and single tests, with one mutant switched on, or none."""
 
 import os
+import re
 import resource
 import shlex
 import signal
@@ -31,6 +32,9 @@ class Search:
     words: list[str]
     # The search runs only the code below this folder.
     folder: str = "server/"
+    # For a test: its program, and the folder in which it runs.
+    program: str | None = None
+    cwd: str | None = None
 
 
 @dataclass(frozen=True)
@@ -53,6 +57,17 @@ def searches(seed: int, seeds: int, walks: int, run_flags: str) -> list[Search]:
     ]
 
 
+def tests(programs: dict[str, str]) -> list[Search]:
+    """Each test runs alone, so that a mutant faces only those that reach its function."""
+    found = []
+    for program, cwd in programs.items():
+        listed = subprocess.check_output([program, "--list"], cwd=cwd, text=True)
+        target = Path(program).name.rpartition("-")[0]
+        for name in re.findall(r"^(\S+): test$", listed, re.MULTILINE):
+            found.append(Search(f"{Path(cwd).name}::{target}::{name}", ["--exact", name], program=program, cwd=cwd))
+    return found
+
+
 class Searcher:
     def __init__(self, program: Path, logs: Path) -> None:
         self.program = program
@@ -61,12 +76,13 @@ class Searcher:
         # Ends the searches of all threads.
         self.interrupted = threading.Event()
 
-    def pass_baseline(self, search: Search) -> None:
-        """Ends this program unless the search is valid without a mutant."""
+    def passes_baseline(self, search: Search) -> bool:
+        """Whether the search is valid without a mutant. If one of `assay` is not, this program ends."""
         ending = self.execute(search, 0, BASELINE_MAX_S)
-        if ending.status != VALID:
+        if ending.status != VALID and not search.program:
             sys.exit(f"the search {search.name} fails without a mutant; correct that first: {self.log(search, 0)}")
         self.baselines[search.name] = ending
+        return ending.status == VALID
 
     def look_for(self, mutant: Mutant, search: Search) -> tuple[str | None, bool]:
         """Returns how the search found the mutant, if it did, and whether it ran the mutated function."""
@@ -75,7 +91,8 @@ class Searcher:
         ending = self.execute(search, mutant.number, self.limit_s(search))
         if ending.status not in (VALID, ANOMALY):
             # A busy machine can cause this too. So the baseline must pass now, and the mutant must fail again.
-            self.pass_baseline(search)
+            if not self.passes_baseline(search):
+                return None, True
             ending = self.execute(search, mutant.number, self.limit_s(search))
         if ending.status == VALID:
             return None, mutant.number in ending.reached
@@ -98,8 +115,8 @@ class Searcher:
             ran, begun = Path(folder, "ran"), time.monotonic()
             ran.mkdir()
             process = subprocess.Popen(
-                [self.program, *search.words],
-                cwd=folder,
+                [search.program or self.program, *search.words],
+                cwd=search.cwd or folder,
                 env=os.environ | {"UNSEEN_MUTANT": str(number), "UNSEEN_RAN": str(ran)},
                 stdin=subprocess.DEVNULL,
                 stdout=log,

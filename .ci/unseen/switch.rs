@@ -3,6 +3,7 @@
 pub mod unseen {
     use std::{
         env, fs,
+        os::unix::process::parent_id,
         path::Path,
         pin::Pin,
         sync::atomic::{AtomicU8, Ordering::Relaxed},
@@ -22,8 +23,17 @@ pub mod unseen {
 
     #[cold]
     fn first_call(mutant: &str) -> bool {
-        drop(env::var_os("UNSEEN_RAN").map(|folder| fs::File::create(Path::new(&folder).join(mutant))));
-        env::var("UNSEEN_MUTANT").is_ok_and(|chosen| chosen == mutant)
+        drop(variable("UNSEEN_RAN").map(|folder| fs::File::create(Path::new(&folder).join(mutant))));
+        variable("UNSEEN_MUTANT").is_some_and(|chosen| chosen == mutant)
+    }
+
+    /// Tests start servers with an empty environment, so that of the parent counts too.
+    fn variable(name: &str) -> Option<String> {
+        env::var(name).ok().or_else(|| {
+            let of_parent = fs::read(format!("/proc/{}/environ", parent_id())).ok()?;
+            let of_parent = String::from_utf8_lossy(&of_parent);
+            of_parent.split('\0').find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+        })
     }
 
     /// One type for both bodies of a function that returns `impl Iterator` or `impl Future`.
