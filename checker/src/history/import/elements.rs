@@ -360,6 +360,7 @@ mod tests {
             ("\"\\q\"", Notation::Edn, 1, "\\q is no escape"),
             ("{\"a\" 1}", Notation::Json, 1, "a colon must follow the name of a field"),
             ("nil", Notation::Json, 1, "`nil` is no value"),
+            ("{\"a\"::", Notation::Json, 1, "`:` begins no value"),
             ("1.2.3", Notation::Json, 1, "`1.2.3` is no number"),
             ("\"\\ud800x\"", Notation::Json, 1, "half of a surrogate pair stands alone"),
         ] {

@@ -621,6 +621,10 @@ mod tests {
             ("{:type :ok :process []}", "h.edn:1: a process is a number or a name, not []"),
             ("{:type :ok :f :read}", "h.edn:1: `read` is completed and was not invoked"),
             ("[{:type :invoke", "h.edn:1: the file ends in the middle of an element"),
+            (
+                "{:type :invoke :process 1 :f :read}\n{:type :ok :process 1 :f :read :process 2}",
+                "h.edn:2: the event has two fields `process`; two lines may have been merged",
+            ),
             ("", "h.edn: the history has no operations"),
         ] {
             assert_eq!(edn(text).map(|_| ()), Err(why.to_owned()), "{text}");

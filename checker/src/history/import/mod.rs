@@ -42,7 +42,6 @@ mod outcome;
 mod output;
 mod parse;
 mod picked;
-mod pipeline;
 pub mod porcupine;
 mod printed;
 mod proposal;

@@ -51,6 +51,7 @@ impl<'a> Parser<'a> {
         }
         match self.bytes.get(self.at) {
             Some(byte) if is_plain_token(*byte) && !matches!(byte, b'#' | b'/' | b'`') => Ok(()),
+            Some(b'[' | b']' | b'{' | b'}' | b'"') => Ok(()),
             _ => self.skip_any_space(),
         }
     }
@@ -258,10 +259,22 @@ impl<'a> Parser<'a> {
                 self.skip_space()?;
             }
             if let Some(fields) = &mut event {
+                self.refuse_repetition(fields, &name)?;
                 fields.push(Field { name: name.clone(), value: value..self.text.len() });
             }
             last = Some(name);
         }
+    }
+
+    /// A line that was cut off and continued by the next one may still be a map, but has lost an event. JSON allows repeated names.
+    fn refuse_repetition(&self, earlier: &[Field], name: &Range<usize>) -> Result<(), ElementError> {
+        let name = &self.text[name.clone()];
+        let is_single = self.is_edn() && matches!(name, b"type" | b"f" | b"process");
+        if is_single && earlier.iter().any(|field| self.text[field.name.clone()] == *name) {
+            let name = String::from_utf8_lossy(name);
+            return Err(syntax(format!("the event has two fields `{name}`; two lines may have been merged")));
+        }
+        Ok(())
     }
 
     /// Converts the value from `start` on to a string, if it is none.
@@ -382,7 +395,8 @@ impl<'a> Parser<'a> {
             _ if self.is_edn() => self.write_string(token)?,
             // JSON has no such numbers, but Python and C write them.
             b"Infinity" | b"Inf" | b"inf" | b"NaN" | b"nan" => self.write_string(token)?,
-            _ => return Err(syntax(format!("`{}` is no value", String::from_utf8_lossy(token)))),
+            [] => return Err(syntax(format!("{} begins no value", shown(self.peek()?)))),
+            _ => return Err(syntax(format!("`{:.40}` is no value", String::from_utf8_lossy(token)))),
         }
         Ok(())
     }

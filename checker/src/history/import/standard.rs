@@ -35,8 +35,8 @@ pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
         skip_space(parser);
         match name {
             b"type" => kind = Some(kind_named(word(parser)?).filter(|_| kind.is_none())?),
-            b"f" => f = Some(function(word(parser)?)?),
-            b"process" => process = Some(natural(parser)?),
+            b"f" if f.is_none() => f = Some(function(word(parser)?)?),
+            b"process" if process.is_none() => process = Some(natural(parser)?),
             b"index" => index = Some(natural(parser)?),
             b"time" => time = Some(time::whole(natural(parser).filter(|time| !endless::is_limit(*time))?)),
             b"value" if value.is_null() => value = Json::from_text(text(parser)?),
