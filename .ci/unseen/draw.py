@@ -15,7 +15,7 @@ LEFT_OUT_FILES = re.compile(
     # The program `assay` has its own `main`.
     r"|/main\.rs$"
 )
-LEFT_OUT_FUNCTIONS = re.compile(r"(^|::)plant::|(^|::)(audit|assert)(_\w+)?$|<impl Rename for ")
+LEFT_OUT_FUNCTIONS = re.compile(r"(^|::)plant::|(^|::)(audit|assert|fuzz)(_\w+)?$|<impl Rename for ")
 
 # Line and column of the first character, and of the one after the last; all from 1.
 Span = tuple[int, int, int, int]

@@ -116,11 +116,13 @@ fn decide(objective: &Objective, sample: &Sample<'_>, results: &BenchResults) ->
         }
         Bound::Errors(most) => {
             let share = failed as f64 / (ok + failed) as f64;
-            let percent = (share * 1e6).round() / 1e4;
-            (
-                outcome(share <= most),
-                format!("{percent} % of the operations failed ({failed} of {})", ok + failed),
-            )
+            let percent = |share: f64| (share * 1e6).round() / 1e4;
+            let mut sentence =
+                format!("{} % of the operations failed ({failed} of {})", percent(share), ok + failed);
+            if most > 0.0 && !objective.text.ends_with('%') {
+                sentence += &format!("; without `%`, the limit means {} %", percent(most));
+            }
+            (outcome(share <= most), sentence)
         }
         Bound::Mean(limit_ms) => {
             let [response_ms, service_ms] =

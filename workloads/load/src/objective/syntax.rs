@@ -2,6 +2,7 @@
 
 const METRICS: &str = "write a percentile such as p95, or mean, max or outage, then `<` and a time such as 10ms; or errors<0.1%, or \
                        rate>1000";
+const NO_UNIT: &str = "add the unit of the time: us, ms or s. k6's limits are in ms";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Objective {
@@ -61,7 +62,9 @@ fn objective(text: &str) -> Result<Objective, &'static str> {
         }
         None => (subject, ""),
     };
-    let bound = bound(&metric.trim().to_ascii_lowercase(), is_least, limit).ok_or(METRICS)?;
+    let bound_at = |limit: &str| bound(&metric.trim().to_ascii_lowercase(), is_least, limit);
+    let lacks_unit = || positive(limit).is_some() && bound_at("1ms").is_some();
+    let bound = bound_at(limit).ok_or_else(|| if lacks_unit() { NO_UNIT } else { METRICS })?;
     let mut objective = Objective { bound, kind: None, period: Period::Whole, text: text.to_owned() };
     for filter in filters.split(',').map(str::trim).filter(|filter| !filter.is_empty()) {
         let is_repeated = match filter {

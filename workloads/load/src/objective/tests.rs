@@ -120,5 +120,6 @@ fn mistakes_name_their_part() {
     {
         let error = parse(&format!("max<1s,{text}")).unwrap_err().to_string();
         assert!(error.starts_with(&format!("`{text}` is no objective")), "{error}");
+        assert_eq!(error.contains("add the unit"), text == "p99<10", "{error}");
     }
 }

@@ -74,7 +74,7 @@ pub(in crate::cli) struct BenchArgs {
     /// Duration of the measurement.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration::parse)]
     pub(super) time_limit: Duration,
-    /// Warm-up before the measurement, in whole seconds. Its results are ignored.
+    /// Warm-up before the measurement, in whole seconds. Operations that end within it are ignored.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration::parse)]
     pub(super) warmup: Duration,
     /// Timeout of an operation.
@@ -144,8 +144,9 @@ pub(in crate::cli) struct BenchArgs {
     pub(super) seed: u64,
     /// Exit with 1 unless the store keeps up with --rate and meets these objectives. Example: p95<20ms,errors<0.1%. There are also mean,
     /// max, outage<2s and rate>900; and p99{get}, p99{during-faults}, p99{outside-faults}. Without a limit for errors, no operation may fail.
+    /// The flag may be repeated.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["slo", "vs", "suite"])]
-    pub(super) require: Option<Slo>,
+    pub(super) require: Vec<Slo>,
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["clients", "vs", "suite"])]
     pub(super) slo: Option<Slo>,

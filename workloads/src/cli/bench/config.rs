@@ -69,7 +69,7 @@ impl BenchArgs {
             ("check", self.check.clone()),
             ("on", self.on.as_ref().map(ToString::to_string)),
             ("fault-time", self.fault_time.map(duration::format)),
-            ("require", self.require.as_ref().map(ToString::to_string)),
+            ("require", self.required().map(|slo| slo.to_string())),
         ];
         optional
             .into_iter()

@@ -12,6 +12,7 @@ use checker::quorum_levels::QuorumLevel;
 use cluster::task::WaitFor;
 use harness::{Flag, Gap, GapKind, Job, Sent, Settings};
 use std::io;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -62,6 +63,12 @@ impl Generator {
 
     /// Writes the initial keys. Workers begin their histories of `keys` keys.
     pub(super) fn prepare(&mut self, started: &Started, keys: Option<u64>) -> Result<(), Failure> {
+        let workload = &self.bench.plan.workload;
+        if workload.preload {
+            let count = workload.key_count;
+            let _ =
+                writeln!(std::io::stderr(), "writing {count} keys first; --keys and --preload change that");
+        }
         if let Route::Workers(team, store) = &self.route {
             let recording = keys.map(|keys| (started.header(JUDGED_AS), keys));
             return team.blocking_lock().prepare(&self.bench, store, recording, &self.stop);

@@ -32,7 +32,7 @@ impl Session<'_> {
             .map_err(|failure| failure.map(|why| [&[why], &results.reasons[..]].concat().join("; ")))?;
         let mut objectives = Vec::new();
         let mut judge_and_write = || {
-            if let Some(slo) = &self.args.require {
+            if let Some(slo) = &self.args.required() {
                 objectives = slo.judge(&figures, dir)?;
             }
             let judged = self.join(figures.clone(), results.clone(), objectives.clone());
@@ -75,7 +75,7 @@ impl Session<'_> {
         job.generator.doubt_route(&mut figures);
         evidence.flaws.clone_from(&figures.invalid);
         // Each objective takes account of the lag by itself.
-        evidence.flaws.retain(|flaw| self.args.require.is_none() || !load::is_about_lag(flaw));
+        evidence.flaws.retain(|flaw| self.args.require.is_empty() || !load::is_about_lag(flaw));
         evidence.load.name.clone_from(&bench.plan.workload.name);
         for (name, op) in &figures.ops {
             evidence.load.counts.insert(name.clone(), Counts { ok: op.ok, fail: 0, info: op.failed });
@@ -103,7 +103,7 @@ impl Session<'_> {
         let doubts = results.doubts.iter().map(|doubt| &doubt.sentence);
         let failed = results.checks.iter().filter(|check| check.verdict != Conclusion::Valid);
         let invalid: Vec<String> = failed.flat_map(sentences).chain(doubts).cloned().collect();
-        if let Some(slo) = &self.args.require {
+        if let Some(slo) = &self.args.required() {
             results.add_check(sum_up(slo, &objectives, invalid.is_empty()));
         }
         figures.invalid.retain(|flaw| !invalid.contains(flaw));

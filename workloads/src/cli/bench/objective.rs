@@ -21,8 +21,13 @@ const RATE_MAX: f64 = 1e6;
 const PROBES_SHOWN: usize = 15;
 
 impl BenchArgs {
-    pub(super) fn objective(&self) -> Option<&Slo> {
-        self.require.as_ref().or(self.slo.as_ref())
+    /// The objectives of all flags `--require` as one; `None` without any.
+    pub(super) fn required(&self) -> Option<Slo> {
+        self.require.iter().map(ToString::to_string).collect::<Vec<_>>().join(",").parse().ok()
+    }
+
+    pub(super) fn objective(&self) -> Option<Slo> {
+        self.required().or_else(|| self.slo.clone())
     }
 
     /// Refuses an objective about operations or faults that the load cannot have.

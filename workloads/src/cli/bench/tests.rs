@@ -69,6 +69,13 @@ fn invalid_arguments_are_refused_with_a_remedy() {
     }
 }
 
+#[test]
+fn every_required_objective_counts() {
+    let required = |words: &[&str]| parse(words).unwrap().required().map(|slo| slo.to_string());
+    assert_eq!(required(&["--require", "p99<10ms", "--require", "p50<1s"]).unwrap(), "p99<10ms,p50<1s");
+    assert_eq!(required(&[]), None);
+}
+
 /// Stores and modes, each with a letter. No test starts or reaches them.
 const MODES: [(char, &str); 13] = [
     ('a', "--store assay --workload put"),

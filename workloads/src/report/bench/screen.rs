@@ -44,7 +44,8 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     let errors: Vec<String> =
         figures.all.errors.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
     let longest_s = figures.faults.iter().map(|fault| fault.silence_s).reduce(f64::max);
-    let faults = longest_s.map(|s| format!("{}; no answer for {s:.2} s at most", figures.faults.len()));
+    let faults =
+        longest_s.map(|s| format!("{}; the longest outage took about {s:.1} s", figures.faults.len()));
     let check = figures.check.as_ref().map(|check| {
         let keys = if check.keys > 0 { check.keys.to_string() } else { "all".to_owned() };
         format!("{} operations on {keys} keys", check.operations)
