@@ -199,3 +199,21 @@ impl Drop for Held {
         self.set(0);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn totals_follow_their_claims() {
+        let account = Account::new(&Pool::default());
+        let totals = || [&account.0.kept_bytes, &account.0.backlog_bytes].map(|total| total.load(Relaxed));
+        let mut kept = account.keep(100).unwrap();
+        let mut backlog = account.backlog(10);
+        kept.set(300);
+        backlog.set(4);
+        assert_eq!(totals(), [300, 4]);
+        drop((kept, backlog));
+        assert_eq!(totals(), [0, 0]);
+    }
+}

@@ -282,4 +282,12 @@ mod tests {
         let verifier = Tokens::jwt(Duration::from_secs(300), JwtKeys { sign: None, ..keys() });
         assert_eq!(verifier.issue("u", &auth), Err(ApiError::InvalidToken));
     }
+
+    #[test]
+    fn use_extends_the_life_of_a_simple_token() {
+        let tokens = Tokens::simple(Duration::from_secs(300));
+        assert!(tokens.record_use("used", false));
+        assert!(tokens.record_use("used", true));
+        assert!(!tokens.record_use("unused", true));
+    }
 }

@@ -171,6 +171,7 @@ mod tests {
         queue.offer(3, 1, MAX, Wake::UnlessExpected).unwrap();
         queue.push(4);
         assert_eq!(taken(&queue, None, EXPECTING), [3, 4]);
+        assert_eq!(queue.offer(5, MAX + 1, MAX, Wake::Now), Err(5), "it never fits");
         queue.offer(5, MAX, MAX, Wake::InGroup).unwrap();
         assert!(queue.is_due(EXPECTING) && !queue.is_due(Patience { group: 2, ..EXPECTING }));
         assert_eq!(queue.offer(6, 1, MAX, Wake::UnlessExpected), Err(6), "it is full");

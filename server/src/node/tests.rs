@@ -3,6 +3,7 @@
 mod leases;
 mod watch;
 
+use super::tuning::Tuning;
 use super::{Node, Options, Running};
 use crate::backend::Backend;
 use crate::cluster::Roster;
@@ -93,6 +94,11 @@ impl Cluster {
             #[cfg(feature = "plant")]
             plant: self.plant,
         };
+        let Tuning { tick, raft, .. } = Tuning::of(&options);
+        assert_eq!(
+            [raft.heartbeat_ticks, raft.election_ticks].map(|ticks| tick * ticks),
+            [options.heartbeat, options.election]
+        );
         let listener = eventually("the port is free again", || TcpListener::bind(address).ok());
         let running =
             Running::start(options, opened, vec![listener.into()], Arc::new(Metrics::default())).unwrap();

@@ -279,4 +279,12 @@ mod tests {
         drop(part);
         assert_eq!(pool.claimed_bytes(), 0);
     }
+
+    #[test]
+    fn only_medium_reads_are_served_beside_a_full_backlog() {
+        let pool = Pool::default();
+        let _backlog = pool.claim_backlog(CAPACITY_BYTES).expect("an empty pool");
+        let is_served = |bytes| pool.claim_part(Progress::Refusable, bytes, bytes).is_ok();
+        assert!(is_served(MEDIUM_BYTES_MAX) && !is_served(MEDIUM_BYTES_MAX + 1));
+    }
 }

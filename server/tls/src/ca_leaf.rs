@@ -226,6 +226,10 @@ mod tests {
         // rcgen's certificates are valid from 1975 to 4096.
         let late = UnixTime::since_unix_epoch(std::time::Duration::from_secs(100_000_000_000));
         assert_eq!(check(&own, Purpose::Client, late), Err(CertificateError::Expired.into()));
+        let first_s = Certificate::parse(own.der()).expect("a certificate").from;
+        let at = |seconds| UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds));
+        assert_eq!(check(&own, Purpose::Client, at(first_s)), Ok(()));
+        assert_eq!(check(&own, Purpose::Client, at(first_s - 1)), Err(CertificateError::NotValidYet.into()));
         for cut in 0..own.der().len() {
             assert!(Certificate::parse(&own.der()[..cut]).is_none());
         }

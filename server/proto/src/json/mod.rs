@@ -127,6 +127,7 @@ mod tests {
             ("null", "proto: syntax error (line 1:1): unexpected token null"),
             ("wat", "invalid character 'w' looking for beginning of value"),
             ("{\"key\":\"\u{1}\"}", r"invalid character '\x01' in string literal"),
+            ("\u{7}", r"invalid character '\a' looking for beginning of value"),
             ("é", "invalid character 'Ã' looking for beginning of value"),
             (r#"{"key":"Zm9v","key":"Zm9v"}"#, r#"proto: (line 1:15): duplicate field "key""#),
             (r#"{"x":["\ud800"]}"#, "proto: unexpected EOF"),

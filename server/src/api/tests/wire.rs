@@ -1,13 +1,14 @@
 //! Tests at the level of the connection: malformed and oversized requests, metadata, and stopping a server.
 
 use super::Server;
+use crate::api::Limits;
 use crate::proto::etcdserverpb::kv_client::KvClient;
 use crate::proto::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, TxnRequest};
 use http::uri::PathAndQuery;
 use prost::Message as _;
 use proto::bytes_codec::BytesCodec;
 use proto::internal::{Command, command};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::client::Grpc;
 use tonic::transport::Channel;
@@ -146,4 +147,37 @@ async fn malformed_connections_do_not_affect_others() {
             .expect("the server does not wait for more");
         kv.put(PutRequest { key: "k".into(), ..PutRequest::default() }).await.expect("others are served");
     }
+}
+
+/// Reads frames up to the next PING, and returns its payload; `None` if the connection ends first.
+async fn next_ping(socket: &mut tokio::net::TcpStream) -> Option<Vec<u8>> {
+    const PING: u8 = 6;
+    loop {
+        let mut head = [0; 9];
+        socket.read_exact(&mut head).await.ok()?;
+        let mut payload = vec![0; u32::from_be_bytes([0, head[0], head[1], head[2]]) as usize];
+        socket.read_exact(&mut payload).await.ok()?;
+        if head[3] == PING {
+            return Some(payload);
+        }
+    }
+}
+
+#[tokio::test]
+async fn silent_client_keeps_its_connection_only_while_it_answers_pings() {
+    let keep_alive_interval = Duration::from_secs(4);
+    let keep_alive_timeout = Duration::from_secs(3);
+    let server = Server::with(Limits { keep_alive_interval, keep_alive_timeout, ..Limits::default() }).await;
+    let mut socket = server.connect().await;
+    // The preface, and empty SETTINGS.
+    socket
+        .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0")
+        .await
+        .expect("the server reads");
+    let payload = next_ping(&mut socket).await.expect("a first ping");
+    let answered = Instant::now();
+    socket.write_all(&[&b"\0\0\x08\x06\x01\0\0\0\0"[..], &payload].concat()).await.expect("the server reads");
+    next_ping(&mut socket).await.expect("a second ping");
+    assert!(answered.elapsed() >= keep_alive_interval);
+    assert_eq!(next_ping(&mut socket).await, None);
 }

@@ -97,7 +97,8 @@ impl<'a> Session<'a> {
         };
         let as_guest = setup.guest.as_ref().map(|(_, prefix)| self.args.as_guest(&self.workload, prefix));
         let mut bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
-        bench.plan.interval = self.args.objective().as_ref().and_then(Slo::interval).unwrap_or(bench.plan.interval);
+        bench.plan.interval =
+            self.args.objective().as_ref().and_then(Slo::interval).unwrap_or(bench.plan.interval);
         let stop = Arc::clone(&self.is_stopped);
         let show = Box::new(self.show());
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };

@@ -38,6 +38,15 @@ fn an_empty_state_has_an_image() {
 }
 
 #[test]
+fn claims_outlast_the_state_that_an_image_replaces() {
+    let old = small();
+    let _claim = old.kv().pool().claim(1000).expect("an empty pool");
+    let mut new = restore(&chunks(&old, 1000)).expect("an image can be read");
+    new.inherit_pool(&old);
+    assert_eq!(new.kv().pool().claimed_bytes(), 1000);
+}
+
+#[test]
 fn huge_value_is_cut_into_pieces() {
     let mut state = small();
     apply(&mut state, &command(Request::Put(put("b", &"v".repeat(65 << 20))))).expect("a put");
