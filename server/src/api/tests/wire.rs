@@ -1,7 +1,7 @@
 //! Tests at the level of the connection: malformed and oversized requests, metadata, and stopping a server.
 
 use super::Server;
-use crate::api::Limits;
+use crate::api::{ConnectionLimits, Limits};
 use crate::proto::etcdserverpb::kv_client::KvClient;
 use crate::proto::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, TxnRequest};
 use http::uri::PathAndQuery;
@@ -167,7 +167,8 @@ async fn next_ping(socket: &mut tokio::net::TcpStream) -> Option<Vec<u8>> {
 async fn silent_client_keeps_its_connection_only_while_it_answers_pings() {
     let keep_alive_interval = Duration::from_secs(4);
     let keep_alive_timeout = Duration::from_secs(3);
-    let server = Server::with(Limits { keep_alive_interval, keep_alive_timeout, ..Limits::default() }).await;
+    let connections = ConnectionLimits { keep_alive_interval, keep_alive_timeout, streams_max: 1 };
+    let server = Server::with(Limits { connections, ..Limits::default() }).await;
     let mut socket = server.connect().await;
     // The preface, and empty SETTINGS.
     socket

@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::metrics::Metrics;
+use crate::net::handshake::HandshakeError;
+use crate::net::stream::PeerStream;
 use crate::tls::{Accept, Own, PeerTls};
 
 /// The TLS settings of a member with a self-signed certificate.
@@ -123,4 +125,13 @@ fn tls_errors_name_the_cause() {
     let error =
         handshake::answer(&mut io::Cursor::new(calling), own, false, |_| false).unwrap_err().to_string();
     assert!(error.contains("speaks TLS, but --listen-peer-urls has http://"), "{error}");
+}
+
+#[test]
+fn caller_that_hangs_up_during_the_handshake_gets_no_stream() {
+    let dir = tempfile::tempdir().unwrap();
+    let (listener, address) = bind();
+    drop(TcpStream::connect(address).unwrap());
+    let stream = PeerStream::encrypted(listener.accept().unwrap().0, certificate(&dir).accept());
+    assert!(matches!(stream, Err(HandshakeError::Io(_))), "{stream:?}");
 }
