@@ -139,3 +139,19 @@ fn is_dropped(version: &Version, successor: Option<&Version>, compacted: i64) ->
     successor.is_some_and(|successor| successor.main <= compacted)
         || (version.is_tombstone() && version.main < compacted)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mvcc::Revision;
+
+    #[test]
+    fn compaction_frees_the_room_of_dropped_versions() {
+        let version = |main| Version::tombstone(b"k", Revision { main, sub: 0 });
+        let mut history = KeyHistory::new(version(1));
+        (2..=1000).for_each(|main| history.push(version(main)));
+        while let Dropped::Version(_) = history.drop_oldest(990) {}
+        assert_eq!(history.older().len(), 10);
+        assert!(history.older().capacity() < 100);
+    }
+}
