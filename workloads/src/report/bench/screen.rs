@@ -103,6 +103,9 @@ mod tests {
             text.starts_with("\nverdict    unknown  the reason\n")
                 && text.ends_with("again      assay bench\n")
         );
-        assert!(text.contains("all response") && text.contains("40; no answer for 1.50 s"), "{text}");
+        assert!(
+            text.contains("all response") && text.contains("40; the longest outage took about 1.5 s"),
+            "{text}"
+        );
     }
 }
