@@ -190,7 +190,8 @@ impl History {
         &mut self.operations
     }
 
-    /// The history with timeouts in place of the late answers. It measures the service, for which a late answer is too late.
+    /// Returns the history with timeouts in place of the late answers. Figures of availability use it, since the clients
+    /// had given up by then.
     #[doc(hidden)]
     pub fn as_clients_saw_it(&self) -> Cow<'_, History> {
         let mut history = Cow::Borrowed(self);

@@ -8,16 +8,16 @@ use std::time::Instant;
 pub(super) enum Wake {
     Now,
     UnlessExpected,
-    /// Only together with the others for which the consumer waits.
+    /// Wakes it once [`Patience::group`] such items are queued.
     InGroup,
 }
 
-/// What need not wake a waiting consumer.
+/// Says which items a waiting consumer leaves in the queue.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Patience {
     /// An urgent item is certain to arrive soon.
     pub(super) expects_urgent: bool,
-    /// The number of items with [`Wake::InGroup`] that it waits for. Above 1, it needs a deadline.
+    /// How many items with [`Wake::InGroup`] wake the consumer. Above 1, wait with a deadline: fewer may come.
     pub(super) group: usize,
 }
 
@@ -38,7 +38,7 @@ struct Contents<T> {
     patient: bool,
     /// The number of queued items with [`Wake::InGroup`].
     grouped: usize,
-    /// That of the consumer, while it waits.
+    /// The consumer's patience, while it waits.
     patience: Patience,
 }
 
