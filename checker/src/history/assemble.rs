@@ -22,7 +22,6 @@ use super::late::{self, LATE};
 use super::lint::{Problem, ProblemKind};
 use super::operation::{Fault, Moment, OpId, Operation, Outcome};
 use super::origin::Origin;
-use super::pipeline::pipeline;
 use crate::quorum_levels::QuorumLevel;
 use crate::workloads::Spec;
 
@@ -103,15 +102,9 @@ impl History {
     /// [`ReadError`] with the line, if the input cannot be read or a line cannot be parsed.
     pub fn read(mut reader: Reader<impl BufRead>) -> Result<History, ReadError> {
         let mut builder = Builder::new(reader.header().clone());
-        pipeline(
-            || reader.next_event(),
-            |events| {
-                while let Some((line, event)) = events.next()? {
-                    builder.push(line, event);
-                }
-                Ok(())
-            },
-        )?;
+        while let Some((line, event)) = reader.next_event()? {
+            builder.push(line, event);
+        }
         let mut history = builder.finish();
         history.torn = reader.torn().cloned();
         history.level = reader.level;

@@ -18,7 +18,6 @@ pub mod lint;
 pub(crate) mod numbers;
 pub mod operation;
 mod origin;
-mod pipeline;
 pub mod recorder;
 pub(crate) mod text;
 

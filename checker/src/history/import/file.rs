@@ -6,13 +6,13 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use super::super::file::{ReadError, ReadErrorKind};
-use super::super::pipeline::pipeline;
 use super::super::{Header, History, Reader};
 use super::dialect::Dialect;
 use super::elements::Notation;
 use super::events::EventReader;
 use super::line::Line;
 use super::mapping::Mapping;
+use super::pipeline::pipeline;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
 use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, unused, verbatim};

@@ -42,6 +42,7 @@ mod outcome;
 mod output;
 mod parse;
 mod picked;
+mod pipeline;
 pub mod porcupine;
 mod printed;
 mod proposal;
