@@ -1,5 +1,9 @@
 //! The error of the parsers of single lines.
 
+use std::path::Path;
+
+use super::super::file::{ReadError, ReadErrorKind};
+
 /// What is wrong with a line, and the remedy. The reader adds the file and the number of the line.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct BadLine(pub(super) String);
@@ -8,4 +12,9 @@ impl<T: Into<String>> From<T> for BadLine {
     fn from(sentence: T) -> BadLine {
         BadLine(sentence.into())
     }
+}
+
+/// Adds the file and the number of the line; 0 stands for the whole file.
+pub(super) fn foreign(path: &Path, line: u64, why: String) -> ReadError {
+    ReadError::new(path, line, ReadErrorKind::Foreign(why))
 }

@@ -1,6 +1,5 @@
 //! Reads the events of a file in Jepsen's format, one after the other.
 
-use super::bad_line::BadLine;
 use std::collections::VecDeque;
 use std::io::Read;
 use std::path::Path;
@@ -8,10 +7,10 @@ use std::path::Path;
 use rustc_hash::FxHashMap;
 
 use super::super::file::{ReadError, ReadErrorKind};
+use super::bad_line::{BadLine, foreign};
 use super::dialect::Dialect;
 use super::digits::Marks;
 use super::elements::{Element, ElementError, Elements, KeptElement, Notation};
-use super::jepsen::foreign;
 use super::line::{Client, Line, Parsed};
 use super::mapping::Mapping;
 use super::standard;

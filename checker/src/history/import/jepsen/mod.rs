@@ -17,7 +17,8 @@ use std::path::Path;
 
 use self::reader::JepsenReader;
 use super::super::History;
-use super::super::file::{ReadError, ReadErrorKind};
+use super::super::file::ReadError;
+use super::bad_line::foreign;
 use super::completions;
 use super::dialect::Dialect;
 use super::elements::Notation;
@@ -103,10 +104,6 @@ pub(super) fn in_order(
         }
     }
     reading.finish(path)
-}
-
-pub(super) fn foreign(path: &Path, line: u64, why: String) -> ReadError {
-    ReadError::new(path, line, ReadErrorKind::Foreign(why))
 }
 
 #[cfg(test)]

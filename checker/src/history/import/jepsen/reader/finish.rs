@@ -6,7 +6,7 @@ use super::JepsenReader;
 use crate::history::conventions::Totals;
 use crate::history::event::CLOCK_POSITION;
 use crate::history::file::ReadError;
-use crate::history::import::jepsen::foreign;
+use crate::history::import::bad_line::foreign;
 use crate::history::import::normalize::{normalize, take_key};
 use crate::history::import::time::NS_PER_S;
 use crate::history::import::words::READS;
