@@ -66,11 +66,11 @@ pub struct History {
     events: u64,
     origin: Origin,
     pub(super) conventions: Conventions,
-    /// What the import keeps for its other readings. Only the import knows the type.
+    /// Hints with which the import can interpret the file in other ways. Only the import knows their type.
     pub(super) hints: Option<Arc<dyn Opaque>>,
     /// The operations that their recorder marked as final.
     pub(super) finals: FxHashSet<OpId>,
-    /// The operations that got a late answer, as they were before it.
+    /// Copies of timed-out operations, taken before their late answer arrived.
     pub(super) timed_out: Vec<Operation>,
     pub(super) initial: Option<Value>,
     pub(super) level: Option<String>,

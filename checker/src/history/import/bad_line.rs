@@ -1,4 +1,4 @@
-//! The error of the parsers of single lines.
+//! Errors in single lines of an imported file.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ impl<T: Into<String>> From<T> for BadLine {
     }
 }
 
-/// Adds the file and the number of the line; 0 stands for the whole file.
+/// Returns an error that names the file and the line. With line 0, it names only the file.
 pub(super) fn foreign(path: &Path, line: u64, why: String) -> ReadError {
     ReadError::new(path, line, ReadErrorKind::Foreign(why))
 }
