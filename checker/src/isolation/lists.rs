@@ -2,30 +2,17 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::list_appends::{AppendTable, Appended, appended};
+use super::list_reads::TransactionView;
 use super::txns::{Key, ListAccess, Lists, NEVER, Span, Txn, number};
 use super::wrong::VersionAnomaly;
 use crate::budget::{Budget, Stop};
-use crate::history::OpId;
 
-/// Stands for an unknown or missing transaction.
-pub const NOBODY: Txn = Txn::MAX;
+pub use super::list_appends::NOBODY;
+pub use super::list_reads::ExternalRead;
 
 /// Number of anomalies of one list for which the first reader is searched, since each search visits all reads.
 const REDATED_MAX: usize = 8;
-
-/// A read of a list, without the reader's own appends at its end. A read that only repeats an earlier one of the same
-/// transaction, with the appends since then, is merged with it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ExternalRead {
-    /// The reader.
-    pub txn: Txn,
-    /// Number of elements seen that were not the reader's own.
-    pub before: u32,
-    /// Whether the reader also appends to the list, after the elements that it saw.
-    pub appends: bool,
-    from: u32,
-    len: u32,
-}
 
 /// The version history of one list.
 #[derive(Clone, Copy, Debug)]
@@ -354,210 +341,6 @@ fn name_first_reader(
     };
     if let Some(read) = place.and_then(first_with).filter(|_| *reader == lists.txns.id(longest)) {
         *reader = lists.txns.id(read.txn);
-    }
-}
-
-struct TransactionView {
-    /// For each key, the last transaction that touched it, and the index in `touched`.
-    stamps: Vec<(u32, u32)>,
-    stamp: u32,
-    touched_lists: Vec<TouchedList>,
-}
-
-#[derive(Debug, Default)]
-struct TouchedList {
-    /// The last read, if there was one.
-    read: Option<(u32, u32)>,
-    /// Elements appended since then.
-    own: Vec<i64>,
-    /// Index of the row of the first read, as long as all reads agree with it.
-    row: Option<usize>,
-}
-
-impl TransactionView {
-    fn new(keys: usize) -> TransactionView {
-        TransactionView { stamps: vec![(0, 0); keys], stamp: 0, touched_lists: Vec::new() }
-    }
-
-    fn next(&mut self) {
-        self.stamp += 1;
-        self.touched_lists.clear();
-    }
-
-    fn of(&mut self, key: Key) -> &mut TouchedList {
-        let stamp = &mut self.stamps[key as usize];
-        if stamp.0 != self.stamp {
-            *stamp = (self.stamp, number(self.touched_lists.len()));
-            self.touched_lists.push(TouchedList::default());
-        }
-        &mut self.touched_lists[stamp.1 as usize]
-    }
-
-    fn append(&mut self, key: Key, element: i64, rows: &mut [(Key, ExternalRead)]) {
-        let touched = self.of(key);
-        touched.own.push(element);
-        if let Some(row) = touched.row {
-            rows[row].1.appends = true;
-        }
-    }
-
-    /// Records a read. Returns `false` if it needs a row of its own, because it or an earlier read contradicts the
-    /// transaction's steps.
-    fn read(
-        &mut self,
-        lists: &Lists,
-        txn: Txn,
-        key: Key,
-        (from, len): (u32, u32),
-        rows: &mut Vec<(Key, ExternalRead)>,
-        wrong: &mut Vec<VersionAnomaly>,
-    ) -> bool {
-        let row = rows.len();
-        let found = lists.found(from, len);
-        let touched = self.of(key);
-        let fits = match touched.read {
-            Some((from, len)) => {
-                let before = lists.found(from, len);
-                found.strip_prefix(before).is_some_and(|rest| rest.iter().eq(&touched.own))
-            }
-            // `memcmp` takes a slow path for the dangling pointer of an empty vector.
-            None => touched.own.is_empty() || found.ends_with(&touched.own),
-        };
-        if !fits {
-            let before = touched.read.map(|(from, len)| lists.found(from, len)).unwrap_or_default();
-            let expected = [before, touched.own.as_slice()].concat();
-            wrong.push(VersionAnomaly::Internal {
-                txn: lists.txns.id(txn),
-                key,
-                expected,
-                found: found.to_vec(),
-            });
-            if let Some(row) = touched.row.take() {
-                rows[row].1.appends |= appended(lists.txns.steps(txn), key).next().is_some();
-            }
-        } else if let Some(row) = touched.row {
-            // The longer read also shows the place of the transaction's own appends.
-            (rows[row].1.from, rows[row].1.len) = (from, len);
-        } else if touched.read.is_none() {
-            let before = len - number(touched.own.len());
-            let appends = !touched.own.is_empty();
-            rows.push((key, ExternalRead { txn, before, appends, from, len }));
-            touched.row = Some(row);
-        }
-        touched.read = Some((from, len));
-        touched.own.clear();
-        touched.row.is_some()
-    }
-}
-
-pub(super) fn appended(steps: &[ListAccess], list: Key) -> impl Iterator<Item = i64> + '_ {
-    steps.iter().filter_map(move |step| match *step {
-        ListAccess::Append { key, element } => (key == list).then_some(element),
-        ListAccess::Read { .. } => None,
-    })
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Appended {
-    element: i64,
-    txn: Txn,
-    /// Number of earlier appends by the same transaction to this list.
-    turn: u32,
-    /// Whether it is the transaction's last append to the list.
-    last: bool,
-}
-
-/// All appends, grouped by key and sorted by element.
-struct AppendTable {
-    starts: Vec<u32>,
-    rows: Vec<Appended>,
-    aborted: Vec<(Key, i64, OpId)>,
-    ambiguous: Option<(Key, i64)>,
-}
-
-impl AppendTable {
-    fn new(lists: &Lists, budget: &Budget) -> Result<AppendTable, Stop> {
-        let mut pace = budget.pace();
-        let keys = lists.txns.keys.len();
-        let mut starts = vec![0_u32; keys + 1];
-        let appends = |txn| {
-            lists.txns.steps(txn).iter().filter_map(|step| match *step {
-                ListAccess::Append { key, element } => Some((key, element)),
-                ListAccess::Read { .. } => None,
-            })
-        };
-        for (key, _) in lists.txns.all().flat_map(appends) {
-            starts[key as usize + 1] += 1;
-        }
-        for at in 0..keys {
-            starts[at + 1] += starts[at];
-        }
-        let mut next = starts.clone();
-        let blank = Appended { element: 0, txn: NOBODY, turn: 0, last: false };
-        let mut rows = vec![blank; starts[keys] as usize];
-        for txn in lists.txns.all() {
-            for (key, element) in appends(txn) {
-                pace.step()?;
-                let at = next[key as usize] as usize;
-                next[key as usize] += 1;
-                let first = starts[key as usize] as usize;
-                let before = rows[first..at].last_mut().filter(|before| before.txn == txn);
-                let turn = before.map_or(0, |before| {
-                    before.last = false;
-                    before.turn + 1
-                });
-                rows[at] = Appended { element, txn, turn, last: true };
-            }
-        }
-        let mut ambiguous = None;
-        for key in 0..keys {
-            let rows = &mut rows[starts[key] as usize..starts[key + 1] as usize];
-            pace.steps(1 + rows.len())?;
-            if !rows.is_sorted_by_key(|row| row.element) {
-                rows.sort_unstable_by_key(|row| (row.element, row.txn));
-            }
-            let twice = rows.windows(2).find(|pair| pair[0].element == pair[1].element);
-            if let Some(pair) = twice {
-                ambiguous = ambiguous.or(Some((number(key), pair[0].element)));
-            }
-        }
-        let mut aborted = lists.aborted.clone();
-        aborted.sort_unstable();
-        Ok(AppendTable { starts, rows, aborted, ambiguous })
-    }
-
-    fn range(&self, key: Key) -> std::ops::Range<usize> {
-        self.starts[key as usize] as usize..self.starts[key as usize + 1] as usize
-    }
-
-    fn place(&self, key: Key, element: i64) -> Option<usize> {
-        let range = self.range(key);
-        let rows = &self.rows[range.clone()];
-        let first = rows.first()?;
-        // Generators usually produce consecutive elements, so first try the index that this implies.
-        let guess = element.checked_sub(first.element).and_then(|offset| usize::try_from(offset).ok());
-        let at = match guess.filter(|guess| rows.get(*guess).is_some_and(|row| row.element == element)) {
-            Some(guess) => guess,
-            None => rows.binary_search_by_key(&element, |row| row.element).ok()?,
-        };
-        Some(range.start + at)
-    }
-
-    fn find(&self, key: Key, element: i64) -> Option<&Appended> {
-        self.place(key, element).map(|at| &self.rows[at])
-    }
-
-    /// Marks an element as read and returns the transaction that appended it.
-    fn see(&self, key: Key, element: i64, seen: &mut [bool]) -> Txn {
-        self.place(key, element).map_or(NOBODY, |at| {
-            seen[at] = true;
-            self.rows[at].txn
-        })
-    }
-
-    fn aborted(&self, key: Key, element: i64) -> Option<OpId> {
-        let at = self.aborted.partition_point(|(k, e, _)| (*k, *e) < (key, element));
-        self.aborted.get(at).filter(|(k, e, _)| (*k, *e) == (key, element)).map(|(_, _, id)| *id)
     }
 }
 

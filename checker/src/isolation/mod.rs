@@ -23,6 +23,8 @@ pub mod examples;
 pub mod graph;
 pub(crate) mod key_order;
 pub mod levels;
+mod list_appends;
+mod list_reads;
 pub(crate) mod list_sessions;
 pub mod lists;
 pub mod registers;
