@@ -7,6 +7,7 @@ use crate::{Link, NodeIndex};
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, VecDeque};
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
@@ -189,6 +190,9 @@ pub struct Gate {
     state: Mutex<State>,
     signals: Arc<Signals>,
 }
+
+// The public `Loan` of `assay-program` holds a gate and must stay unwind safe, which the mutex of `parking_lot` is not.
+impl RefUnwindSafe for Gate {}
 
 #[derive(Debug, Default)]
 struct State {
