@@ -49,6 +49,10 @@ impl Session<'_> {
             if is_first { &mut before } else { &mut after }.push(run);
             *if is_first { &mut names.0 } else { &mut names.1 } = results.target;
         }
+        // Two builds of one version describe themselves alike.
+        if names.0 == names.1 {
+            names.1.push_str(" (--vs)");
+        }
         let effect_min = self.args.fail_on_regression.unwrap_or(0.05);
         let compared =
             [Compared::new((names.0, &before), (names.1, &after), compare::rules(0.01, effect_min)?)];
