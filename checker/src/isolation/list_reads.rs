@@ -1,4 +1,4 @@
-//! Compares a transaction's reads of a list with its own earlier steps, and keeps what they show of other transactions.
+//! Compares a transaction's reads of a list with its own earlier steps, and keeps the elements of other transactions.
 
 use super::list_appends::appended;
 use super::txns::{Key, Lists, Txn, number};
@@ -18,7 +18,7 @@ pub struct ExternalRead {
     pub(super) len: u32,
 }
 
-/// What the current transaction has read from each list, and appended to it.
+/// The current transaction's reads and appends, for each list.
 pub(super) struct TransactionView {
     /// For each key, the last transaction that touched it, and the index in `touched`.
     stamps: Vec<(u32, u32)>,

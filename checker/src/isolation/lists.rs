@@ -55,7 +55,7 @@ impl Versions {
     /// Determines the version histories of all lists.
     ///
     /// # Errors
-    /// [`Stop`] if the budget ends before.
+    /// [`Stop`] if the budget runs out.
     pub fn new(lists: &Lists, budget: &Budget) -> Result<Versions, Stop> {
         let table = AppendTable::new(lists, budget)?;
         let mut versions = Versions { ambiguous: table.ambiguous, ..Versions::default() };
@@ -251,8 +251,8 @@ impl Versions {
         }
     }
 
-    /// Finds transactions that read an element before they append it. `known` must be all 0 before the call, and is so
-    /// again afterwards.
+    /// Finds transactions that read an element before they append it. `known` is scratch space: it is all 0 before
+    /// and after the call.
     fn future_reads(
         &mut self,
         lists: &Lists,

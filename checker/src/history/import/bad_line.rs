@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::super::file::{ReadError, ReadErrorKind};
 
-/// What is wrong with a line, and the remedy. The reader adds the file and the number of the line.
+/// The error in a line, and the remedy. The reader adds the file and the number of the line.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct BadLine(pub(super) String);
 

@@ -1,7 +1,7 @@
 //! Stops the messages between nodes at an event, and holds, drops or copies chosen ones.
 //!
-//! While the gate is stopped, all messages wait in the order in which they came. So an action at an event precedes whatever the
-//! nodes send because of it, and the next event cannot be missed.
+//! While the gate is stopped, all messages wait in the order in which they came. So an action at an event precedes the messages
+//! that the event causes, and the next event cannot be missed.
 
 use crate::{Link, NodeIndex};
 use parking_lot::Mutex;
@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Instant;
 use tokio::sync::{Notify, oneshot};
 
-/// Messages beyond this size of all waiting ones, in bytes, are lost.
+/// Maximum total size of the waiting messages in bytes. Further messages are lost.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 /// Maximum number of kinds of messages that a watcher or a rule counts apart.
 const KINDS_MAX: usize = 200;
@@ -72,7 +72,7 @@ pub enum Point {
     AfterReceive,
 }
 
-/// What a rule does to its messages.
+/// The action of a rule on its messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handling {
     /// They arrive at the end of the rule.
@@ -86,7 +86,7 @@ pub enum Handling {
 pub struct Interception {
     pub handling: Handling,
     pub filter: Filter,
-    /// The rule lets all further messages pass after so many.
+    /// Maximum number of messages that the rule affects.
     pub limit: u32,
 }
 
@@ -197,7 +197,7 @@ impl RefUnwindSafe for Gate {}
 #[derive(Debug, Default)]
 struct State {
     queue: VecDeque<Carried>,
-    /// Of the queue and of the messages that rules keep.
+    /// Size of the queue and of the messages that rules keep.
     waiting_bytes: usize,
     watchers: Vec<Watcher>,
     /// By the number of the fault.
