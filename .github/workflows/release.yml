@@ -1,4 +1,4 @@
-# A tag such as v0.1.0 becomes a release: static programs for x86-64 and arm64, with checksums and a list of their crates,
+# A tag such as v0.1.0 becomes a release: static programs and wheels for x86-64 and arm64, with checksums and a list of their crates,
 # and the images assay-server and assay-harness for both. Started by hand, it builds all of it and publishes nothing.
 name: release
 on:
@@ -28,6 +28,11 @@ jobs:
           .ci/release "$tag" dist
       # The main job of the program that is published.
       - run: dist/programs/assay run --time-limit 15s --out "$RUNNER_TEMP/run"
+      - name: The wheel installs the same program
+        run: |
+          python3 -m venv "$RUNNER_TEMP/venv"
+          "$RUNNER_TEMP/venv/bin/pip" install --no-index dist/assay-*.whl
+          cmp "$RUNNER_TEMP/venv/bin/assay" dist/programs/assay
       - run: |
           for image in server harness; do
             docker build --file .docker/prebuilt.Dockerfile --target "$image" --tag "assay-$image:${{ matrix.arch }}" dist/programs
