@@ -24,7 +24,8 @@ pub(crate) fn limit(pid: u32) -> Result<MemoryLimit, ClusterError> {
     let doing = || ClusterError::io(format!("limiting the memory of process {pid}"));
     let in_use = data_segment(pid).map_err(doing())?;
     let old = exchange(pid, None).map_err(doing())?;
-    let new = libc::rlimit { rlim_cur: in_use.min(old.rlim_max), rlim_max: old.rlim_max };
+    // In the middle of `exec`, a process has no data yet. Linux does not apply a limit of 0 to `mmap` (`may_expand_vm`).
+    let new = libc::rlimit { rlim_cur: in_use.max(1).min(old.rlim_max), rlim_max: old.rlim_max };
     exchange(pid, Some(new)).map_err(doing())?;
     let now = exchange(pid, None).map_err(doing())?;
     Ok(MemoryLimit { limit: now.rlim_cur, in_use })
@@ -89,16 +90,16 @@ fn prlimit(pid: u32, new: Option<libc::rlimit>) -> io::Result<libc::rlimit> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::{Read, Write};
     use std::process::{Command, Stdio};
 
     #[test]
     fn a_process_is_limited_to_what_it_has_and_freed_again() {
-        let mut child = Command::new("sleep").arg("60").stdin(Stdio::null()).spawn().unwrap();
+        let mut child = Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let pid = child.id();
-        // Before `exec`, the memory of the forked process would be measured.
-        while !fs::read_to_string(format!("/proc/{pid}/comm")).unwrap().starts_with("sleep") {
-            std::thread::yield_now();
-        }
+        // The echo shows that the program has mapped its data. Its new name appears earlier.
+        child.stdin.as_mut().unwrap().write_all(b"x").unwrap();
+        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         let limit = super::limit(pid).unwrap();
         assert!(limit.in_use > 0 && limit.limit == limit.in_use, "{limit:?}");
         unlimit(pid).unwrap();
