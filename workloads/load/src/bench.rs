@@ -156,7 +156,7 @@ impl Bench {
     ) -> Result<PartResults, BenchError> {
         let background = (part.index == 0).then(|| BackgroundTasks::start(&self.plan)).transpose()?;
         let mut collected = self.collector(self.names(None));
-        drive_part(&self.plan, part, begin, stop, |interval| {
+        drive_part(&self.plan, part, Box::new(begin), stop, &mut |interval| {
             collected.count(&interval);
             each(interval);
         });
@@ -266,7 +266,8 @@ impl Bench {
         Ok((results, sum))
     }
 
-    fn drive(&self, stop: &AtomicBool, take: impl FnMut(Interval)) {
+    /// Not generic, so that the generator is optimised with this crate.
+    fn drive(&self, stop: &AtomicBool, take: &mut dyn FnMut(Interval)) {
         match (self.plan.workload.kind, self.client) {
             (Kind::Calls, Client::Raw) => drive(&self.plan, stop, take),
             (Kind::Calls, Client::Tonic) | (Kind::KeepAlive | Kind::Replay { .. }, _) => {
@@ -291,7 +292,7 @@ impl Bench {
         let mut error = None;
         let mut idle = 0;
         let failing = AtomicBool::new(false);
-        let take = |interval: Interval| {
+        let take = &mut |interval: Interval| {
             ok += interval.ok();
             failed += interval.failed();
             idle = if interval.ok() > 0 { 0 } else { idle + 1 };
@@ -302,7 +303,7 @@ impl Bench {
         };
         match adapters {
             Some(adapters) => adapters.drive(&plan, &failing, take),
-            None => drive_part(&plan, part, Instant::now, &failing, take),
+            None => drive_part(&plan, part, Box::new(Instant::now), &failing, take),
         }
         if ok == 0 || failed * 100 > ok || idle >= PRELOAD_IDLE_MAX {
             let text = error.unwrap_or_else(|| "no answers".to_owned());

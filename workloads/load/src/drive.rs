@@ -113,18 +113,19 @@ impl Plan {
 ///
 /// # Panics
 /// If there is no endpoint.
-pub fn drive(plan: &Plan, stop: &AtomicBool, each: impl FnMut(Interval)) {
-    drive_part(plan, Part::WHOLE, Instant::now, stop, each);
+pub fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interval)) {
+    drive_part(plan, Part::WHOLE, Box::new(Instant::now), stop, &mut each);
 }
 
 /// Like [`drive`], for one part of the load. Each part has the plan's workers and connections. `begin` is called after
-/// all preparation; it waits for time 0 of the schedule, and returns it.
+/// all preparation; it waits for time 0 of the schedule, and returns it. Not generic, so that the workers are optimised
+/// with this crate.
 pub(super) fn drive_part(
     plan: &Plan,
     part: Part,
-    begin: impl FnOnce() -> Instant,
+    begin: Box<dyn FnOnce() -> Instant + '_>,
     stop: &AtomicBool,
-    each: impl FnMut(Interval),
+    each: &mut dyn FnMut(Interval),
 ) {
     assert!(!plan.endpoints.is_empty(), "a load needs an endpoint");
     let space = Arc::new(KeySpace::of_part(plan.workload.key_count, part));

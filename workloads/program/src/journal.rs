@@ -150,6 +150,11 @@ impl Journal {
 /// # Errors
 /// If there is no journal, or it has a newer version.
 pub fn read_journal(folder: &Path, mut wanted: impl FnMut(u64) -> bool) -> io::Result<(Vec<Journaled>, u64)> {
+    read(folder, &mut wanted)
+}
+
+/// Not generic, so that it is optimised with this crate.
+fn read(folder: &Path, mut wanted: &mut dyn FnMut(u64) -> bool) -> io::Result<(Vec<Journaled>, u64)> {
     let mut lines = BufReader::new(File::open(folder.join(FILE))?).lines();
     let Header { v, left_out } = serde_json::from_str(&lines.next().transpose()?.unwrap_or_default())?;
     if v > VERSION {

@@ -5,9 +5,10 @@ use super::{ANOMALY, Failure, UNKNOWN, interrupt, print};
 use crate::usage::{cpu_s, memory_mib};
 use harness::duration;
 use model::raft::{
-    Bounds, Counterexample, End, Named, Progress, RaftModel, Replayed, Report, Script, Search, Walks, shrink,
+    Bounds, Counterexample, End, Explored, Named, Progress, RaftModel, Replayed, Report, Script, Search,
+    Walks, shrink,
 };
-use stateright::{Checker as _, Model as _};
+use stateright::Model as _;
 use std::fmt::Write as _;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
@@ -402,9 +403,9 @@ fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
     if let Some(limit) = args.time_limit {
         builder = builder.timeout(limit);
     }
-    let (distinct, generated, depth, found) = ticking("searching", || match args.search {
-        Strategy::Dfs => finish(builder.spawn_dfs().join()),
-        Strategy::Bfs | Strategy::Walk => finish(builder.spawn_bfs().join()),
+    let Explored { distinct, generated, depth, found } = ticking("searching", || match args.search {
+        Strategy::Dfs => Explored::depth_first(builder),
+        Strategy::Bfs | Strategy::Walk => Explored::breadth_first(builder),
     });
     let cpu = cpu_s();
     print(&format!(
@@ -419,13 +420,4 @@ fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
     let broken = broken.ok_or_else(|| Failure::Unknown("its counterexample breaks nothing".into()))?;
     tell_counterexample(args, &bounds, &Counterexample { actions, broken })?;
     Ok(ANOMALY)
-}
-
-type Finished = (usize, usize, usize, Option<Vec<model::raft::Action>>);
-
-/// The counters, and the path to a violated property, if there is one.
-fn finish(checker: impl stateright::Checker<RaftModel>) -> Finished {
-    let broken = checker.discoveries().into_iter().find(|(name, _)| model::raft::ALWAYS.contains(name));
-    let broken = broken.map(|(_, path)| path.into_actions());
-    (checker.unique_state_count(), checker.state_count(), checker.max_depth(), broken)
 }

@@ -21,6 +21,7 @@ mod cluster;
 mod compat;
 mod delivery;
 mod effect;
+mod explore;
 mod local;
 mod network;
 mod observer;
@@ -42,6 +43,8 @@ pub use action::{Act, Action, Reconfiguration};
 pub use bounds::{Bounds, Named};
 #[doc(hidden)]
 pub use compat::Broken;
+#[doc(hidden)]
+pub use explore::Explored;
 pub use properties::ALWAYS;
 pub use replay::{Replay, Replayed};
 pub use script::{Script, ScriptError};

@@ -134,7 +134,11 @@ impl Mapping {
         paths: &[impl AsRef<Path>],
         budget: &Budget,
     ) -> Result<(Form, History), ReadError> {
-        let paths: Vec<&Path> = paths.iter().map(AsRef::as_ref).collect();
+        self.join(&paths.iter().map(AsRef::as_ref).collect::<Vec<_>>(), budget)
+    }
+
+    /// Not generic, so that it is optimised with this crate.
+    fn join(&self, paths: &[&Path], budget: &Budget) -> Result<(Form, History), ReadError> {
         let first = paths.first().copied().unwrap_or(Path::new(""));
         let mut lines = Vec::new();
         let mut dialect = Dialect::new(self);
@@ -142,11 +146,11 @@ impl Mapping {
         for (file, path) in paths.iter().enumerate() {
             let (form, text) = text(open(path, budget)?, path, self)?;
             if !matches!(form, Form::Edn | Form::Json) {
-                return read_once(concatenated(&paths, budget)?, first, self);
+                return read_once(concatenated(paths, budget)?, first, self);
             }
             first_form.get_or_insert(form);
             let events = EventReader::new(text, path, notation(form), self);
-            let mut events = events.with_client(name_of(&paths, file)).after(dialect);
+            let mut events = events.with_client(name_of(paths, file)).after(dialect);
             while let Some((number, line)) = events.next()? {
                 lines.push((number, Line { list: file as u32, ..line }));
             }

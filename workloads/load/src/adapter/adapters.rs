@@ -67,7 +67,7 @@ impl Adapters {
         loop {
             let action = actions.next().filter(|_| self.served_counts() != before).unwrap_or(Action::Put);
             let sweep = plan.sweep(action, clients as u64, clients);
-            self.drive(&Plan { trace: None, duration: RETRY_PAUSE, ..sweep }, stop, drop);
+            self.drive(&Plan { trace: None, duration: RETRY_PAUSE, ..sweep }, stop, &mut drop);
             let counts = self.nodes.names().into_iter().zip(self.served_counts()).zip(&before);
             let silent: Vec<String> =
                 counts.filter_map(|((node, now), then)| (now == *then).then_some(node)).collect();
@@ -104,7 +104,7 @@ impl Adapters {
     }
 
     /// Like [`crate::drive`].
-    pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: impl FnMut(Interval)) {
+    pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
         let (ops, nodes) = (self.names(plan).len(), self.nodes.names().len());
         let (ongoing, requests) = &mut *self.lock();
         ongoing.waits = Waits::new(nodes);
@@ -141,7 +141,7 @@ impl Adapters {
         let until = Instant::now() + SWEEP_LIMIT;
         loop {
             let (mut sum, give_up) = (Interval::new(0, 1), AtomicBool::new(false));
-            self.drive(&plan, &give_up, |interval| {
+            self.drive(&plan, &give_up, &mut |interval| {
                 sum.add_serial(&interval);
                 let is_stuck = interval.ok() == 0 && Instant::now() >= until;
                 give_up.store(is_stuck || stop.load(Ordering::Relaxed), Ordering::Relaxed);

@@ -123,7 +123,7 @@ fn plan(mix: &str, values: Size, clients: usize, operations: u64) -> Plan {
 
 fn run(adapters: &Adapters, plan: &Plan) -> Interval {
     let mut sum = Interval::new(0, plan.workload.mix.0.len());
-    adapters.drive(plan, &AtomicBool::new(false), |interval| sum.add_serial(&interval));
+    adapters.drive(plan, &AtomicBool::new(false), &mut |interval| sum.add_serial(&interval));
     sum
 }
 
