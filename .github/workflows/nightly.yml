@@ -47,6 +47,8 @@ jobs:
           git config --global --add safe.directory '*'
           apt-get update
           apt-get install -y iptables iproute2
+      - if: matrix.part == 'lints'
+        run: rustup component add clippy
       - if: contains(matrix.needs, 'etcd')
         run: |
           for version in 3.4.7 3.4.23 3.5.0 3.5.1 3.5.16 3.5.30; do

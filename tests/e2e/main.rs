@@ -5,6 +5,7 @@ mod commands;
 mod errors;
 mod etcdctl;
 mod follow;
+mod gate;
 mod held;
 mod json_lines;
 mod layering;

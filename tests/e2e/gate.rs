@@ -1,0 +1,72 @@
+//! The parts of `.ci/run` that decide whether it passes, and the profiles of builds.
+
+use crate::layering::root;
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::Command;
+
+/// Runs a script with the gate's functions, and then the gate's end. Returns whether it passed, and its output.
+fn gate(work: &Path, touched: &str, script: &str) -> (bool, String) {
+    let setup = "source .ci/gate/records; source .ci/gate/lanes; parts_of() { echo \"part-of-$1\"; }";
+    let output = Command::new("bash")
+        .args(["-euc", &format!("{setup}\n{script}\nconclude")])
+        .current_dir(root())
+        .env("GATE_WORK", work)
+        .env("GATE_TOUCHED", touched)
+        .env_remove("ASSAY_NO_SKIP")
+        .output()
+        .unwrap();
+    eprint!("{}", String::from_utf8_lossy(&output.stderr));
+    (output.status.success(), String::from_utf8(output.stdout).unwrap())
+}
+
+const STAGES: &str =
+    "bad() { false; echo too far; }; good() { echo reached; }; lane one 0 bad good; await one";
+
+#[test]
+fn failing_command_fails_its_stage_and_the_gate() {
+    let (passed, output) = gate(tempfile::tempdir().unwrap().path(), "all", STAGES);
+    assert!(!passed && output.ends_with(" s:\n  bad\n"), "{output}");
+    assert!(output.contains("reached") && !output.contains("too far"), "{output}");
+}
+
+#[test]
+fn untouched_stage_is_left_out_and_named() {
+    let (passed, output) = gate(tempfile::tempdir().unwrap().path(), "part-of-good", STAGES);
+    assert!(passed && output.contains("reached") && output.contains("touched them:\n  bad\n"), "{output}");
+}
+
+#[test]
+fn each_test_program_fails_exactly_one_stage() {
+    for (package, program, stage) in [
+        ("assay", "timing", "timing"),
+        ("assay-raft", "main", "computing"),
+        ("a-new-crate", "main", "waiting"),
+    ] {
+        let work = tempfile::tempdir().unwrap();
+        fs::create_dir(work.path().join("deps")).unwrap();
+        symlink("/bin/false", work.path().join(format!("deps/{program}-0123"))).unwrap();
+        let script = format!(
+            "try() {{ CARGO_PKG_NAME={package} GATE_TESTS=$1 .ci/gate/test-program \"$GATE_WORK\"/deps/*; }}
+             waiting() {{ try waiting; }}; computing() {{ try computing; }}; timing() {{ try timing; }}
+             lane one 0 waiting computing timing; await one"
+        );
+        let (passed, output) = gate(work.path(), "all", &script);
+        assert!(!passed && output.ends_with(&format!(" s:\n  {stage}\n")), "{output}");
+        assert!(output.contains(&format!(" s  {package}/{program}\n")), "{output}");
+    }
+}
+
+#[test]
+fn dist_optimises_each_package_that_release_does_not() {
+    let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let table = |profile: &str| {
+        let (_, rest) = manifest.split_once(&format!("[profile.{profile}.package]\n")).unwrap();
+        rest.split("\n\n").next().unwrap().trim_end()
+    };
+    assert_eq!(
+        table("release").replace("level = 0", "level = 3").replace("units = 16", "units = 1"),
+        table("dist")
+    );
+}
