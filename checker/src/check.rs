@@ -26,7 +26,7 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
     let started = Instant::now();
     let options = &Options {
         shared_store: options.shared_store || history.is_shared(),
-        model: options.model.or_else(|| history.level().and_then(levels::named)),
+        model: options.model.or(history.level()).and_then(levels::named).or(options.model),
         ..options.clone()
     };
     let budget = Budget::new(options);

@@ -5,19 +5,19 @@
 //! fewest open transfers, and every other read removes those that do not explain it.
 
 use super::context::Context;
+use super::selection;
+use super::sums::Range;
 use crate::budget::Stop;
 use crate::decode::bank::{Bank, Read, Transfer};
 use crate::history::OpId;
 use crate::linearizability::Call;
 use crate::sort::SharedSort;
 
-/// Maximum number of open transfers whose selections are tried. With more, each balance is compared with its bounds.
+/// Maximum number of open transfers whose selections are tried. With more, each balance is compared with its bounds, and
+/// only the final state gets a search.
 const SELECTED_MAX: usize = 14;
 /// The same for the read from which the initial balances follow.
 const CANDIDATES_SELECTED_MAX: usize = 8;
-
-/// The least and the greatest value of a balance, or of its change.
-type Range = (i128, i128);
 
 /// A read that the transfers do not explain.
 pub(super) struct Unexplained<'a> {
@@ -109,7 +109,35 @@ impl<'a> Ledger<'a> {
 
     /// Returns the number of current reads that have too many open transfers to try their selections.
     pub(super) fn bounded_reads(&self) -> usize {
-        self.bank.reads.iter().filter(|read| self.count_open(window(read, true)) > SELECTED_MAX).count()
+        let earlier = self.bank.reads.iter().filter(|read| !self.shows_final_state(read));
+        earlier.filter(|read| self.count_open(window(read, true)) > SELECTED_MAX).count()
+    }
+
+    fn shows_final_state(&self, read: &Call<Read>) -> bool {
+        read.op.initial.is_some() || self.bank.reads.last().is_some_and(|last| last.id == read.id)
+    }
+
+    /// Returns whether one of the `starts` and a selection of the open transfers give a current read, however many are open.
+    fn has_selection(
+        &self,
+        context: Context<'_>,
+        starts: &[Vec<Range>],
+        read: &Call<Read>,
+    ) -> Result<bool, Stop> {
+        let window = window(read, true);
+        let open = self.open(window, usize::MAX).expect("there is no limit");
+        for start in starts {
+            let wanted = |(account, (least, most)): (usize, &Range)| {
+                let (losses, gains) = self.finished[account].before(window.from);
+                let rest = i128::from(read.op.balances[account]) - losses - gains;
+                (rest - most, rest - least)
+            };
+            let wanted: Vec<Range> = start.iter().enumerate().map(wanted).collect();
+            if selection::exists(&open, &wanted, context.budget)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns the first refused transfer whose account held enough all the time, with the least balance. `starts` explain
@@ -160,6 +188,11 @@ impl<'a> Ledger<'a> {
                     first: first.map(|first| first.id),
                     account,
                 }));
+            }
+            let needs_search = open.is_none() && is_current(&read.op) && self.shows_final_state(read);
+            if needs_search && !self.has_selection(context, &kept, read)? {
+                let first = first.map(|first| first.id);
+                return Ok(Found::Unexplained(Unexplained { read, first, account: None }));
             }
             starts = kept;
         }

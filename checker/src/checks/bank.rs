@@ -1,6 +1,7 @@
 //! Transfers between accounts: every read of all accounts must find the same total, and the balances that the transfers
 //! leave. Only a bank with debt may have a negative balance.
 
+use super::agreement;
 use super::balances::{Found, Ledger, Unexplained};
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use super::losses::doubt;
@@ -42,6 +43,14 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
                 )
             }));
         }
+    }
+    if uncompared > 0 {
+        verdict = verdict.merge(not_observed(
+            "whether transfers were kept: each needs `from`, `to` and a whole `amount`, and the reads must show its accounts",
+        ));
+    }
+    if !banks.iter().any(|bank| is_strict(context, bank)) {
+        verdict = verdict.merge(agreement::of_final_reads(context, Clone::clone));
     }
     let gaps =
         [("transfers not compared with balances", uncompared), ("reads compared with bounds only", bounded)];
@@ -94,11 +103,15 @@ fn is_comparable(bank: &Bank) -> bool {
     bank.transfers.iter().all(|transfer| transfer.as_ref().is_some_and(is_shown))
 }
 
+fn is_strict(context: Context<'_>, bank: &Bank) -> bool {
+    // A store that tells revisions promises linearizable reads.
+    let has_revisions = bank.reads.first().is_some_and(|read| context.operation(read.id).rev().is_some());
+    context.options.model.map_or(has_revisions, |level| level == STRONGEST)
+}
+
 fn compare(context: Context<'_>, bank: &Bank, ledger: &Ledger<'_>) -> Result<Verdict, Stop> {
     let has_final_reads = final_reads(bank).next().is_some();
-    // A store that tells revisions promises linearizable reads.
-    let has_revisions = context.operation(bank.reads[0].id).rev().is_some();
-    let is_strict = context.options.model.map_or(has_revisions, |level| level == STRONGEST);
+    let is_strict = is_strict(context, bank);
     let (old, refused) = match ledger.follow(context, |_| true)? {
         Found::Starts(starts) => (None, ledger.untrue_refusal(starts)),
         Found::Unexplained(old) if is_strict => (Some(explain(context, bank, &old)), None),

@@ -20,7 +20,8 @@ use crate::spec::counter::Addition;
 use crate::verdict::{AnomalyKind, CheckResult, Progress, Verdict};
 use crate::witness::aside;
 
-/// Maximum number of sums examined for one read. Beyond that, only the minimum and the maximum are checked.
+/// Maximum number of sums examined for one read. Beyond that, only the minimum and the maximum are checked, which is
+/// too little for the last read.
 const SUMS_MAX: usize = 50_000;
 /// Maximum range of sums for which there is a bit for each.
 const BITS_MAX: usize = 1 << 16;
@@ -48,7 +49,7 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
         let mut wrong = Vec::new();
         for read in &reads {
             context.budget.go_on()?;
-            if !read.is_explained(first) {
+            if read.is_explained(first) == Some(false) {
                 wrong.push(read);
             }
         }
@@ -91,7 +92,10 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
     reads.iter().for_each(|read| _ = last.insert(&read.call.op.key, read));
     let is_empty = !last.is_empty() && last.values().all(|read| read.found == first && read.done != 0);
     let what = "whether additions were kept: the counter ends at its initial value, and only unanswered additions explain that";
-    let verdict = if is_empty { doubt(context, verdict, what.to_owned()) } else { verdict };
+    let mut verdict = if is_empty { doubt(context, verdict, what.to_owned()) } else { verdict };
+    if last.values().any(|read| read.is_explained(first).is_none()) {
+        verdict = verdict.merge(out_of_budget(Stop::Ambiguous));
+    }
     Ok(losses(&decoded.calls, last.into_values(), first).add_to(context, builder.end("sums", verdict)))
 }
 
@@ -190,14 +194,14 @@ impl Read<'_> {
         (least, most)
     }
 
-    /// Returns whether a selection of the in-flight additions explains the result.
-    fn is_explained(&self, first: i128) -> bool {
+    /// Returns whether a selection of the in-flight additions explains the result; `None` if there are too many.
+    fn is_explained(&self, first: i128) -> Option<bool> {
         let (least, most) = self.bounds(first);
         if !(least..=most).contains(&self.found) {
-            return false;
+            return Some(false);
         }
         match usize::try_from(most - least) {
-            Ok(range) if range <= BITS_MAX => self.has_bit(least, most),
+            Ok(range) if range <= BITS_MAX => Some(self.has_bit(least, most)),
             _ => self.has_sum(first),
         }
     }
@@ -223,28 +227,28 @@ impl Read<'_> {
     }
 
     /// Examines the sums of all selections, for few of them.
-    fn has_sum(&self, first: i128) -> bool {
+    fn has_sum(&self, first: i128) -> Option<bool> {
         let wanted = self.found - first - self.done;
         let mut amounts: Vec<(i128, i128)> =
             self.may.iter().map(|(amount, count)| (i128::from(*amount), i128::from(*count))).collect();
         amounts.retain(|(amount, _)| *amount != 0);
         // Leave the most frequent amount to the end, where a division tells how often it is needed.
         amounts.shared_sort_by_key(|(_, count)| *count);
-        let Some((last, most_often)) = amounts.pop() else { return wanted == 0 };
+        let Some((last, most_often)) = amounts.pop() else { return Some(wanted == 0) };
         let mut sums: FxHashSet<i128> = FxHashSet::from_iter([0]);
         for (amount, count) in amounts {
             let before: Vec<i128> = sums.iter().copied().collect();
             for times in 1..=count {
                 sums.extend(before.iter().map(|sum| sum + times * amount));
                 if sums.len() > SUMS_MAX {
-                    return true;
+                    return None;
                 }
             }
         }
-        sums.iter().any(|sum| {
+        Some(sums.iter().any(|sum| {
             let rest = wanted - sum;
             rest % last == 0 && (0..=most_often).contains(&(rest / last))
-        })
+        }))
     }
 }
 

@@ -42,6 +42,9 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
                 let faults = context.history.faults_between(operation.invoked.t, until).count();
                 let mut found = outlived(&left, ttl_s_max.max(left.ttl_s_max));
                 found.extend(never_fell(&countdown).or_else(|| granted_changed(&countdown)));
+                found.extend(
+                    countdown.iter().find_map(|(left_s, granted_s)| exceeds_grant(*left_s, *granted_s)),
+                );
                 if !countdown.is_empty() {
                     builder.count("remaining times not compared with the clock", countdown.len());
                 }
@@ -89,6 +92,7 @@ fn judge(life: &LeaseLife) -> Vec<(AnomalyKind, String)> {
         found.push((AnomalyKind::LeaseSplit, text));
     }
     found.extend(lease_keys::judge(life).map(|text| (AnomalyKind::LeaseWrongKeys, text)));
+    found.extend(life.told.as_ref().and_then(|told| exceeds_grant(told.ttl_s, life.ttl_s)));
     if let Some(AlteredValue { key, written, read }) = &life.altered {
         let text = format!("{key} had the value {written:?}, but a read returned {read:?}");
         found.push((AnomalyKind::WrongAnswer, text));
@@ -111,6 +115,18 @@ fn granted_less(request: &Json, life: &LeaseLife) -> Option<(AnomalyKind, String
         AnomalyKind::WrongAnswer,
         format!("a lease of {asked} s was requested, but {} s were granted", life.ttl_s),
     ))
+}
+
+/// A new leader of etcd adds its election timeout to each lease (`lessor.Promote`). The history shows neither that timeout nor
+/// each election, so the allowance is the time by which any lease may outlive its TTL.
+fn exceeds_grant(left_s: i64, granted_s: i64) -> Option<(AnomalyKind, String)> {
+    let allowance_s = GRACE_MS.cast_signed() / 1000;
+    (left_s > granted_s.saturating_add(allowance_s)).then(|| {
+        let text = format!(
+            "the store reported {left_s} s left of a lease of {granted_s} s, and a new leader may add at most {allowance_s} s"
+        );
+        (AnomalyKind::WrongAnswer, text)
+    })
 }
 
 fn granted_changed(countdown: &[(i64, i64)]) -> Option<(AnomalyKind, String)> {

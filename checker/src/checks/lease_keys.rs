@@ -23,7 +23,6 @@ pub(super) fn judge(life: &LeaseLife) -> Option<String> {
     if *keys != life.attached {
         return Some(format!("a lease had the keys {:?}, but the store listed {keys:?}", life.attached));
     }
-    // The time that is left may exceed the grant: a new leader of etcd adds its election timeout (`lessor.Promote`).
     (*granted_ttl_s != life.ttl_s).then(|| {
         let asked_s = life.ttl_s;
         format!("a lease of {asked_s} s was granted, but the store reported {ttl_s} s of {granted_ttl_s} s")

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::context::{Context, not_observed};
 use crate::history::Operation;
 use crate::history::accesses::{Access, accesses, elements};
-use crate::isolation::levels::STRONGEST;
+use crate::isolation::levels::{STRONGEST, implies};
 use crate::verdict::{CheckResult, Verdict};
 use crate::workloads::Spec;
 
@@ -64,10 +64,24 @@ struct Collection<'a> {
     writes: Vec<(i64, &'a Operation)>,
     /// The values in its final reads, sorted; `None` if it has no such read.
     found: Option<Vec<i64>>,
+    /// For a register: the values that operations have read or written.
+    uses: Vec<(i64, &'a Operation)>,
+}
+
+impl<'a> Collection<'a> {
+    /// Returns for each node the first operation that shows that the node had one of the final values.
+    fn first_uses(&self, found: &[i64]) -> BTreeMap<Option<&'a str>, &'a Operation> {
+        let uses = self
+            .uses
+            .iter()
+            .filter(|(value, operation)| operation.is_ok() && found.binary_search(value).is_ok());
+        // The latest comes first.
+        uses.map(|(_, operation)| (operation.node.as_deref(), *operation)).collect()
+    }
 }
 
 /// Counts the acknowledged writes that no final read shows, for the result that found an anomaly. Levels without real
-/// time allow a read of the empty store, so their final reads are compared in any case.
+/// time allow a read of the empty store, so there a missing write is no anomaly, but it rules out `valid`.
 pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
     let overwrites = match context.history.spec() {
         Spec::Register | Spec::Txn | Spec::RwRegister => true,
@@ -78,11 +92,14 @@ pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
     let broken = results.iter().position(|result| !result.verdict.anomalies().is_empty());
     let Some(result) = broken.or(is_weak.then_some(0)).and_then(|at| results.get_mut(at)) else { return };
     let mut losses = Losses::default();
-    let mut vanished = Vec::new();
-    let mut latest_shown = None;
+    let mut first_key = None;
+    // Nodes can keep these levels without talking to each other, so they cannot order their writes by real time.
+    let is_always_available =
+        context.options.model.is_some_and(|level| implies("strong-session-causal", level));
+    let mut unordered = 0;
     let null = context.history.codes().number(&Value::Null);
-    for (key, Collection { writes, found }) in objects(context) {
-        let Some(found) = found else { continue };
+    for (key, object) in objects(context, overwrites && is_always_available) {
+        let Collection { writes, found: Some(found), .. } = &object else { continue };
         // An absent register shows a deletion, which is a write of null.
         let is_found =
             |value: &i64| found.binary_search(value).is_ok() || (found.is_empty() && *value == null);
@@ -90,38 +107,48 @@ pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
         let ends = writes.iter().filter(|(value, _)| overwrites && is_found(value));
         let replaced_until = ends.map(|(_, write)| write.returned().map_or(u64::MAX, |at| at.i)).max();
         let acknowledged = || writes.iter().filter(|(_, write)| write.is_ok());
-        let lost = acknowledged()
-            .filter(|(value, write)| !is_found(value) && Some(write.invoked.i) > replaced_until);
-        let lost = lost.inspect(|(_, write)| losses.date(write)).count() as u64;
         losses.acknowledged += acknowledged().count() as u64;
-        losses.lost += lost;
-        let shown = writes.iter().filter(|(value, _)| is_found(value));
-        latest_shown = latest_shown.max(shown.map(|(_, write)| write.invoked.i).max());
-        let since = acknowledged().filter_map(|(_, write)| write.returned()).map(|at| at.i).min();
-        vanished.extend(since.filter(|_| lost > 0 && found.is_empty()).map(|since| (key, since)));
+        let first_uses = object.first_uses(found);
+        for (_, write) in
+            acknowledged().filter(|(value, write)| !is_found(value) && Some(write.invoked.i) > replaced_until)
+        {
+            let first_use = first_uses.get(&write.node.as_deref());
+            let knew_winner = first_use.is_some_and(|first| {
+                first.id == write.id || first.returned().is_some_and(|at| at.i < write.invoked.i)
+            });
+            if is_always_available && replaced_until.is_some() && !knew_winner {
+                unordered += 1;
+            } else {
+                losses.lost += 1;
+                losses.date(write);
+                first_key.get_or_insert_with(|| key.clone());
+            }
+        }
     }
-    // A state that is merely old lacks only the newest keys.
-    vanished.retain(|(_, since)| latest_shown.is_none_or(|shown| *since < shown));
     if losses.acknowledged > 0 && (broken.is_some() || losses.lost > 0) {
         *result = losses.add_to(context, result.clone());
     }
-    if let Some((first, _)) = vanished.first() {
-        let what = format!(
-            "whether writes were kept: the final reads found nothing in {} of the keys that were written, such as \
-             {first}, which this level allows",
-            vanished.len()
-        );
-        result.verdict = doubt(context, result.verdict.clone(), what);
+    if unordered > 0 {
+        result
+            .counts
+            .insert("writes not compared, since an earlier write on another node has won", unordered);
+    }
+    if let Some(key) = first_key {
+        result.verdict = result.verdict.clone().merge(not_observed(format!(
+            "whether writes were kept: the final reads lack {} of them, such as one of key {key}. This level allows old reads; \
+             if the store's reads are current, the writes are lost, and --level {STRONGEST} shows one",
+            losses.lost
+        )));
     }
 }
 
-fn has_final_reads(context: Context<'_>) -> bool {
+pub(super) fn has_final_reads(context: Context<'_>) -> bool {
     context.history.operations().iter().rev().any(|operation| context.history.is_final(operation))
 }
 
 /// Returns the objects by key. If the history marks no final reads, the last read of each object is its final one,
 /// and writes that ended after it began are left out.
-fn objects(context: Context<'_>) -> BTreeMap<String, Collection<'_>> {
+fn objects(context: Context<'_>, keeps_uses: bool) -> BTreeMap<String, Collection<'_>> {
     let history = context.history;
     let has_finals = has_final_reads(context);
     let number = |value: &Value| history.codes().number(value);
@@ -130,6 +157,10 @@ fn objects(context: Context<'_>) -> BTreeMap<String, Collection<'_>> {
     for operation in history.operations().iter().rev().filter(|operation| !operation.is_fail()) {
         for (key, access) in accesses(operation) {
             let object = objects.entry(key.clone()).or_default();
+            if keeps_uses {
+                let (Access::Write(value) | Access::Read(value)) = &access;
+                object.uses.push((number(value), operation));
+            }
             match access {
                 Access::Write(value) => object.writes.push((number(&value), operation)),
                 Access::Read(found) => {

@@ -1,4 +1,5 @@
 //! The checks. Each takes a history and returns its own result. [`all`] lists the checks of each workload.
+mod agreement;
 mod balances;
 mod bank;
 mod calls;
@@ -29,9 +30,11 @@ mod quorum;
 mod refusals;
 mod register;
 mod replayed;
+mod selection;
 mod serializable;
 mod session;
 mod set;
+mod sums;
 mod tokens;
 mod try_lock;
 mod uncompared;
@@ -48,7 +51,7 @@ use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{Json, OpId, Operation};
 use crate::isolation::levels;
 use crate::isolation::registers::Registers;
-use crate::options::Engine;
+use crate::options::{Engine, Options};
 use crate::quorum_levels::QuorumLevel;
 use crate::revision::{self, Stamp, Step};
 use crate::spec::append::{ListTxn, Lists};
@@ -71,13 +74,32 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         ]);
     }
     let mut results = match context.options.model.and_then(QuorumLevel::named) {
-        Some(level) => vec![quorum::check(context, level)?],
+        Some(level) => of_quorum_level(context, level)?,
         None => of_spec(context)?,
     };
     later_writes::acquit(context, &mut results);
     uncompared::count(context, &mut results);
     results.extend(of_members(context));
     Ok(results)
+}
+
+/// A history that leaves the level undecided still has it if it is linearizable up to its final reads.
+fn of_quorum_level(
+    context: Context<'_>,
+    level: &'static QuorumLevel,
+) -> Result<Vec<CheckResult>, Vec<Problem>> {
+    let result = quorum::check(context, level)?;
+    if matches!(result.verdict, Verdict::Unknown(_))
+        && matches!(context.history.spec(), Spec::Register | Spec::Set)
+        && losses::has_final_reads(context)
+        && context.history.operations().iter().all(|operation| operation.value.read()["serializable"] != true)
+        && let Ok(stronger) =
+            of_spec(Context { options: &Options { model: None, ..context.options.clone() }, ..context })
+        && stronger.iter().all(|result| result.verdict.is_valid())
+    {
+        return Ok(stronger);
+    }
+    Ok(vec![result])
 }
 
 fn of_spec(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {

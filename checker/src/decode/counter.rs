@@ -27,6 +27,8 @@ pub fn counter(history: &History) -> Decoded<CounterOp> {
                 return Err(wrong(operation, format!("the total {value} has more than 64 bits")));
             }
             ("add", _) => CounterAction::Add(number(operation, asked)?),
+            // A counter that is a key of a store is absent until its first addition.
+            ("read", Answered::Ok { value, .. }) if value.is_null() => CounterAction::Read(0),
             ("read", Answered::Ok { value, .. }) => CounterAction::Read(number(operation, value)?),
             ("read", Answered::No) => CounterAction::Read(0),
             _ => return Err(unknown(operation)),

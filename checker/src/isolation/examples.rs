@@ -98,7 +98,8 @@ pub const ALL: [Example; 25] = [
     },
     Example {
         level: "strong-session-causal",
-        means: "Causal, and all that a process saw or did is a cause of all that it does later.",
+        means: "A transaction that sees a write sees all that its writer had seen, and all that a process saw or did is a cause \
+                of all that it does later. `causal` is another name of this level.",
         broken: "A process appends to x and then to y; another one sees the append to y, and then finds x empty.",
         when: When::InTurn,
         txns: &[
@@ -194,8 +195,8 @@ pub const ALL: [Example; 25] = [
         ],
     },
     Example {
-        level: "causal",
-        means: "A transaction that sees a write sees all that its writer had seen.",
+        level: "causal-cerone",
+        means: "A transaction that sees a write sees all that its writer had seen. The order within a process does not count.",
         broken: "T1 appends to x; T2 sees that and appends to y; T3 sees the append to y, and finds x empty: an effect without \
                  its cause.",
         when: When::Together,
@@ -280,7 +281,7 @@ pub fn all() -> impl Iterator<Item = &'static Example> {
 
 /// Returns the example of a level.
 pub fn of(level: &str) -> Option<&'static Example> {
-    all().find(|example| example.level == level)
+    all().find(|example| Some(example.level) == super::levels::named(level))
 }
 
 impl Example {

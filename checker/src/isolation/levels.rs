@@ -49,12 +49,12 @@ const LEVELS: [Level; 25] = [
     Level { name: "monotonic-atomic-view", implies: &["read-committed"], forbids: &[NonMonotonicRead] },
     Level { name: "cursor-stability", implies: &["read-committed"], forbids: &[LostUpdate] },
     Level { name: "read-atomic", implies: &["monotonic-atomic-view"], forbids: &[Internal, FracturedRead] },
-    Level { name: "causal", implies: &["read-atomic"], forbids: &[CausalViolation] },
+    Level { name: "causal-cerone", implies: &["read-atomic"], forbids: &[CausalViolation] },
     Level { name: "update-atomic", implies: &["read-atomic"], forbids: &[LostUpdate] },
-    Level { name: "prefix", implies: &["causal"], forbids: &[LongFork] },
+    Level { name: "prefix", implies: &["causal-cerone"], forbids: &[LongFork] },
     Level {
         name: "consistent-view",
-        implies: &["cursor-stability", "causal", "update-atomic"],
+        implies: &["cursor-stability", "causal-cerone", "update-atomic"],
         forbids: &[GSingle],
     },
     Level { name: "parallel-snapshot-isolation", implies: &["consistent-view"], forbids: &[] },
@@ -87,7 +87,7 @@ const LEVELS: [Level; 25] = [
     },
     Level {
         name: "strong-session-causal",
-        implies: &["causal", "strong-session-read-atomic"],
+        implies: &["causal-cerone", "strong-session-read-atomic"],
         forbids: &[CausalViolationProcess],
     },
     Level {
@@ -128,7 +128,8 @@ const ALIASES: [(&str, &str); 20] = [
     ("PL-1", "read-uncommitted"),
     ("PL-2", "read-committed"),
     ("PL-CS", "cursor-stability"),
-    ("causal-cerone", "causal"),
+    // Only Cerone et al. leave the order of a session out of causal consistency.
+    ("causal", "strong-session-causal"),
     ("PL-2+", "consistent-view"),
     ("PL-SI", "snapshot-isolation"),
     ("PL-2.99", "repeatable-read"),
@@ -205,14 +206,20 @@ pub fn parse(name: &str) -> Result<&'static str, String> {
 
 /// Returns those of the levels that no other one implies. All levels hold if these do.
 pub fn strongest(levels: &[&str]) -> Vec<&'static str> {
+    let levels: Vec<&str> = levels.iter().copied().filter_map(named).collect();
     let implied = |name: &str| levels.iter().any(|other| *other != name && implies(other, name));
     names().filter(|name| levels.contains(name) && !implied(name)).collect()
 }
 
 /// Returns whether `level` implies `other`. Each level implies itself.
 pub fn implies(level: &str, other: &str) -> bool {
+    let [level, other] = [level, other].map(|name| named(name).unwrap_or(name));
+    reaches(level, other)
+}
+
+fn reaches(level: &str, other: &str) -> bool {
     let weaker = LEVELS.iter().find(|row| row.name == level).map_or(&[][..], |row| row.implies);
-    level == other || weaker.iter().any(|weaker| implies(weaker, other))
+    level == other || weaker.iter().any(|weaker| reaches(weaker, other))
 }
 
 /// Returns whether an anomaly of this kind rules out a level.
@@ -272,7 +279,7 @@ mod tests {
     fn strongest_keeps_levels_that_no_other_implies() {
         assert_eq!(strongest(&["read-committed", "serializable", "serializable"]), ["serializable"]);
         let apart = ["snapshot-isolation", "repeatable-read"];
-        assert_eq!(strongest(&[apart[1], "causal", apart[0]]), apart);
+        assert_eq!(strongest(&[apart[1], "causal-cerone", apart[0]]), apart);
     }
 
     #[test]
@@ -299,7 +306,8 @@ mod tests {
         assert_eq!(late.possible, ["strong-session-read-atomic", "strong-read-committed", PER_KEY]);
         assert!(rules_out(NotSerializable, "strict-serializable"));
         assert!(!rules_out(NotSerializableRealtime, "strong-session-serializable"));
-        assert!(implies("serializable", "causal") && !implies("causal", "serializable"));
+        assert!(implies("serializable", "causal-cerone") && !implies("causal-cerone", "serializable"));
+        assert!(rules_out(StaleReadProcess, "causal") && !rules_out(StaleReadProcess, "causal-cerone"));
         assert_eq!(named("linearizable"), Some(STRONGEST));
         assert_eq!((named("eventual"), named(STRONGEST_OF_SESSIONS)), (None, Some(STRONGEST_OF_SESSIONS)));
     }

@@ -348,8 +348,8 @@ struct ListInspector<'a> {
     lists: &'a Lists,
     table: &'a AppendTable,
     key: Key,
-    /// Elements already reported; each is reported once.
-    reported: FxHashSet<i64>,
+    /// Elements already reported, and whether as a duplicate.
+    reported: FxHashSet<(i64, bool)>,
 }
 
 impl ListInspector<'_> {
@@ -393,11 +393,13 @@ impl ListInspector<'_> {
         for &element in found {
             let twice = !seen.insert(element);
             let written = self.table.find(self.key, element).is_some();
-            if (written && !twice) || !self.reported.insert(element) {
+            // Even a dirty read shows a failed append only once.
+            let is_duplicate = twice && (written || self.table.aborted(self.key, element).is_some());
+            if (written && !twice) || !self.reported.insert((element, is_duplicate)) {
                 continue;
             }
             let key = self.key;
-            wrong.push(if written {
+            wrong.push(if is_duplicate {
                 VersionAnomaly::Duplicate { reader, key, element }
             } else {
                 let failed = self.table.aborted(key, element);

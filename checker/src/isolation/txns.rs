@@ -122,6 +122,21 @@ impl<S> Txns<S> {
         &mut self.steps
     }
 
+    /// Removes the steps of all transactions with an unknown outcome, and returns their writes.
+    pub(crate) fn abort_unanswered(
+        &mut self,
+        written: fn(&S) -> Option<(Key, i64)>,
+    ) -> Vec<(Key, i64, OpId)> {
+        let mut writes = Vec::new();
+        for txn in self.all().filter(|txn| !self.span(*txn).committed()) {
+            writes.extend(
+                self.steps(txn).iter().filter_map(written).map(|(key, value)| (key, value, self.id(txn))),
+            );
+        }
+        self.retain_steps(|span, _| span.committed());
+        writes
+    }
+
     pub(crate) fn retain_steps(&mut self, keep: impl Fn(&Span, &S) -> bool) {
         let mut steps = std::mem::take(&mut self.steps).into_iter();
         let starts = std::mem::replace(&mut self.starts, vec![0]);

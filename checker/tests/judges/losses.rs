@@ -107,9 +107,10 @@ fn two_lists(a: &Value, b: &Value) -> Script {
 }
 
 #[test]
-fn weak_level_allows_old_final_reads_but_no_vanished_keys() {
+fn weak_level_is_not_valid_if_final_reads_lack_writes() {
     for (a, b, verdict) in [
-        (json!([1]), json!([]), "valid"),
+        (json!([1]), json!([2]), "valid"),
+        (json!([1]), json!([]), "unknown"),
         (json!([]), json!([2]), "unknown"),
         (json!([]), json!([]), "unknown"),
     ] {
@@ -131,11 +132,59 @@ fn level_of_the_header_applies_unless_another_is_asked_for() {
         let path = folder.path().join("history.jsonl");
         let recorder =
             Recorder::create_with_level(&path, &header("append"), std::time::Instant::now(), level).unwrap();
-        for event in two_lists(&json!([1]), &json!([])).events {
+        let mut script = two_lists(&json!([1]), &json!([]));
+        script.txn(1, json!([["r", "b", [2]]]), 0);
+        for event in script.events {
             recorder.append(event.what).unwrap();
         }
         drop(recorder);
         let report = check(&History::load(&path).unwrap(), &Options { model, ..options() });
         assert_eq!(report.results[0].verdict.name(), verdict, "{level:?} {model:?}");
+    }
+}
+
+#[test]
+fn earlier_write_may_win_only_if_the_later_writer_cannot_have_known_it() {
+    // The processes 0 and 3 use the same node.
+    for (level, process, has_read, verdict) in [
+        ("read-committed", 1, false, "valid"),
+        ("read-committed", 1, true, "unknown"),
+        ("read-committed", 3, false, "unknown"),
+        ("snapshot-isolation", 1, false, "unknown"),
+    ] {
+        let mut script = Script::new("rw-register");
+        script.txn(0, json!([["w", "x", 1]]), 0);
+        if has_read {
+            script.txn(process, json!([["r", "x", 1]]), 0);
+        }
+        script.txn(process, json!([["w", "x", 2]]), 0).phase("final").txn(4, json!([["r", "x", 1]]), 0);
+        let report = check(&script.history(), &Options { model: Some(level), ..options() });
+        assert_eq!(report.results[0].verdict.name(), verdict, "{level} {process} {has_read}");
+    }
+}
+
+#[test]
+fn nodes_of_a_counter_must_end_with_one_total() {
+    for (second, verdict) in [(60, "valid"), (55, "unknown"), (54, "anomaly")] {
+        let mut script = ten("g-counter", "add");
+        unanswered(&mut script, 1, "add", &json!(5));
+        script.phase("final").did(2, "read", "k", Value::Null, json!(60), 0);
+        let report = script.did(3, "read", "k", Value::Null, json!(second), 0).report();
+        assert_eq!(report.results[0].verdict.name(), verdict, "{second}");
+    }
+}
+
+#[test]
+fn final_balances_are_exact_beside_many_open_transfers() {
+    for (moved, verdict) in [([7, 7], "valid"), ([7, 9], "unknown"), ([6, 6], "anomaly")] {
+        let mut script = Script::new("bank");
+        script.did(0, "transfer", "k", json!({ "from": 0, "to": 1, "amount": 1 }), Value::Null, 0);
+        unanswered(&mut script, 40, "transfer", &json!({ "from": 0, "to": 1, "amount": 2 }));
+        script.phase("final");
+        for (process, moved) in (50..).zip(moved) {
+            let balances = json!({ "0": 20 - moved, "1": 20 + moved });
+            script.did(process, "read", "k", json!({ "initial": 20, "final": true }), balances, 0);
+        }
+        assert_eq!(script.report().results[0].verdict.name(), verdict, "{moved:?}");
     }
 }

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Checked;
 use crate::checks::context::{Context, conclude, sound};
-use crate::checks::counter;
+use crate::checks::sums::Sums;
+use crate::checks::{agreement, counter};
 use crate::decode;
 use crate::history::OpId;
+use crate::history::codes::whole;
 use crate::linearizability::Call;
 use crate::render::who;
 use crate::sort::SharedSort;
@@ -27,6 +29,8 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
     let mut result = counter::check(context, &decoded)?;
     let early: Vec<_> = impossible.into_iter().filter(|wrong| !finals.contains(&wrong.read)).collect();
     result.verdict = result.verdict.merge(conclude(&early, |wrong| explain(context, wrong)));
+    result.verdict =
+        result.verdict.merge(agreement::of_final_reads(context, |total| whole(total).unwrap_or(0)));
     Ok(result)
 }
 
@@ -46,38 +50,17 @@ fn impossible(calls: &[Call<Addition>], first: i128) -> Vec<Impossible> {
     let mut wrong = Vec::new();
     for (returned, found, read) in answered {
         while let Some(add) = begun.next_if(|call| call.invoked < returned) {
-            sums.entry(&add.op.key).or_insert_with(|| Sums(vec![(first, first)])).add(add.op.amount.into());
+            let sums = sums.entry(&add.op.key).or_insert_with(|| Sums::new((first, first)));
+            sums.add(add.op.amount.into());
+            if sums.count_ranges() > RANGES_MAX {
+                *sums = Sums::new(sums.bounds());
+            }
         }
-        let (Some(Sums(ranges)), found) = (sums.get(&read.op.key), i128::from(found)) else { continue };
-        if !ranges.iter().any(|(least, most)| (*least..=*most).contains(&found)) {
-            wrong.push(Impossible {
-                read: read.id,
-                found,
-                bounds: (ranges[0].0, ranges[ranges.len() - 1].1),
-            });
+        if let Some(sums) = sums.get(&read.op.key).filter(|sums| !sums.contains(found.into())) {
+            wrong.push(Impossible { read: read.id, found: found.into(), bounds: sums.bounds() });
         }
     }
     wrong
-}
-
-/// The possible sums, as ascending ranges that include their ends. There is at least one.
-struct Sums(Vec<(i128, i128)>);
-
-impl Sums {
-    /// Adds an amount that may be part of each sum or not.
-    fn add(&mut self, amount: i128) {
-        let ranges = &mut self.0;
-        ranges.extend(Vec::from_iter(ranges.iter().map(|(least, most)| (least + amount, most + amount))));
-        ranges.shared_sort();
-        let gap_max = if ranges.len() > 2 * RANGES_MAX { i128::MAX } else { 1 };
-        ranges.dedup_by(|next, range| {
-            let joins = next.0 - range.1 <= gap_max;
-            if joins {
-                range.1 = range.1.max(next.1);
-            }
-            joins
-        });
-    }
 }
 
 fn explain(context: Context<'_>, &Impossible { read, found, bounds: (least, most) }: &Impossible) -> Anomaly {

@@ -16,6 +16,9 @@ use crate::isolation::weak::{CLOCK_MAX, RequiredOrder, Sessions, WeakLevel};
 use crate::render::is_cycle;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
 
+/// The strongest level that allows reads of aborted writes.
+pub(super) const DIRTY: &str = "strong-read-uncommitted";
+
 /// Levels without anti-dependencies. Any topological order of the graph completes the version order for them.
 const OF_ANY_GRAPH: [&str; 6] = [
     "read-uncommitted",
@@ -41,7 +44,7 @@ const OF_WHOLE_GRAPH: [&str; 4] = [
 const WEAK: [(WeakLevel, &str, &str); 3] = [
     (WeakLevel::ReadCommitted, "monotonic-atomic-view", "strong-session-monotonic-atomic-view"),
     (WeakLevel::ReadAtomic, "read-atomic", "strong-session-read-atomic"),
-    (WeakLevel::Causal, "causal", "strong-session-causal"),
+    (WeakLevel::Causal, "causal-cerone", "strong-session-causal"),
 ];
 
 /// How much of the version order a history shows.
@@ -63,12 +66,23 @@ pub(super) struct Findings {
     pub(super) real_time: bool,
     /// The transactions with a lost append.
     pub(super) lost: FxHashSet<OpId>,
+    /// The findings if all unanswered transactions have aborted. They decide the levels up to [`DIRTY`], at which a read does
+    /// not show that its writer has committed.
+    pub(super) if_aborted: Option<Box<Findings>>,
 }
 
 impl Findings {
     pub(super) fn new(real_time: bool) -> Findings {
         let (anomalies, complete, doubts, lost) = Default::default();
-        Findings { builder: ResultBuilder::new("isolation"), anomalies, complete, doubts, real_time, lost }
+        Findings {
+            builder: ResultBuilder::new("isolation"),
+            anomalies,
+            complete,
+            doubts,
+            real_time,
+            lost,
+            if_aborted: None,
+        }
     }
 
     pub(super) fn rule_out(&self, level: &str) -> bool {
@@ -112,7 +126,11 @@ impl Findings {
         }
         // A transaction that misses one of its causes closes a cycle with one anti-dependency.
         if known >= Known::AllThatWasRead && !self.rule_out("consistent-view") {
-            self.complete.push(if known == Known::All { "parallel-snapshot-isolation" } else { "causal" });
+            self.complete.push(if known == Known::All {
+                "parallel-snapshot-isolation"
+            } else {
+                "causal-cerone"
+            });
             if self.anomalies.iter().all(|anomaly| anomaly.kind != AnomalyKind::GSingleProcess) {
                 self.complete.push("strong-session-causal");
             }
@@ -211,8 +229,28 @@ impl Findings {
         Ok(())
     }
 
+    fn levels(&self) -> levels::Levels {
+        let kinds = self.anomalies.iter().map(|anomaly| anomaly.kind);
+        let Some(if_aborted) = &self.if_aborted else { return levels::levels(kinds) };
+        // Each becomes the kind that rules out the same levels, apart from those with dirty reads.
+        let if_committed = kinds.map(|kind| match kind {
+            AnomalyKind::G0Process => AnomalyKind::G1cProcess,
+            AnomalyKind::G0Realtime => AnomalyKind::G1cRealtime,
+            kind if rules_out(kind, DIRTY) => AnomalyKind::G1c,
+            kind => kind,
+        });
+        let certain =
+            if_aborted.anomalies.iter().map(|anomaly| anomaly.kind).filter(|kind| rules_out(*kind, DIRTY));
+        levels::levels(if_committed.chain(certain))
+    }
+
     pub(super) fn conclude(mut self, asked: &str, decided_by: &'static str) -> CheckResult {
-        self.builder.levels = Some(levels::levels(self.anomalies.iter().map(|anomaly| anomaly.kind)));
+        self.builder.levels = Some(self.levels());
+        if implies(DIRTY, asked)
+            && let Some(if_aborted) = self.if_aborted.take()
+        {
+            self = Findings { builder: self.builder, ..*if_aborted };
+        }
         let proved = self.prove(asked);
         self.anomalies.retain(|anomaly| rules_out(anomaly.kind, asked));
         // A violation of linearizable keys repeats one that the other checks have named more precisely.

@@ -69,6 +69,15 @@ impl Transactions for Lists {
         Ok((known != Known::All).then_some(Unordered { txns, graph }))
     }
 
+    fn with_unanswered_aborted(&self) -> Lists {
+        let mut lists = self.clone();
+        lists.aborted.extend(lists.txns.abort_unanswered(|step| match *step {
+            ListAccess::Append { key, element } => Some((key, element)),
+            ListAccess::Read { .. } => None,
+        }));
+        lists
+    }
+
     fn in_order(&self, context: Context<'_>, ranks: &[u32]) -> Result<Lists, Stop> {
         Ok(Versions::new(self, context.budget)?.with_final_read(self, ranks))
     }

@@ -19,7 +19,7 @@ use crate::isolation::snapshots::commit_order;
 use crate::isolation::txns::{Txn, Txns};
 use crate::options::Options;
 use crate::verdict::{AnomalyKind, CheckResult, Progress};
-use findings::Findings;
+use findings::{DIRTY, Findings};
 
 pub(super) use lists::lists;
 pub(super) use registers::registers;
@@ -36,6 +36,9 @@ trait Transactions: Sized {
 
     /// Returns the transactions with a known version order: unordered writes follow the `ranks` of their transactions.
     fn in_order(&self, context: Context<'_>, ranks: &[u32]) -> Result<Self, Stop>;
+
+    /// Returns the transactions as if all with an unknown outcome had failed.
+    fn with_unanswered_aborted(&self) -> Self;
 }
 
 /// The transactions whose place in the version order is unknown, and the dependencies that are known.
@@ -57,6 +60,11 @@ fn check(context: Context<'_>, transactions: &impl Transactions) -> CheckResult 
             && holds_in_guessed_order(context, transactions, &unordered, asked)?
         {
             findings.complete.push(asked);
+        }
+        let txns = transactions.txns();
+        if findings.rule_out(DIRTY) && txns.all().any(|txn| !txns.span(txn).committed()) {
+            let if_aborted = findings.if_aborted.insert(Box::new(Findings::new(findings.real_time)));
+            transactions.with_unanswered_aborted().examine(context, if_aborted)?;
         }
         Ok(())
     });

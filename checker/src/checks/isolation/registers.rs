@@ -78,7 +78,7 @@ impl Transactions for Registers {
             findings.add_key_order(&explain, &graph, || KeyOrder::of_registers(self, &versions))?;
             return Ok(None);
         }
-        if let Some(sessions) = sessions.filter(|_| findings.prove("causal")) {
+        if let Some(sessions) = sessions.filter(|_| findings.prove("causal-cerone")) {
             let mut learnt = versions.clone();
             let alone = demands_without_sessions(&explain, sessions)?;
             for (demands, order) in [(Some(alone), Order::Data), (in_sessions, Order::Process)] {
@@ -89,6 +89,12 @@ impl Transactions for Registers {
         }
         order::find(findings, &explain, self, &versions);
         Ok(Some(Unordered { txns, graph }))
+    }
+
+    fn with_unanswered_aborted(&self) -> Registers {
+        let mut registers = self.clone();
+        registers.aborted.extend(registers.txns.abort_unanswered(RegisterAccess::written));
+        registers
     }
 
     fn in_order(&self, _: Context<'_>, ranks: &[u32]) -> Result<Registers, Stop> {

@@ -10,7 +10,7 @@ use crate::random_histories::rng;
 /// Key 1 with element 23 reads like key 12 with element 3.
 const COLLIDING: [i128; 6] = [23, 3, 2, 123, 1, 12];
 const TEXTS: [&str; 8] = ["a", "ab", "b", "1/a", "a b", "x,y", "q\"", "é"];
-const KEYS: [[&str; 2]; 6] = [
+pub const KEYS: [[&str; 2]; 6] = [
     ["x", "y"],
     ["1", "12"],
     ["a", "a/1"],
@@ -22,7 +22,7 @@ const KEYS: [[&str; 2]; 6] = [
 const REPEATED: usize = 4;
 
 #[derive(Clone, Copy, Debug)]
-enum Values {
+pub enum Values {
     From(i128),
     Colliding,
     Texts,
@@ -31,7 +31,7 @@ enum Values {
 
 pub struct Draw {
     rng: ChaCha8Rng,
-    values: Values,
+    pub values: Values,
     fresh: usize,
     pub keys: [&'static str; 2],
 }

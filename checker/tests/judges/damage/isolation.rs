@@ -6,7 +6,8 @@
 
 use serde_json::Value;
 
-use super::operation::Op;
+use super::execution::UNAVAILABLE;
+use super::operation::{Op, Outcome};
 
 /// A set of transactions, as bits of their indexes.
 type Set = u32;
@@ -59,7 +60,7 @@ impl Level {
             "read-committed" | "cursor-stability" => Visible::Committed,
             "monotonic-atomic-view" => Visible::Earlier,
             "read-atomic" | "update-atomic" => Visible::Read,
-            "causal" => Visible::Causes,
+            "causal" | "causal-cerone" => Visible::Causes,
             "consistent-view" | "parallel-snapshot-isolation" => Visible::CausesAndOverwritten,
             "prefix" => Visible::Prefix,
             "snapshot-isolation" => Visible::Snapshot,
@@ -90,7 +91,12 @@ struct Transactions<'a> {
 /// Returns whether the transactions have the level. `before` tells by their indexes which other order is known.
 pub fn has_level(ops: &[Op], lists: bool, level: &str, before: impl Fn(usize, usize) -> bool) -> bool {
     let level = Level::named(level);
-    readings(ops, lists).iter().any(|txns| txns.has_level(&level, &before))
+    let holds = |ops: &[Op]| readings(ops, lists).iter().any(|txns| txns.has_level(&level, &before));
+    // A dirty read does not show that its writer has committed.
+    let abort = |op: &Op| {
+        if op.is_ok() { op.clone() } else { Op { outcome: Outcome::Fail(UNAVAILABLE), ..op.clone() } }
+    };
+    holds(ops) || level.visible == Visible::Uncommitted && holds(&ops.iter().map(abort).collect::<Vec<_>>())
 }
 
 pub fn steps(value: &Value) -> &[Value] {
@@ -200,10 +206,8 @@ impl Transactions<'_> {
                     self.longest(key).iter().copied().filter(|write| write.0 == *writer).collect();
                 !self.lists || self.writes(*writer, key).starts_with(&own)
             };
-            found
-                .iter()
-                .filter(live)
-                .all(|write| (write.0 != txn || write.1 < at) && once(write) && in_order(write))
+            found.iter().all(once)
+                && found.iter().filter(live).all(|write| (write.0 != txn || write.1 < at) && in_order(write))
         })
     }
 

@@ -6,20 +6,24 @@
 //!
 //! `ASSAY_DAMAGED=N` sets the number of histories for each spec, `ASSAY_SPEC=NAME,NAME` selects specs, and `ASSAY_SEED=N`
 //! sets the first seed. With `ASSAY_SHOW_UNKNOWN=1`, the undecided files are printed.
+mod answers;
 mod changes;
 mod draw;
 mod execution;
 mod formats;
 mod isolation;
+mod laws;
 mod levels;
 mod operation;
 mod orders;
 mod reference;
 mod specs;
+mod subject;
 mod trial;
 
 use std::env;
 
+use specs::Tests;
 use trial::Trial;
 
 use crate::random_histories::variable;
@@ -65,6 +69,13 @@ impl Tally {
     }
 }
 
+fn selected_specs() -> impl Iterator<Item = &'static (&'static str, Tests)> {
+    let selected = env::var("ASSAY_SPEC").ok();
+    specs::ALL.iter().filter(move |(spec, _)| {
+        selected.as_ref().is_none_or(|names| names.split(',').any(|name| name == *spec))
+    })
+}
+
 #[test]
 fn every_spec_has_a_damage_test() {
     let mut untested = checker::workloads::ALL.map(|workload| workload.name).to_vec();
@@ -75,14 +86,11 @@ fn every_spec_has_a_damage_test() {
 #[test]
 fn verdicts_on_damaged_histories_are_right() {
     let histories = variable("ASSAY_DAMAGED").unwrap_or(HISTORIES);
-    let selected = env::var("ASSAY_SPEC").ok();
     let shows_unknown = variable("ASSAY_SHOW_UNKNOWN").is_some();
-    let is_selected =
-        |spec: &str| selected.as_ref().is_none_or(|names| names.split(',').any(|name| name == spec));
     let mut all = Tally::default();
     let mut rows = Vec::new();
     let mut harmless = Vec::<&str>::new();
-    for (spec, trial) in specs::ALL.iter().filter(|(spec, _)| is_selected(spec)) {
+    for (spec, Tests { trial, .. }) in selected_specs() {
         let mut tally = Tally::default();
         let seeds = variable("ASSAY_SEED").unwrap_or(0)..;
         for (seed, trial) in
@@ -111,7 +119,7 @@ fn verdicts_on_damaged_histories_are_right() {
     println!("{}\n{}", rows.join("\n"), all.row("all"));
     assert_eq!(all.wrong, 0, "the checker contradicts the judge");
     assert!(harmless.is_empty(), "no damage broke the guarantee of {harmless:?}");
-    if selected.is_none() && histories >= SAMPLE_MIN {
+    if selected_specs().count() == specs::ALL.len() && histories >= SAMPLE_MIN {
         let sample = fixed_sample();
         println!("unknown with fixed seeds: {:.2} %", sample.unknown_percent());
         assert!(sample.unknown_percent() <= UNKNOWN_PERCENT_MAX, "too many files are undecided");
@@ -121,7 +129,7 @@ fn verdicts_on_damaged_histories_are_right() {
 /// The share of `unknown` is so near its limit that fresh seeds would cross it by chance.
 fn fixed_sample() -> Tally {
     let mut tally = Tally::default();
-    for (spec, trial) in specs::ALL {
+    for (spec, Tests { trial, .. }) in specs::ALL {
         for trial in (0..).filter_map(|seed| trial(spec, seed)).take(SAMPLE_MIN as usize) {
             tally.count(&trial, false);
         }

@@ -81,6 +81,11 @@ pub trait Reference: Sized {
         None
     }
 
+    /// Replaces the level that was drawn, for a spec of transactions.
+    fn at_level(self, _level: &'static str) -> Self {
+        self
+    }
+
     fn options(&self, options: Options) -> Options {
         options
     }

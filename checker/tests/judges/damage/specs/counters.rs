@@ -60,8 +60,16 @@ impl Reference for Counter {
     }
 
     fn agrees(&self, op: &Op, right: &Outcome) -> bool {
-        op.outcome == *right || op.request.f == "add" && op.answer().and_then(integer).is_none()
+        match op.request.f {
+            "add" => op.outcome == *right || op.answer().and_then(integer).is_none(),
+            _ => found(op).is_some_and(|total| ok(number(total)) == *right),
+        }
     }
+}
+
+/// An absent counter is 0.
+fn found(read: &Op) -> Option<i128> {
+    read.answer().and_then(|answer| if answer.is_null() { Some(0) } else { integer(answer) })
 }
 
 fn tells_total(op: &Op) -> bool {
@@ -98,5 +106,5 @@ fn is_sum(ops: &[Op], read: &Op, is_current: bool) -> bool {
     let amount = |add: &Op| integer(&add.request.value).expect("an amount");
     let finished: i128 = finished.into_iter().map(amount).sum();
     let sums = sums(0, open.into_iter().map(amount), |sum, amount| sum + amount);
-    read.answer().and_then(integer).is_some_and(|found| sums.contains(&(found - finished)))
+    found(read).is_some_and(|found| sums.contains(&(found - finished)))
 }

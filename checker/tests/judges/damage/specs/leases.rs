@@ -8,6 +8,8 @@ use super::super::reference::{Guarantee, Reference};
 use super::etcd::{header, int, keeps_types, list};
 
 const SECOND: i64 = 1_000_000_000;
+/// The most that a new leader may add to the remaining time of a lease.
+const NEW_LEADER_S: i64 = 10;
 
 /// Returns whether the operations have an order that respects real time, and in which `step` accepts each. Those without
 /// an answer may be left out.
@@ -100,10 +102,14 @@ impl Guarantee for Leases {
                 && (told.is_null()
                     || list(&told["keys"]) == attached
                         && told["granted_ttl_s"] == ttl
-                        && int(&told["ttl_s"]) <= ttl)
+                        && int(&told["ttl_s"]) <= ttl.saturating_add(NEW_LEADER_S))
         };
-        let read_fits =
-            |read: &Value| list(&read["countdown"]).iter().all(|pair| pair[1] == read["countdown"][0][1]);
+        let read_fits = |read: &Value| {
+            list(&read["countdown"]).iter().all(|pair| {
+                pair[1] == read["countdown"][0][1]
+                    && int(&pair[0]) <= int(&pair[1]).saturating_add(NEW_LEADER_S)
+            })
+        };
         ops.iter().all(|op| {
             op.answer().is_none_or(|answer| {
                 if op.request.f == "read" { read_fits(answer) } else { life_fits(&op.request.value, answer) }

@@ -17,51 +17,62 @@ mod sets;
 pub mod transactions;
 mod watches;
 
+use super::reference::Guarantee;
+use super::subject::{Subject, Variant};
 use super::trial::{Trial, trial};
 
-/// Makes and judges the damaged history of a spec and a seed.
-type Test = fn(&'static str, u64) -> Option<Trial>;
+/// Each function takes the name of a spec and a seed.
+pub struct Tests {
+    pub trial: fn(&'static str, u64) -> Option<Trial>,
+    pub subject: fn(&'static str, u64, Variant) -> Option<Subject>,
+}
 
-pub const ALL: &[(&str, Test)] = &[
-    ("register", trial::<registers::Register>),
-    ("multi-register", trial::<registers::MultiRegister>),
-    ("long-fork", trial::<registers::LongFork>),
-    ("set", trial::<sets::Set>),
-    ("comments", trial::<sets::Set>),
-    ("members", trial::<sets::Set>),
-    ("counter", trial::<counters::Counter>),
-    ("linearizable-counter", trial::<counters::Counter>),
-    ("queue", trial::<queues::Queue>),
-    ("total-queue", trial::<queues::Queue>),
-    ("fifo-queue", trial::<queues::Queue>),
-    ("unordered-queue", trial::<queues::Queue>),
-    ("stack", trial::<queues::Queue>),
-    ("mutex", trial::<locks::Mutex>),
-    ("try-lock", trial::<locks::TryLock>),
-    ("log", trial::<logs::Log>),
-    ("versioned-register", trial::<conditional::Conditional>),
-    ("etag-register", trial::<conditional::Conditional>),
-    ("conditional-log", trial::<conditional::Conditional>),
-    ("strings", trial::<logs::Strings>),
-    ("bank", trial::<bank::Bank>),
-    ("bank-with-debt", trial::<bank::Bank>),
-    ("unique-ids", trial::<ids::UniqueIds>),
-    ("g2", trial::<ids::ExclusiveRows>),
-    ("g-set", trial::<sets::Set>),
-    ("broadcast", trial::<sets::Set>),
-    ("g-counter", trial::<counters::Counter>),
-    ("pn-counter", trial::<counters::Counter>),
-    ("kafka", trial::<kafka::Kafka>),
-    ("echo", trial::<echo::Echo>),
-    ("append", trial::<transactions::Transactions>),
-    ("list-append", trial::<transactions::Transactions>),
-    ("txn", trial::<transactions::Transactions>),
-    ("rw-register", trial::<transactions::Transactions>),
-    ("kv", trial::<kv::Kv>),
-    ("api", trial::<sessions::Sessions>),
-    ("watch", trial::<watches::Watches>),
-    ("lease", trial::<leases::Leases>),
-    ("lock", trial::<leases::Lock>),
-    ("lock-unfenced", trial::<leases::Lock>),
-    ("election", trial::<leases::Election>),
+impl Tests {
+    const fn of<R: Guarantee + 'static>() -> Tests {
+        Tests { trial: trial::<R>, subject: Subject::new::<R> }
+    }
+}
+
+pub const ALL: &[(&str, Tests)] = &[
+    ("register", Tests::of::<registers::Register>()),
+    ("multi-register", Tests::of::<registers::MultiRegister>()),
+    ("long-fork", Tests::of::<registers::LongFork>()),
+    ("set", Tests::of::<sets::Set>()),
+    ("comments", Tests::of::<sets::Set>()),
+    ("members", Tests::of::<sets::Set>()),
+    ("counter", Tests::of::<counters::Counter>()),
+    ("linearizable-counter", Tests::of::<counters::Counter>()),
+    ("queue", Tests::of::<queues::Queue>()),
+    ("total-queue", Tests::of::<queues::Queue>()),
+    ("fifo-queue", Tests::of::<queues::Queue>()),
+    ("unordered-queue", Tests::of::<queues::Queue>()),
+    ("stack", Tests::of::<queues::Queue>()),
+    ("mutex", Tests::of::<locks::Mutex>()),
+    ("try-lock", Tests::of::<locks::TryLock>()),
+    ("log", Tests::of::<logs::Log>()),
+    ("versioned-register", Tests::of::<conditional::Conditional>()),
+    ("etag-register", Tests::of::<conditional::Conditional>()),
+    ("conditional-log", Tests::of::<conditional::Conditional>()),
+    ("strings", Tests::of::<logs::Strings>()),
+    ("bank", Tests::of::<bank::Bank>()),
+    ("bank-with-debt", Tests::of::<bank::Bank>()),
+    ("unique-ids", Tests::of::<ids::UniqueIds>()),
+    ("g2", Tests::of::<ids::ExclusiveRows>()),
+    ("g-set", Tests::of::<sets::Set>()),
+    ("broadcast", Tests::of::<sets::Set>()),
+    ("g-counter", Tests::of::<counters::Counter>()),
+    ("pn-counter", Tests::of::<counters::Counter>()),
+    ("kafka", Tests::of::<kafka::Kafka>()),
+    ("echo", Tests::of::<echo::Echo>()),
+    ("append", Tests::of::<transactions::Transactions>()),
+    ("list-append", Tests::of::<transactions::Transactions>()),
+    ("txn", Tests::of::<transactions::Transactions>()),
+    ("rw-register", Tests::of::<transactions::Transactions>()),
+    ("kv", Tests::of::<kv::Kv>()),
+    ("api", Tests::of::<sessions::Sessions>()),
+    ("watch", Tests::of::<watches::Watches>()),
+    ("lease", Tests::of::<leases::Leases>()),
+    ("lock", Tests::of::<leases::Lock>()),
+    ("lock-unfenced", Tests::of::<leases::Lock>()),
+    ("election", Tests::of::<leases::Election>()),
 ];

@@ -98,6 +98,10 @@ impl Reference for Transactions {
         self.revisions
     }
 
+    fn at_level(self, level: &'static str) -> Transactions {
+        Transactions { level, revisions: self.revisions && level == STRONGEST, ..self }
+    }
+
     fn options(&self, options: Options) -> Options {
         Options { model: Some(self.level), ..options }
     }
