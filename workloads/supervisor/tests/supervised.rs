@@ -7,6 +7,7 @@
 mod skip;
 
 use std::env;
+use std::fs::File;
 use std::process::{Command, ExitCode, Output};
 use supervisor::{DiskModel, Host, Job};
 
@@ -35,7 +36,15 @@ fn main() -> ExitCode {
         skip::skip("the tests of the supervisor need Python, x86-64 and user namespaces");
         return ExitCode::SUCCESS;
     }
-    for name in CHECKS {
+    let can_mount = File::options().write(true).open("/dev/loop-control").is_ok()
+        && Command::new("unshare")
+            .args(["--mount", "mkfs.ext4", "-V"])
+            .output()
+            .is_ok_and(|output| output.status.success());
+    if !can_mount {
+        skip::skip("the comparison with a real disk needs root, loop devices and mkfs.ext4");
+    }
+    for name in CHECKS.into_iter().chain(can_mount.then_some("real_disk.py")) {
         let Output { status, stdout, stderr } = check(name, "");
         print!("{name}: {}", String::from_utf8_lossy(&stdout));
         assert!(status.success(), "{name} failed: {}", String::from_utf8_lossy(&stderr));

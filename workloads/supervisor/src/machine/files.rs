@@ -1,6 +1,6 @@
 //! System calls that change the content of files, or make it durable. They keep the undo log of the file's disk.
 
-use super::disk::{Disk, Integrity, PAGE, WHOLE};
+use super::disk::{Disk, Integrity, PAGE, Rewrite, WHOLE};
 use super::state::{Call, Machine, On, Step};
 use crate::kernel::descriptor::Descriptor;
 use crate::kernel::sys::{fail, fatal};
@@ -112,7 +112,15 @@ impl Machine {
         let result = self.execute(call)?;
         self.file_times.note_change(&file.stat, self.clock.now());
         if let Some(disk) = self.disk_of(file) {
-            disk.note_resize(inode, file.stat.st_size as u64, file.file.metadata()?.len());
+            let length = file.file.metadata()?.len();
+            let sets_length = call.number != libc::SYS_fallocate || length != file.stat.st_size as u64;
+            disk.note_resize(inode, sets_length.then_some(length));
+            if length == 0 {
+                disk.note_rewrite(Rewrite::new(
+                    format!("/proc/{}/fd", call.pid).into(),
+                    (file.stat.st_dev, inode),
+                ));
+            }
         }
         Ok(result)
     }

@@ -1,6 +1,6 @@
 //! System calls that create, remove and rename files. They keep the journal of the folder's disk.
 
-use super::disk::{Change, Former, WHOLE};
+use super::disk::{Change, Disk, Former, WHOLE};
 use super::files::LOGGING;
 use super::state::{Call, Machine, Step};
 use crate::kernel::descriptor::Descriptor;
@@ -26,6 +26,7 @@ fn target(mut path: PathBuf) -> PathBuf {
 
 impl Machine {
     pub fn open(&mut self, call: &mut Call) -> io::Result<Step> {
+        self.disks.get_mut(&call.host).map_or(Ok(()), Disk::flush_closed).map_err(fatal(LOGGING))?;
         let is_at = call.number == libc::SYS_openat;
         let index = usize::from(is_at);
         let flags =
@@ -66,7 +67,7 @@ impl Machine {
             if !matches!(call.number, libc::SYS_link | libc::SYS_linkat) {
                 self.file_times.note_birth(&created, self.clock.now());
             }
-            self.note_change(Change::creation(path), created.st_ino);
+            self.note_change(Change::creation(path), created.st_ino)?;
         }
         Ok(Step::Pass)
     }
@@ -77,7 +78,7 @@ impl Machine {
         let Ok(removed) = lstat(&path) else { return Ok(Step::Pass) };
         let former = self.back_up(&path)?;
         self.execute(call)?;
-        self.note_change(Change { path, source: None, former }, removed.st_ino);
+        self.note_change(Change { path, source: None, former }, removed.st_ino)?;
         Ok(Step::Pass)
     }
 
@@ -100,7 +101,7 @@ impl Machine {
             former = Former::Exchanged;
         }
         self.execute(call)?;
-        self.note_change(Change { path: to, source: Some(from), former }, moved.st_ino);
+        self.note_change(Change { path: to, source: Some(from), former }, moved.st_ino)?;
         Ok(Step::Pass)
     }
 
@@ -110,14 +111,14 @@ impl Machine {
         disk.back_up(path).map_err(fatal(LOGGING))
     }
 
-    fn note_change(&mut self, change: Change, inode: Inode) {
+    fn note_change(&mut self, change: Change, inode: Inode) -> io::Result<()> {
         for folder in
             std::iter::once(&change.path).chain(&change.source).filter_map(|path| stat(path.parent()?).ok())
         {
             self.file_times.note_change(&folder, self.clock.now());
         }
-        if let Some(disk) = self.disk_at(&change.path) {
-            disk.note_change(change, inode);
-        }
+        self.disk_at(&change.path)
+            .map_or(Ok(()), |disk| disk.note_change(change, inode))
+            .map_err(fatal(LOGGING))
     }
 }

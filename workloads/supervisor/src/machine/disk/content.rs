@@ -54,8 +54,15 @@ pub struct Content {
     seen: u64,
     /// Lengths that a call has set and that are not durable yet, each with the number of that change.
     resizes: Vec<(u64, u64)>,
-    /// The number of a change that cannot become durable without the bytes.
-    pub needed_by: Option<u64>,
+    flush: Option<Flush>,
+}
+
+/// A state of the file that becomes durable with a change. Later writes are no part of it.
+struct Flush {
+    change: u64,
+    length: u64,
+    /// Its bytes in the pages that have changed since.
+    pages: BTreeMap<u64, Vec<u8>>,
 }
 
 impl Content {
@@ -74,7 +81,7 @@ impl Content {
             is_mapped: false,
             seen: 0,
             resizes: Vec::new(),
-            needed_by: None,
+            flush: None,
         })
     }
 
@@ -134,6 +141,10 @@ impl Content {
             if !self.is_mapped && !self.pages.contains_key(&number) {
                 self.pages.insert(number, trimmed(&self.present(number)?));
             }
+            if self.flush.as_ref().is_some_and(|flush| !flush.pages.contains_key(&number)) {
+                let page = trimmed(&self.present(number)?);
+                self.flush.as_mut().expect("it lacks this page").pages.insert(number, page);
+            }
         }
         Ok(())
     }
@@ -171,21 +182,45 @@ impl Content {
         Ok(std::mem::replace(&mut self.seen, hasher.finish()) != self.seen)
     }
 
-    /// Notes the change `number`, which has set the length from `old` to `new`.
-    pub fn note_resize(&mut self, number: u64, old: u64, new: u64) {
-        let committed = self.resizes.last().map_or(self.length, |(_, length)| *length);
-        // A length that covers unsynced data waits for that data.
-        if new <= committed || old == committed {
-            self.resizes.push((number, new));
-        }
+    /// Notes the change `number`, which has set the length. It can become durable before the data below it (`ext4_setattr`).
+    pub fn note_resize(&mut self, number: u64, length: u64) {
+        self.resizes.push((number, length));
     }
 
-    /// Makes the lengths of the changes up to `last` durable. Returns whether one of them has emptied the file.
-    pub fn commit(&mut self, last: u64) -> bool {
+    /// The present bytes become durable with this change. Only the latest such state is kept, so it also stands for an earlier
+    /// one, unless a truncation lies between them.
+    pub fn flush_with(&mut self, change: u64) -> io::Result<()> {
+        // ext4 starts to write only if the file needs new blocks (`ext4_alloc_da_blocks`).
+        let allocated = self.resizes.iter().map(|(_, length)| *length).fold(self.length, u64::min);
+        let length = self.present_length()?;
+        let fills_hole = self.pages.range(pages_of(0..length)).any(|(_, durable)| durable.is_empty());
+        if length <= allocated && !fills_hole && !self.is_mapped {
+            return Ok(());
+        }
+        let resized = self.resizes.last().map_or(0, |(number, _)| *number);
+        let earlier = self.flush.as_ref().map(|flush| flush.change).filter(|earlier| *earlier > resized);
+        self.flush = Some(Flush { change: earlier.unwrap_or(change), length, pages: BTreeMap::new() });
+        Ok(())
+    }
+
+    /// Makes the lengths and the flush of the changes up to `last` durable.
+    pub fn commit(&mut self, last: u64) -> io::Result<()> {
+        if let Some(Flush { change, length, pages }) = self.flush.take_if(|flush| flush.change <= last) {
+            if self.is_mapped {
+                return self.sync(WHOLE).map(drop);
+            }
+            self.commit_lengths(change);
+            self.length = length;
+            self.pages = pages;
+        }
+        self.commit_lengths(last);
+        Ok(())
+    }
+
+    pub fn commit_lengths(&mut self, last: u64) {
         let later = self.resizes.split_off(self.resizes.partition_point(|(number, _)| *number <= last));
         let committed = std::mem::replace(&mut self.resizes, later);
         committed.iter().for_each(|(_, length)| self.set_length(*length));
-        committed.iter().any(|(_, length)| *length == 0)
     }
 
     fn set_length(&mut self, length: u64) {
@@ -198,8 +233,8 @@ impl Content {
     /// Makes these bytes durable, with the length that they need. Returns whether that may take new blocks: a page of zeros may be
     /// a hole.
     pub fn sync(&mut self, bytes: Range<u64>) -> io::Result<bool> {
-        self.commit(u64::MAX);
-        let mut takes_blocks = false;
+        let mut takes_blocks = self.flush.as_ref().is_some_and(|flush| flush.length > self.length);
+        self.commit(u64::MAX)?;
         for number in self.unsynced_pages(bytes.clone()) {
             let present = self.present(number)?;
             let mut durable = self.durable(number);

@@ -2,8 +2,10 @@
 
 mod content;
 mod names;
+mod rewrite;
 mod volume;
 
 pub use content::{PAGE, WHOLE};
 pub use names::{Change, Former};
+pub use rewrite::Rewrite;
 pub use volume::{Disk, Integrity};

@@ -42,7 +42,7 @@ impl Change {
         Change { path: path.to_owned(), source: None, former: Former::Nothing }
     }
 
-    fn paths(&self) -> impl Iterator<Item = &PathBuf> {
+    pub fn paths(&self) -> impl Iterator<Item = &PathBuf> {
         std::iter::once(&self.path).chain(&self.source)
     }
 

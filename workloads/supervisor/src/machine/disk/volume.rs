@@ -4,6 +4,7 @@
 
 use super::content::{Content, Fate, Growth, PAGE, WHOLE};
 use super::names::{Change, Former, Names};
+use super::rewrite::Rewrite;
 use crate::kernel::sys::{Inode, fail};
 use crate::plant::is_planted;
 use crate::{DiskModel, DiskState};
@@ -46,6 +47,8 @@ pub struct Disk {
     latest: u64,
     /// The files in ext4's running transaction, each with the weakest sync that commits it.
     in_transaction: BTreeMap<Inode, Integrity>,
+    /// The files that were emptied and not closed since.
+    rewrites: Vec<Rewrite>,
     files_seen: u64,
     has_lost_power: bool,
 }
@@ -65,6 +68,7 @@ impl Disk {
             committed: 0,
             latest: 0,
             in_transaction: BTreeMap::new(),
+            rewrites: Vec::new(),
             files_seen: 0,
             has_lost_power: false,
         })
@@ -82,6 +86,7 @@ impl Disk {
 
     /// The undo log of a file that is about to change. `path` opens it.
     pub fn content(&mut self, inode: Inode, path: &Path) -> io::Result<&mut Content> {
+        self.flush_closed()?;
         self.note_metadata(inode, Integrity::File);
         Ok(match self.contents.entry(inode) {
             Entry::Occupied(entry) => entry.into_mut(),
@@ -98,12 +103,32 @@ impl Disk {
         *weakest = integrity.min(*weakest);
     }
 
-    pub fn note_resize(&mut self, inode: Inode, old: u64, new: u64) {
+    /// `length` is `None` if the call has changed only the blocks of the file.
+    pub fn note_resize(&mut self, inode: Inode, length: Option<u64>) {
         self.note_metadata(inode, Integrity::Data);
         self.latest += 1;
-        if let Some(content) = self.contents.get_mut(&inode) {
-            content.note_resize(self.latest, old, new);
+        if let Some((content, length)) = self.contents.get_mut(&inode).zip(length) {
+            content.note_resize(self.latest, length);
         }
+    }
+
+    pub fn note_rewrite(&mut self, rewrite: Rewrite) {
+        if self.model == DiskModel::Ext4 {
+            self.rewrites.retain(|other| other.inode() != rewrite.inode());
+            self.rewrites.push(rewrite);
+        }
+    }
+
+    /// ext4 starts to write an emptied file when it is closed (`ext4_release_file`). This must precede each change, and each
+    /// call that may open the file again.
+    pub fn flush_closed(&mut self) -> io::Result<()> {
+        for closed in self.rewrites.extract_if(.., Rewrite::is_closed) {
+            if let Some(content) = self.contents.get_mut(&closed.inode()) {
+                self.latest += 1;
+                content.flush_with(self.latest)?;
+            }
+        }
+        Ok(())
     }
 
     pub fn back_up(&mut self, path: &Path) -> io::Result<Former> {
@@ -119,19 +144,21 @@ impl Disk {
     }
 
     /// `inode` is what the changed path names now, or has named if it was removed.
-    pub fn note_change(&mut self, change: Change, inode: Inode) {
+    pub fn note_change(&mut self, change: Change, inode: Inode) -> io::Result<()> {
+        self.flush_closed()?;
         self.latest += 1;
-        let replaces =
-            change.source.is_some() && matches!(change.former, Former::File(_) | Former::Exchanged);
+        // ext4 first writes the data of a file that replaces another, but not for an exchange.
+        let replaces = change.source.is_some() && matches!(change.former, Former::File(_));
         if let Some(content) = self.contents.get_mut(&inode)
             && replaces
             && self.model == DiskModel::Ext4
         {
-            content.needed_by.get_or_insert(self.latest);
+            content.flush_with(self.latest)?;
         }
         let is_new = change.source.is_none() && matches!(change.former, Former::Nothing);
         self.note_metadata(inode, if is_new { Integrity::Data } else { Integrity::File });
         self.names.add(self.latest, change);
+        Ok(())
     }
 
     /// Returns whether the data may take new blocks.
@@ -146,6 +173,7 @@ impl Disk {
 
     /// ext4 writes whole pages. If the sync needs a change of its journal, all names and lengths become durable with it.
     pub fn sync_file(&mut self, inode: Inode, bytes: Range<u64>, integrity: Integrity) -> io::Result<()> {
+        self.flush_closed()?;
         let bytes = if is_planted("range-syncs-file") { WHOLE } else { bytes };
         if self.model == DiskModel::Posix {
             return self.write_back(inode, bytes).map(drop);
@@ -164,10 +192,11 @@ impl Disk {
     }
 
     pub fn sync_folder(&mut self, folder: &Path) -> io::Result<()> {
+        self.flush_closed()?;
         match self.model {
             DiskModel::Ext4 => self.commit(self.latest),
             DiskModel::Posix => {
-                self.commit_names(|_, change| change.path.parent() == Some(folder));
+                self.commit_names(|_, change| change.paths().any(|path| path.parent() == Some(folder)));
                 Ok(())
             }
         }
@@ -194,17 +223,12 @@ impl Disk {
             return Ok(());
         }
         self.commit_names(|number, _| number <= last);
-        for content in self.contents.values_mut() {
-            // ext4 first writes the data of a file that replaces another, or its own earlier content.
-            let was_rewritten = content.commit(last) && last == self.latest;
-            if content.needed_by.take_if(|change| *change <= last).is_some() || was_rewritten {
-                content.sync(WHOLE)?;
-            }
-        }
-        Ok(())
+        self.contents.values_mut().try_for_each(|content| content.commit(last))
     }
 
     pub fn lose_power(&mut self) -> io::Result<()> {
+        self.flush_closed()?;
+        self.rewrites.clear();
         let is_first = !std::mem::replace(&mut self.has_lost_power, true);
         let has_synced = std::mem::take(&mut self.has_synced);
         let is_total = is_first || !has_synced || self.rng.random_ratio(1, TOTAL_LOSS_ONE_IN);
@@ -249,7 +273,7 @@ impl Disk {
             DiskModel::Ext4 if self.committed < self.latest => Growth::Lost,
             DiskModel::Ext4 => Growth::WithData,
             DiskModel::Posix => {
-                content.commit(if self.rng.random() { u64::MAX } else { 0 });
+                content.commit_lengths(if self.rng.random() { u64::MAX } else { 0 });
                 if self.rng.random() { Growth::Kept } else { Growth::WithData }
             }
         };
