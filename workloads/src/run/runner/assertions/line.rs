@@ -1,5 +1,6 @@
 //! Parses the reports in a line.
 
+use checker::history::Json;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, Error as _, IgnoredAny};
 use serde_json::{Error, Map, Value};
@@ -91,7 +92,7 @@ fn parse<'a, T: DeserializeOwned>(
         let name: String = take_json(&mut text)?;
         take_sign(&mut text, ':')?;
         let value = if decisive.contains(&&*name) {
-            take_json(&mut text)
+            take_exact(&mut text)
         } else {
             take_text(&mut text).map(Value::from)
         };
@@ -114,6 +115,11 @@ fn take_json<T: DeserializeOwned>(text: &mut &str) -> serde_json::Result<T> {
     let value = values.next().unwrap_or_else(|| Err(Error::custom("the line ends within the report")))?;
     *text = &text[values.byte_offset()..];
     Ok(value)
+}
+
+/// A plain [`Value`] would round integers beyond 64 bits and long fractions.
+fn take_exact(text: &mut &str) -> serde_json::Result<Value> {
+    take_json::<Json>(text)?.parse()
 }
 
 fn take_text<'a>(text: &mut &'a str) -> serde_json::Result<&'a str> {

@@ -158,3 +158,14 @@ fn stray_quote_in_details_hides_no_field() {
         assert_eq!(check_logs(&[&line]).verdict, verdict, "{line}");
     }
 }
+
+#[test]
+fn agreement_compares_long_numbers_exactly() {
+    for (one, other, verdict) in [
+        ("18446744073709551616", "18446744073709551617", Conclusion::Anomaly),
+        ("[18446744073709551616]", "[18446744073709551617]", Conclusion::Anomaly),
+        ("[18446744073709551617, 1.5]", "[18446744073709551617,1.50]", Conclusion::Valid),
+    ] {
+        assert_eq!(check_logs(&[&agree(1, one), &agree(1, other)]).verdict, verdict, "{one} {other}");
+    }
+}
