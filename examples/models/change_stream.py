@@ -14,6 +14,8 @@ from typing import Any
 
 from assay_model import Anomaly, Model, Op, Request, Unknown
 
+# Tries without new data, a second apart. They outlast a timer of a minute.
+PATIENCE = 70
 REQUESTS_PER_DOCUMENT = 100
 # A cursor, and the value of its change.
 START = (None, None)
@@ -88,7 +90,9 @@ def check_loss(document: list[Op], end: Op | None) -> Anomaly | Unknown | None:
         if not op.final and (lost := set(sequence(op)) - kept) and (end is None or op.precedes(end)):
             if not drain or drain[-1].input["tries_left"] or changes(drain[-1]) or not answered(drain[-1]):
                 return Unknown(f"the stream of document {op.key} could not be read to its end after the load")
-            return Anomaly(f"Document {op.key} changed to {min(lost)}, but its stream ends without that change.", op, drain[-1])
+            text = f"Document {op.key} changed to {min(lost)}, but its stream ends without that change."
+            text += f" The model waited {drain[0].input['tries_left']} s; the setting `patience` changes that."
+            return Anomaly(text, op, drain[-1])
     return None
 
 
@@ -148,7 +152,7 @@ class ChangeStream(Model):
 
     def read_all(self) -> Iterator[list[Request]]:
         """Reads each stream from its start. While changes are missing and none arrives, asks again each second."""
-        left = patience = self.settings.get("patience", 10)
+        left = patience = self.settings.get("patience", PATIENCE)
         while left >= 0:
             has_advanced = False
             for key in list(self.written):

@@ -13,6 +13,8 @@ from itertools import count
 
 from assay_model import Anomaly, Model, Op, Request, Unknown
 
+# Tries without new data, a second apart. They outlast a timer of a minute.
+PATIENCE = 70
 GROUPS, MEMBERS = (0, 1), 4
 # A poll may be empty although messages wait. So many polls in a row make one try of the drain, and one final read.
 DRAIN_POLLS, FINAL_POLLS = 3, 8
@@ -84,6 +86,7 @@ def check_loss(history: list[Op], group: list[Op], number: int) -> Anomaly | Unk
     for end in drain[-1:]:
         if not end.input["tries_left"] and not deliveries(end) and (end.outcome == "ok" or end.error == "key_does_not_exist"):
             text = f"Message {min(lost)} is lost: group {number} never acknowledged it, and its last member does not get it."
+            text += f" The model waited {drain[0].input['tries_left']} s; the setting `patience` changes that."
             return Anomaly(text, lost[min(lost)], end)
     return Unknown(f"group {number} could not consume its messages after the load")
 
@@ -183,7 +186,7 @@ class ConsumerGroup(Model):
     def consume_all(self) -> Iterator[list[Request]]:
         """Gives each group a single member. While messages are missing and none arrives, that asks again each second."""
         self.members.update(self.doubtful)
-        left = patience = self.settings.get("patience", 10)
+        left = patience = self.settings.get("patience", PATIENCE)
         while left >= 0:
             before = self.missing()
             if left < patience or len(self.sole) < len(GROUPS) or len(self.members) > len(GROUPS):

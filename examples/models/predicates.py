@@ -14,6 +14,8 @@ from itertools import combinations
 
 from assay_model import Anomaly, Model, Op, Request, Unknown
 
+# Tries without new data, a second apart. They outlast a timer of a minute.
+PATIENCE = 70
 ROWS = 30
 
 
@@ -95,7 +97,9 @@ def check_loss(table: list[Op], end: Op | None) -> Anomaly | Unknown | None:
         if not op.final and (lost := committed(op) - kept) and (end is None or op.precedes(end)):
             if not drain or drain[-1].input["tries_left"] or not answered(drain[-1]):
                 return Unknown(f"table {op.key} could not be read in full after the load")
-            return Anomaly(f"Row {min(lost)} of table {op.key} was committed, but is missing at the end.", op, drain[-1])
+            text = f"Row {min(lost)} of table {op.key} was committed, but is missing at the end."
+            text += f" The model waited {drain[0].input['tries_left']} s; the setting `patience` changes that."
+            return Anomaly(text, op, drain[-1])
     for op in table:
         if op.final and "tries_left" not in op.input and answered(op) and (lacking := kept - rows(op)):
             return Unknown(f"{op.node} lacks row {min(lacking)} of table {op.key} at the end; if it only lags, raise the setting `lag_ms`")
@@ -145,7 +149,7 @@ class Predicates(Model):
 
     def read_all(self) -> Iterator[list[Request]]:
         """Serializability allows old snapshots, so a table that lacks rows is read again each second."""
-        left = patience = self.settings.get("patience", 10)
+        left = patience = self.settings.get("patience", PATIENCE)
         while left >= 0:
             before = sum(map(len, self.kept.values()))
             for key in self.incomplete():

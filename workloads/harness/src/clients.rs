@@ -1,7 +1,7 @@
 //! The client processes of one workload, and their history.
 
 use crate::writers::Writers;
-use crate::{Completion, Flag, Gap, Invocation, Load, is_answer};
+use crate::{Completion, Flag, Gap, Invocation, Load, Waits, is_answer};
 use checker::history::event::{ProcessId, What};
 use checker::history::recorder::Recorder;
 use std::io;
@@ -43,6 +43,8 @@ pub struct Settings {
     /// Whether every node is known to take writes. Otherwise the load shows it.
     #[doc(hidden)]
     pub all_take_writes: bool,
+    #[doc(hidden)]
+    pub waits: Waits,
 }
 
 impl Settings {
@@ -62,6 +64,7 @@ impl Settings {
             first_process: 0,
             late_limit: Duration::ZERO,
             all_take_writes: false,
+            waits: Waits::default(),
         }
     }
 }

@@ -29,7 +29,7 @@ struct Unread {
 }
 
 impl Unread {
-    fn gap(&self, node: &str) -> Gap {
+    fn gap(&self, node: &str, has_backlog: bool) -> Gap {
         let shown = self.keys[..self.keys.len().min(KEYS_SHOWN)].join(", ");
         let keys = match self.keys.len() {
             0 => String::new(),
@@ -39,7 +39,7 @@ impl Unread {
         };
         let sentence = format!("{node} did not answer the final reads{keys}: {}", text(&self.error));
         Gap::new(GapKind::Unread(node.to_owned()), sentence)
-            .outage_if(!self.has_served && !is_permanent(&self.error))
+            .outage_if(!self.has_served && !has_backlog && !is_permanent(&self.error))
     }
 }
 
@@ -60,8 +60,15 @@ impl<L: Load> Clients<L> {
                 unrecovered.iter().any(|gap| gap.is_outage && gap.kind == GapKind::Unread(name.clone()));
             self.read_all(node, &reads, if is_silent { Duration::ZERO } else { limit })
         };
+        let served_late = self.load.served_late();
         let unread = try_join_all(nodes.iter().enumerate().map(read)).await?;
-        gaps.extend(nodes.iter().zip(&unread).filter_map(|(node, unread)| Some(unread.as_ref()?.gap(node))));
+        let has_backlog = self.load.served_late() > served_late;
+        gaps.extend(
+            nodes
+                .iter()
+                .zip(&unread)
+                .filter_map(|(node, unread)| Some(unread.as_ref()?.gap(node, has_backlog))),
+        );
         let is_told = |gap: &Gap| {
             matches!(gap.kind, GapKind::Unread(_)) && gaps.iter().any(|told| told.kind == gap.kind)
         };
@@ -77,6 +84,7 @@ impl<L: Load> Clients<L> {
             reads.iter().map(|read| (read, None)).collect();
         let (mut processes, mut size) = (Vec::new(), BATCH_MIN);
         let (mut progress, mut failing) = (Instant::now(), Duration::ZERO);
+        let mut patience = self.settings.waits.service(limit);
         while !waiting.is_empty() {
             size = size.min(L::FINAL_READS_AT_ONCE).min(waiting.len()).max(1);
             processes.resize_with(processes.len().max(size), || self.late_process(node));
@@ -105,14 +113,12 @@ impl<L: Load> Clients<L> {
                 progress = Instant::now();
             }
             (size, failing) = (answered.max(BATCH_MIN), failing + begun.elapsed() + REFUSED_PAUSE);
-            let is_hopeless = match answered {
-                0 => {
-                    waiting.iter().all(|(_, error)| error.as_ref().is_some_and(is_permanent))
-                        || !self.pause(progress, limit).await
-                }
-                _ => false,
-            };
-            if is_hopeless || failing >= limit * FAILING_TIMES {
+            let is_hopeless = answered == 0
+                && (waiting.iter().all(|(_, error)| error.as_ref().is_some_and(is_permanent))
+                    || !self.pause().await);
+            let is_overdue = progress.elapsed() >= limit && answered == 0 || failing >= limit * FAILING_TIMES;
+            // Only a node that answers no read at all is said not to recover.
+            if is_hopeless || is_overdue && (waiting.len() < reads.len() || !patience.allows_retry()) {
                 break;
             }
         }
@@ -122,10 +128,9 @@ impl<L: Load> Clients<L> {
         Ok(Some(Unread { has_served: waiting.len() < reads.len(), keys, error }))
     }
 
-    /// Pauses before another try and returns true, unless the time is over.
-    pub(crate) async fn pause(&self, begun: Instant, limit: Duration) -> bool {
-        begun.elapsed() < limit
-            && self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await.is_some()
+    /// Pauses before another try and returns true, unless the run is stopped.
+    pub(crate) async fn pause(&self) -> bool {
+        self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await.is_some()
     }
 }
 

@@ -135,6 +135,7 @@ mod load;
 pub mod memory;
 mod open_loop;
 mod ordered;
+mod patience;
 mod phase;
 mod recovery;
 #[doc(hidden)]
@@ -148,6 +149,8 @@ pub use clients::{Clients, Process, Settings, Show};
 pub use evidence::{Gap, GapKind, is_answer};
 pub use load::{Completion, Invocation, Load};
 pub use open_loop::Sent;
+#[doc(hidden)]
+pub use patience::{Patience, Waits};
 pub use phase::{Driver, Job, Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;
 #[doc(hidden)]

@@ -72,6 +72,12 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Whether the node would reject the client's next operation at once.
     fn is_turned_away(client: &Self::Client, completion: &Completion) -> bool;
 
+    /// Number of operations that the store has served after their deadline. It grows while the store works off a backlog.
+    #[doc(hidden)]
+    fn served_late(&self) -> u64 {
+        0
+    }
+
     /// Announces that the load has ended. Long operations then end early.
     fn wind_down(&self) {}
 

@@ -3,7 +3,7 @@
 use crate::open_loop::finished;
 use crate::ordered::{Ordered, Orders};
 use crate::scenario::{Played, Scenario, Stage};
-use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, duration};
+use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, Waits, duration};
 use async_trait::async_trait;
 use checker::history::event::What;
 use checker::history::recorder::{Record, Recorder};
@@ -90,6 +90,11 @@ pub trait Job: Send + Sync {
         true
     }
 
+    #[doc(hidden)]
+    fn waits(&self) -> Waits {
+        Waits::default()
+    }
+
     /// Returns when the time of the plan may begin.
     #[doc(hidden)]
     async fn warm_up(&self) {}
@@ -115,6 +120,10 @@ pub trait Job: Send + Sync {
 impl<L: Load> Job for Clients<L> {
     fn recorder(&self) -> &Arc<Recorder> {
         &self.settings.recorder
+    }
+
+    fn waits(&self) -> Waits {
+        self.settings.waits.clone()
     }
 
     fn served(&self) -> Vec<(&str, bool)> {
@@ -178,6 +187,9 @@ pub struct PhaseResult {
     pub crashes_in_faults: Vec<Crash>,
     #[doc(hidden)]
     pub played: Option<Played>,
+    /// How long the phase waited for data or service that never came.
+    #[doc(hidden)]
+    pub waited_in_vain: Option<Duration>,
 }
 
 impl Phase<'_> {
@@ -191,6 +203,7 @@ impl Phase<'_> {
     pub async fn run_after(&self, scenario: Option<&Scenario>) -> PhaseResult {
         let mut outcome = PhaseResult::default();
         let steps = self.steps(scenario, &mut outcome).await;
+        outcome.waited_in_vain = self.jobs.iter().find_map(|job| job.waits().in_vain());
         let flushed = self.jobs.iter().try_for_each(|job| job.recorder().flush());
         if let Err(error) = steps.and(flushed) {
             outcome.gaps.push(Gap::new(GapKind::Harness, error.to_string()));
@@ -246,7 +259,8 @@ impl Phase<'_> {
     /// Waits for the servers that have not answered since their last restart. The requests of clients do not show that,
     /// since an adapter may turn to another server.
     async fn hear_restarted(&self, testbed: &Testbed, limit: Duration, outcome: &mut PhaseResult) {
-        let begun = Instant::now();
+        let waits = self.jobs[0].waits();
+        let mut patience = waits.service(limit);
         for index in testbed.unheard() {
             let name = &testbed.node(index).name;
             let kind = GapKind::Unread(name.clone());
@@ -255,7 +269,7 @@ impl Phase<'_> {
                 && matches!(testbed.state(index).await, ProcessState::Running { .. })
                 && let Err(why) = testbed.answers(index).await
             {
-                if begun.elapsed() >= limit || self.stop.is_cancelled() {
+                if patience.is_over(waits.for_service) || self.stop.is_cancelled() {
                     let sentence = format!("{name} has not answered since its restart: {why}");
                     outcome.gaps.push(Gap::new(kind, sentence).outage_if(true));
                     break;
@@ -530,9 +544,18 @@ impl Phase<'_> {
                 sleep(CRASH_POLL).await;
             }
         };
+        let settle = async {
+            let mut patience = self.jobs[0].waits().service(limit);
+            loop {
+                let settled = self.driver.settle(limit).await;
+                if settled.is_ok() || self.stop.is_cancelled() || !patience.allows_retry() {
+                    return settled;
+                }
+            }
+        };
         let settled = tokio::select! {
             biased;
-            settled = self.driver.settle(limit) => settled,
+            settled = settle => settled,
             crash = crash => crash,
         };
         match settled {

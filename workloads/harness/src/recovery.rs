@@ -12,7 +12,6 @@ use std::io;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Number of operations of the load that follow a failed write. A replica may serve only reads, and a conditional write may
 /// need what they find.
@@ -21,6 +20,8 @@ const OTHER_TRIES: usize = 2;
 /// A node that took no write although it had to, or served nothing.
 struct Refusal {
     has_served: bool,
+    /// Whether the store was still serving earlier requests when the wait ended.
+    has_backlog: bool,
     /// That of its last write.
     error: OpError,
 }
@@ -41,8 +42,11 @@ impl<L: Load> Clients<L> {
             try_join_all((0..nodes.len()).map(|node| self.write(node, &is_written, limit))).await?;
         let mut gaps: Vec<Gap> = Vec::new();
         for (node, refusal) in nodes.iter().zip(refusals) {
-            let Some(Refusal { has_served, error }) = refusal else { continue };
-            let why = text(&error);
+            let Some(Refusal { has_served, has_backlog, error }) = refusal else { continue };
+            let mut why = text(&error);
+            if has_backlog {
+                why += "; the store was still serving earlier requests, so lower --rate";
+            }
             let gap = if !has_served {
                 Gap::new(
                     GapKind::Unread(node.clone()),
@@ -60,7 +64,7 @@ impl<L: Load> Clients<L> {
             } else {
                 continue;
             };
-            gaps.push(gap.outage_if(!is_permanent(&error)));
+            gaps.push(gap.outage_if(!is_permanent(&error) && !has_backlog));
         }
         Ok(gaps)
     }
@@ -74,7 +78,8 @@ impl<L: Load> Clients<L> {
         limit: Duration,
     ) -> io::Result<Option<Refusal>> {
         // The limit begins with the first failure, since one lost answer can take all of it.
-        let mut first_failure = None;
+        let mut patience = None;
+        let mut served_late = self.load.served_late();
         let mut process = self.late_process(node);
         let mut has_served = false;
         while let Some(write) = self.load.last_write() {
@@ -84,9 +89,14 @@ impl<L: Load> Clients<L> {
                 is_written.store(true, Relaxed);
                 break;
             };
-            let begun = *first_failure.get_or_insert_with(Instant::now);
+            let waits = &self.settings.waits;
+            let patience = patience.get_or_insert_with(|| waits.service(limit));
+            let served_before = std::mem::replace(&mut served_late, self.load.served_late());
+            if served_late > served_before {
+                patience.note_progress();
+            }
             for _ in 0..OTHER_TRIES {
-                if begun.elapsed() >= limit {
+                if patience.is_over(waits.for_service) {
                     break;
                 }
                 has_served |= is_service(&self.call(&mut process, &self.load.next()).await?);
@@ -94,8 +104,8 @@ impl<L: Load> Clients<L> {
             if has_served && is_written.load(Relaxed) && !self.writers.all_take_writes() {
                 break;
             }
-            if is_permanent(&error) || !self.pause(begun, limit).await {
-                return Ok(Some(Refusal { has_served, error }));
+            if is_permanent(&error) || patience.is_over(waits.for_service) || !self.pause().await {
+                return Ok(Some(Refusal { has_served, has_backlog: patience.is_progressing(), error }));
             }
         }
         Ok(None)

@@ -8,18 +8,17 @@ use crate::workload::Request;
 use futures_util::future::join_all;
 use harness::{Clients, Completion, Load, duration};
 use serde_json::Value;
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// Minimum time that nodes have to converge. It begins again with each progress, so that slow nodes on a busy machine do
-/// not look like broken ones...
+/// Minimum time that nodes have to converge.
 pub(crate) const SETTLE_LIMIT: Duration = Duration::from_secs(10);
-/// ...up to this many times in all.
-const SETTLE_TIMES: u32 = 3;
 /// Time between two tries, at first and at most.
 const TRY_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
-/// Waits until the nodes have converged, or have made no progress for `limit`.
+/// Waits until the nodes have converged, or the patience for `limit` is over.
 ///
 /// Maelstrom instead waits for a fixed time, and sends no reads meanwhile. A node whose reads only become fresh by repetition
 /// fails there.
@@ -32,25 +31,27 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_ma
         clients.settings.stop.run_until_cancelled(sleep(SETTLE_LIMIT)).await;
         return;
     }
-    let (begun, reads) = (Instant::now(), load.final_reads());
-    let mut progress = begun;
-    let mut last = Vec::new();
+    let reads = load.final_reads();
+    let mut patience = clients.settings.waits.data(limit);
+    // A node that alternates between known states makes no progress.
+    let mut seen = BTreeSet::new();
     let mut pause = TRY_EVERY.0;
     loop {
         let all = join_all((0..nodes).map(|node| read(clients, node, &reads))).await;
         // Waiting does not help a process that ended by itself, or was written for another workload.
         let is_unable = |kind: &String| kind == REFUSED || *kind == name(NOT_SUPPORTED);
         let able = all.iter().filter(|result| !result.as_ref().is_err_and(is_unable)).count();
+        for state in all.iter().enumerate().filter(|(_, result)| result.is_ok()) {
+            if seen.insert(BuildHasherDefault::<DefaultHasher>::default().hash_one(state)) {
+                patience.note_progress();
+            }
+        }
         let answers: Vec<Vec<Value>> = all.into_iter().flatten().collect();
         let converged = load.with_workload(|workload| workload.has_converged(&answers)) == Some(true);
         let done = converged && answers.len() == able;
-        if answers != last {
-            (progress, last) = (Instant::now(), answers);
-        }
-        let is_over = progress.elapsed() >= limit || begun.elapsed() >= limit * SETTLE_TIMES;
         if done
             || able == 0
-            || is_over
+            || patience.is_over(load.with_workload(|workload| workload.would_accuse(&answers)))
             || clients.settings.stop.run_until_cancelled(sleep(pause)).await.is_none()
         {
             return;

@@ -2,7 +2,7 @@
 
 use crate::error_code::refuses_release;
 use crate::requests::Requests;
-use harness::{Clients, Completion, is_answer};
+use harness::{Clients, Completion, Load, is_answer};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io;
@@ -18,10 +18,18 @@ const REPEAT_PAUSE: Duration = Duration::from_millis(2);
 pub(crate) const NOT_DRAINED: &str =
     "a queue could not be drained after the faults: `dequeue` kept failing, or never found it empty";
 
+const CONSUMER_IS_SILENT: &str = "a queue lacks elements after the faults, and a client that may have prefetched them did not answer `dequeue`";
+
+/// Time between two rounds through all consumers.
+const SWEEP_EVERY: Duration = Duration::from_secs(5);
+
 /// Sends the closing requests of a model one by one, to the next node after an error. Returns why they did not end.
 pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<&'static str>> {
+    // Only the model knows whether it waits for missing data.
+    let mut patience = clients.settings.waits.data(limit);
     // A drain grows with the load before it.
-    let end = Instant::now() + 3 * limit + Duration::from_nanos(clients.settings.recorder.now_ns());
+    let end =
+        Instant::now() + 3 * patience.long_limit() + Duration::from_nanos(clients.settings.recorder.now_ns());
     let mut node = 0;
     let mut process = None;
     loop {
@@ -29,6 +37,7 @@ pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::R
         if requests.is_empty() {
             return Ok(None);
         }
+        patience.announce();
         for request in &requests {
             match clients.call(process.get_or_insert_with(|| clients.late_process(node)), request).await? {
                 Completion::Ok(..) => {}
@@ -48,8 +57,9 @@ pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::R
     }
 }
 
-/// Takes elements until all have come out, or no new one has for `limit`. The requests go to one node, and to the next one
-/// after an error. `sent` is the number of requests of the load. Returns why a queue ended neither complete nor empty.
+/// Takes elements until all have come out, or the patience for `limit` is over. The requests go to one node, and to the next
+/// one after an error. Before an element counts as lost, they also go through every node and client. `sent` is the number of
+/// requests of the load. Returns why a queue ended neither complete nor empty.
 pub(crate) async fn drain(
     clients: &Clients<Requests>,
     sent: u64,
@@ -57,7 +67,10 @@ pub(crate) async fn drain(
 ) -> io::Result<Option<&'static str>> {
     let (mut process, mut at) = (clients.late_process(0), 0);
     let (mut progress, mut taken) = (Instant::now(), BTreeSet::new());
+    let mut patience = clients.settings.waits.data(limit);
+    let mut swept: Option<Instant> = None;
     loop {
+        let taken_before = taken.len();
         let requests = clients.load.with_workload(|workload| workload.drains());
         for request in &requests {
             loop {
@@ -86,9 +99,65 @@ pub(crate) async fn drain(
                 }
             }
         }
-        if requests.is_empty() || progress.elapsed() >= limit {
+        if would_accuse(clients) && swept.is_none_or(|at| at.elapsed() >= SWEEP_EVERY) {
+            // An unanswered request would excuse the loss that it was meant to rule out.
+            if !sweep(clients, sent, &mut taken).await?
+                && !clients.load.with_workload(|workload| workload.drains()).is_empty()
+            {
+                return Ok(Some(CONSUMER_IS_SILENT));
+            }
+            swept = Some(Instant::now());
+        }
+        // The elements are finite, so this progress needs no bound.
+        if taken.len() > taken_before && taken.len() as u64 <= sent {
+            patience = clients.settings.waits.data(limit);
+        }
+        if requests.is_empty()
+            || patience.is_over(would_accuse(clients))
+            || clients.settings.stop.run_until_cancelled(sleep(TRY_EVERY)).await.is_none()
+        {
             return Ok(None);
         }
-        sleep(TRY_EVERY).await;
+        progress = Instant::now();
     }
+}
+
+fn would_accuse(clients: &Clients<Requests>) -> bool {
+    clients.load.with_workload(|workload| workload.would_accuse(&[]))
+}
+
+/// Empties the incomplete queues through each node and each earlier client, since consumers prefetch. Returns whether all
+/// requests were answered.
+async fn sweep(clients: &Clients<Requests>, sent: u64, taken: &mut BTreeSet<String>) -> io::Result<bool> {
+    let consumers = clients.load.consumers();
+    let unasked =
+        (0..clients.settings.nodes.len()).filter(|node| consumers.iter().all(|(other, _)| other != node));
+    let earlier = consumers.iter().map(|(node, client)| (*node, Some(*client)));
+    let all: Vec<_> = earlier.chain(unasked.map(|node| (node, None))).collect();
+    let mut silent = BTreeSet::new();
+    for (node, client) in all {
+        // The client's own process may have ended with a timeout, so the history gets a new one.
+        let mut process = clients.late_process(node);
+        if let Some(client) = client {
+            process.client =
+                clients.load.open(node, client, clients.settings.deadline.max(Requests::FINAL_DEADLINE));
+        }
+        for request in clients.load.with_workload(|workload| workload.drains()) {
+            // A prefetched element may be a second copy. A consumer that repeats itself would never end.
+            let mut own = BTreeSet::new();
+            while !silent.contains(&node)
+                && taken.len() as u64 <= sent
+                && !clients.settings.stop.is_cancelled()
+            {
+                match clients.call(&mut process, &request).await? {
+                    Completion::Ok(element, _) if !element.is_null() && own.insert(element.to_string()) => {
+                        taken.insert(element.to_string());
+                    }
+                    Completion::Ok(..) | Completion::Fail(_) => break,
+                    Completion::Info(_) => _ = silent.insert(node),
+                }
+            }
+        }
+    }
+    Ok(silent.is_empty())
 }

@@ -103,6 +103,11 @@ fn judge(shared: &Shared, recorder: &Recorder, overdue: &Overdue, response: &Res
     let Overdue { request, node, .. } = overdue;
     let network = &shared.connections.network;
     let completion = judge_and_complain(network, node, request, response);
+    shared.state.lock().served_late += u64::from(match &completion {
+        Completion::Ok(..) => true,
+        Completion::Fail(error) => is_answer(&error.kind),
+        Completion::Info(_) => false,
+    });
     // This is only the first part of a long read.
     if matches!(response, Response::Body(answer) if (request.more)(request, answer).is_some()) {
         return;

@@ -18,6 +18,7 @@ use parking_lot::{Mutex, MutexGuard};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +61,16 @@ impl Requests {
     ) -> Requests {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
-        let state = State { workload, support, rng, drawn: 0, wary_until: 0, is_closing: false };
+        let state = State {
+            workload,
+            support,
+            rng,
+            drawn: 0,
+            wary_until: 0,
+            served_late: 0,
+            consumers: BTreeSet::new(),
+            is_closing: false,
+        };
         let shared = Arc::new(Shared { connections, state: Mutex::new(state) });
         Requests { late: LateAnswers::new(Arc::clone(&shared), Arc::clone(&settings.recorder)), shared }
     }
@@ -75,6 +85,11 @@ impl Requests {
 
     pub(crate) fn with_workload<T>(&self, look: impl FnOnce(&dyn Sender) -> T) -> T {
         look(&*self.lock().workload)
+    }
+
+    /// See [`State::consumers`].
+    pub(crate) fn consumers(&self) -> BTreeSet<(usize, ProcessId)> {
+        self.lock().consumers.clone()
     }
 
     /// Sends a request, and the further ones that a long read needs. The workload does not learn of it.
@@ -162,6 +177,9 @@ impl Load for Requests {
             let state = &mut *self.lock();
             state.workload.learn(request, &completion);
             state.support.observe(client.node, request, &completion);
+            if request.f == "dequeue" && !matches!(completion, Completion::Fail(_)) {
+                state.consumers.insert((client.node, client.process));
+            }
             match completion {
                 Completion::Ok(..) => {}
                 Completion::Fail(error) if is_answer(&error.kind) => {}
@@ -188,6 +206,10 @@ impl Load for Requests {
 
     fn is_turned_away(_: &Client, completion: &Completion) -> bool {
         matches!(completion, Completion::Fail(error) if error.kind == REFUSED)
+    }
+
+    fn served_late(&self) -> u64 {
+        self.lock().served_late
     }
 
     async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {

@@ -3,8 +3,10 @@
 use crate::connections::Connections;
 use crate::support::Support;
 use crate::workload::Sender;
+use checker::history::event::ProcessId;
 use parking_lot::Mutex;
 use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) struct Shared {
@@ -20,6 +22,10 @@ pub(crate) struct State {
     pub(crate) drawn: u64,
     /// The number up to which old keys are read more often.
     pub(crate) wary_until: u64,
+    /// See [`Load::served_late`](harness::Load::served_late).
+    pub(crate) served_late: u64,
+    /// The clients of the load that may have prefetched elements of a queue, each with its node.
+    pub(crate) consumers: BTreeSet<(usize, ProcessId)>,
     /// Whether the drain or the final reads have begun.
     pub(crate) is_closing: bool,
 }

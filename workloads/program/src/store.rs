@@ -15,6 +15,7 @@ use crate::{
     crash_patterns, first_reads, system_file,
 };
 use async_trait::async_trait;
+use checker::isolation::levels::STRONGEST;
 use cluster::faults::{Fault, Target};
 use cluster::task::erased;
 use cluster::testbed::{Testbed, last_lines};
@@ -81,6 +82,8 @@ pub struct Remarks {
     /// Number of requests of clients, and of those that were answered after their deadline.
     pub requests: u64,
     pub late_answers: u64,
+    #[doc(hidden)]
+    pub timely_answers: u64,
     /// Number of late acknowledgements of writes that are not in the history.
     #[doc(hidden)]
     pub unjudged_answers: u64,
@@ -236,7 +239,14 @@ impl Store {
         self.workloads[at].create(self.seed, &self.connections.ids)
     }
 
-    fn job_of(&self, at: usize, workload: Box<dyn Sender>, settings: Settings) -> Arc<dyn Job> {
+    fn job_of(&self, at: usize, workload: Box<dyn Sender>, mut settings: Settings) -> Arc<dyn Job> {
+        let has_own_limit =
+            self.subject.system_file().is_some_and(|(file, _)| file.time_limits.final_reads.is_some());
+        // A store that promises current reads is wrong at once. A model has its own setting.
+        let chosen = &self.workloads[at];
+        settings.waits.for_data &=
+            chosen.built_in().is_none() || !has_own_limit && !chosen.levels.contains(&STRONGEST);
+        settings.waits.for_service &= !has_own_limit;
         let write = self.new_workload(at).last_write();
         let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
         let requests = Requests::new(Arc::clone(&self.connections), workload, support, self.seed, &settings);
@@ -315,6 +325,7 @@ impl Store {
             }
             remarks.requests += served.asked;
             remarks.late_answers += served.late;
+            remarks.timely_answers += served.answered;
         }
         (remarks.messages, remarks.repeated_answers) = (network.sent(), network.calls.repeated());
         (remarks.operations, remarks.server_messages) = (network.cost().operations, network.cost().messages);

@@ -124,7 +124,7 @@ impl Sender for Bank {
                 balances[account.to_string()].as_i64().is_some_and(|balance| possible.contains(&balance))
             })
         };
-        Some(answers.iter().flatten().all(is_explained))
+        Some(answers.windows(2).all(|pair| pair[0] == pair[1]) && answers.iter().flatten().all(is_explained))
     }
 }
 

@@ -174,6 +174,12 @@ pub(crate) trait Sender: Send {
         None
     }
 
+    /// Whether the store would not pass if the run ended with these results of the final reads, or with the drain so far. Nodes
+    /// that have not converged may still pass if unanswered requests explain it.
+    fn would_accuse(&self, answers: &[Vec<Value>]) -> bool {
+        self.has_converged(answers) == Some(false)
+    }
+
     /// Reads of the acknowledged writes after healing, if the checks would let a node miss them. Each must find data.
     fn read_back(&self) -> Vec<Request> {
         Vec::new()

@@ -34,6 +34,8 @@ struct GrowOnlySet {
     result: fn(&Request, &Body) -> Option<Value>,
     /// Only a `broadcast` has one.
     topology: Option<Topology>,
+    /// Whether an unanswered addition must end on all nodes or none. Stores with quorums do not promise that.
+    must_agree: bool,
 }
 
 impl GrowOnlySet {
@@ -50,7 +52,14 @@ impl GrowOnlySet {
     fn g_set(mix: &Mix) -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "value");
         let source = Source::new(mix.shape(&[]));
-        GrowOnlySet { source, added: BTreeSet::new(), add: ("add", "element"), result, topology: None }
+        GrowOnlySet {
+            source,
+            added: BTreeSet::new(),
+            add: ("add", "element"),
+            result,
+            topology: None,
+            must_agree: mix.quorum_level.is_none(),
+        }
     }
 
     fn read(&self) -> Request {
@@ -102,6 +111,11 @@ impl Sender for GrowOnlySet {
         let complete =
             |set: &BTreeSet<String>| self.added.iter().all(|element| set.contains(&element.to_string()));
         Some(sets.windows(2).all(|pair| pair[0] == pair[1]) && sets.iter().all(complete))
+    }
+
+    fn would_accuse(&self, answers: &[Vec<Value>]) -> bool {
+        let compared = if self.must_agree { usize::MAX } else { 1 };
+        answers.chunks(compared).any(|nodes| self.has_converged(nodes) == Some(false))
     }
 }
 

@@ -1,6 +1,7 @@
 //! `queue` and `total-queue`: every acknowledged element comes out, in any order.
 
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
+use harness::Completion;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -46,6 +47,14 @@ struct Queue {
     dequeued: BTreeSet<String>,
     /// Whether it was found empty after the last of these. Otherwise it may still hold a second copy of an element.
     is_emptied: bool,
+    /// Number of unanswered dequeues. Each may have taken an element.
+    excuses: usize,
+}
+
+impl Queues {
+    fn queue(&mut self, request: &Request) -> &mut Queue {
+        &mut self.all[request.body["key"].as_u64().expect("keys are numbers") as usize - self.first]
+    }
 }
 
 impl Sender for Queues {
@@ -62,13 +71,27 @@ impl Sender for Queues {
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {
-        let queue =
-            &mut self.all[request.body["key"].as_u64().expect("keys are numbers") as usize - self.first];
+        let queue = self.queue(request);
         queue.is_emptied = request.f == "dequeue" && result.is_null();
         match request.f {
             "enqueue" => queue.enqueued.insert(request.value.to_string()),
             _ => queue.dequeued.insert(result.to_string()),
         };
+    }
+
+    fn on_info(&mut self, request: &Request) {
+        self.queue(request).excuses += usize::from(request.f == "dequeue");
+    }
+
+    fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
+        let excuses = &mut self.queue(request).excuses;
+        *excuses = excuses.saturating_sub(usize::from(request.f == "dequeue"));
+        self.learn(request, completion);
+        true
+    }
+
+    fn would_accuse(&self, _: &[Vec<Value>]) -> bool {
+        self.all.iter().any(|queue| queue.enqueued.difference(&queue.dequeued).count() > queue.excuses)
     }
 
     fn drains(&self) -> Vec<Request> {

@@ -109,6 +109,7 @@ impl Search {
 
     fn rounds(&self, outcome: &mut Outcome, start: Instant, pace: Pace, habits: Habits) {
         let mut pool = Pool::new(self.width, &self.stop);
+        pool.await_accusations();
         let mut budget = Budget::new(start + self.time_limit, pace);
         let mut planner = Planner::new(&self.request, &self.space, habits);
         let mut tried = Tried::default();

@@ -33,6 +33,9 @@ pub(super) struct Phases<'a> {
     pub plan_file: PlanFile,
 }
 
+/// An empty file in the folder of a run that outwaits the store's timers before it accuses the store.
+pub(crate) const OUTWAITING: &str = ".outwaiting";
+
 pub(super) fn header(seed: u64, faults: Vec<String>, system: String, nodes: usize) -> Header {
     Header { v: VERSION, seed, scenario: String::new(), faults, system, nodes, clock: "monotonic_ns".into() }
 }
@@ -60,6 +63,7 @@ impl Phases<'_> {
         let weights: u64 = workloads.iter().map(|workload| workload.weight).sum();
         let steps = spec.scenario.as_ref().map(|scenario| &scenario.steps);
         let has_load = !self.duration.is_zero() || steps.is_none_or(|steps| steps.has_load);
+        let waits = self.waits();
         let mut parts = Vec::new();
         let mut jobs = Vec::new();
         let mut checks = Vec::new();
@@ -88,6 +92,7 @@ impl Phases<'_> {
             (settings.deadline, settings.impatient) = (spec.deadline, spec.impatient);
             // A search gains more from another round.
             settings.late_limit = if spec.is_rough() { Duration::ZERO } else { LATE_LIMIT };
+            settings.waits = waits.clone();
             jobs.push(store.job(workload, &base, settings));
             parts.push(Part {
                 name: workload.name,
@@ -118,6 +123,25 @@ impl Phases<'_> {
             part.online = tokio::task::spawn_blocking(|| check.map(Online::end)).await.ok().flatten();
         }
         Ok((parts, outcome))
+    }
+
+    fn waits(&self) -> harness::Waits {
+        let progress = Arc::clone(self.progress);
+        let marker = self.spec.out.join(OUTWAITING);
+        let mut waits = harness::Waits::default();
+        waits.for_data = true;
+        waits.for_service = self.spec.must_recover;
+        waits.on_outwait = Some(Arc::new(move |limit| {
+            let limit = harness::duration::format(limit);
+            progress.phase(
+                &format!("the store has not caught up; waiting until it has made no progress for {limit}"),
+                Vec::new(),
+            );
+            if let Err(error) = fs::write(&marker, "") {
+                tracing::warn!(%error, "a search may cut this wait short");
+            }
+        }));
+        waits
     }
 
     fn show(&self, number: usize, parts: &[Part]) -> Show {

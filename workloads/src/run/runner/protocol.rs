@@ -335,13 +335,22 @@ impl Running for RunningProtocol {
             ));
         }
         let Remarks {
-            requests, late_answers, unjudged_answers, messages, repeated_answers, troubles, ..
+            requests,
+            late_answers,
+            timely_answers,
+            unjudged_answers,
+            messages,
+            repeated_answers,
+            troubles,
+            ..
         } = remarks;
-        collected.is_too_slow = late_answers * 2 > requests;
+        collected.is_too_slow = late_answers > timely_answers;
         if collected.is_too_slow {
             let deadline = duration::format(self.spec.deadline);
-            let sentence =
-                format!("{late_answers} of {requests} answers came after {deadline}; {MOSTLY_LATE}");
+            let sentence = format!(
+                "{late_answers} of {} answers came after {deadline}; {MOSTLY_LATE}",
+                late_answers + timely_answers
+            );
             if late_answers * 4 > requests * 3 && !self.is_rough() {
                 collected.doubts.push(Doubt::new(DoubtKind::HardlyServed, sentence))
             } else {

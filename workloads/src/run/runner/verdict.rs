@@ -113,6 +113,12 @@ pub(super) fn judge_all(
         results.availability = results.availability.plus(service.availability(not_begun));
         possible += service.possible(not_begun);
         results.notes.extend_from_slice(&outcome.slow_recoveries);
+        results.notes.extend(outcome.waited_in_vain.map(|waited| {
+            format!(
+                "the run waited {} s for the store to catch up; `final-reads` in [time-limits] of a system file changes that",
+                waited.as_secs()
+            )
+        }));
         results.left_out.extend(outcome.played.iter().flat_map(|played| played.skipped.clone()));
     }
     if !stopped && !collected.phases.is_empty() {

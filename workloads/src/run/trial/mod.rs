@@ -47,6 +47,7 @@ pub(crate) struct Pool<T> {
     stop: Stop,
     shows_progress: bool,
     end: Option<Instant>,
+    awaits_accusations: bool,
 }
 
 impl<T> Pool<T> {
@@ -58,6 +59,7 @@ impl<T> Pool<T> {
             stop: stop.clone(),
             shows_progress: false,
             end: None,
+            awaits_accusations: false,
         }
     }
 
@@ -71,6 +73,11 @@ impl<T> Pool<T> {
     /// From this time on, the pool behaves as after a stop.
     pub(crate) fn end_at(&mut self, end: Instant) {
         self.end = Some(end);
+    }
+
+    /// Lets a run that is about to accuse the store go on beyond the pool's end, and gives it more time of its own.
+    pub(crate) fn await_accusations(&mut self) {
+        self.awaits_accusations = true;
     }
 
     pub(crate) fn is_stopped(&self) -> bool {
@@ -110,7 +117,16 @@ impl<T> Pool<T> {
 
     fn reap(&mut self, is_stopped: bool) -> Option<(Order<T>, Result<Trial, Failure>)> {
         for (child, order) in &mut self.running {
-            if is_stopped || order.as_ref().is_none_or(|order| child.age() > order.limit) {
+            let is_awaited = |order: &Order<T>| {
+                self.awaits_accusations
+                    && !self.stop.is_stopped()
+                    && child.age() <= order.limit + OVERHEAD
+                    && order.out.join(super::runner::OUTWAITING).exists()
+            };
+            if order
+                .as_ref()
+                .is_none_or(|order| (is_stopped || child.age() > order.limit) && !is_awaited(order))
+            {
                 child.interrupt();
             }
         }
