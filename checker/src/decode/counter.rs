@@ -3,13 +3,14 @@
 use serde_json::Value;
 
 use super::objects::{key, op};
-use super::{Answered, Decoded, decode, unknown, wrong};
+use super::{Answered, Decoded, Refusal, decode, unknown, wrong};
 use crate::history::codes::whole;
 use crate::history::conventions::{Totals, answered};
 use crate::history::lint::ProblemKind;
 use crate::history::numbers::is_integer;
 use crate::history::{History, Operation};
 use crate::linearizability::Call;
+use crate::sort::SharedSort;
 use crate::spec::counter::{Addition, CounterAction, CounterOp};
 use crate::workloads::Spec;
 
@@ -19,7 +20,7 @@ fn number(operation: &Operation, value: &Value) -> Result<i64, ProblemKind> {
 
 /// Decodes a history of counters: `add` and `read`.
 pub fn counter(history: &History) -> Decoded<CounterOp> {
-    decode(history, |operation, asked, answered| {
+    let mut decoded = decode(history, |operation, asked, answered| {
         let action = match (operation.f.as_str(), answered) {
             ("add", Answered::Ok { value, .. })
                 if whole(value).is_none() && (value.is_u64() || value.as_str().is_some_and(is_integer)) =>
@@ -34,7 +35,17 @@ pub fn counter(history: &History) -> Decoded<CounterOp> {
             _ => return Err(unknown(operation)),
         };
         op(CounterOp { key: key(operation), action })
-    })
+    });
+    let found_nothing = |call: &mut Call<CounterOp>| {
+        let operation = history.operation(call.id);
+        operation.f == "read" && Refusal::of(operation) == Some(Refusal::KeyDoesNotExist)
+    };
+    let answered = decoded.calls.len();
+    decoded.calls.extend(decoded.failed.extract_if(.., found_nothing));
+    if decoded.calls.len() > answered {
+        decoded.calls.shared_sort_by_key(|call| call.id);
+    }
+    decoded
 }
 
 /// Decodes a history of counters like [`counter`], with the totals that additions returned.

@@ -5,7 +5,7 @@ use checker::verdict::AnomalyKind;
 use checker::{CheckReport, History, Options, check};
 use serde_json::{Value, json};
 
-use crate::script::{Script, options};
+use crate::script::{Script, error, options};
 use crate::synthetic::header;
 
 /// Returns the numbers of acknowledged, lost and excused writes.
@@ -186,5 +186,18 @@ fn final_balances_are_exact_beside_many_open_transfers() {
             script.did(process, "read", "k", json!({ "initial": 20, "final": true }), balances, 0);
         }
         assert_eq!(script.report().results[0].verdict.name(), verdict, "{moved:?}");
+    }
+}
+
+#[test]
+fn counter_may_be_absent_only_before_its_first_addition() {
+    for spec in ["counter", "linearizable-counter", "g-counter"] {
+        let mut script = Script::new(spec);
+        script.invoke(0, "read", "k", Value::Null).fail_with(0, error("key_does_not_exist"));
+        script.did(0, "read", "k", Value::Null, Value::Null, 0).did(0, "add", "k", json!(2), Value::Null, 0);
+        script.phase("final").did(0, "read", "k", Value::Null, json!(2), 0);
+        assert_eq!(script.report().results[0].verdict.name(), "valid", "{spec}");
+        script.invoke(1, "read", "k", Value::Null).fail_with(1, error("key_does_not_exist"));
+        assert_eq!(script.report().results[0].verdict.name(), "anomaly", "{spec}");
     }
 }

@@ -66,8 +66,16 @@ fn refused(
         return (open(OpError { kind: "malformed".to_owned(), text }), Some(ComplaintKind::WrongAnswer));
     };
     // A store that says that a key does not exist has read it.
-    if code == KEY_DOES_NOT_EXIST && request.read_only && request.key.is_some() && !request.is_verbatim {
-        return (Completion::Ok(Value::Null, None), None);
+    if code == KEY_DOES_NOT_EXIST && request.read_only && !request.is_verbatim {
+        if request.key.is_some() {
+            return (Completion::Ok(Value::Null, None), None);
+        }
+        // A counter or a set has no key, and an absent one is empty.
+        if request.f == "read"
+            && let Some(empty) = (request.result)(request, &Body::new())
+        {
+            return (Completion::Ok(empty, None), None);
+        }
     }
     let error = OpError { kind: name(code), text };
     let complaint = (code == NOT_SUPPORTED).then_some(ComplaintKind::NotSupported);

@@ -15,6 +15,7 @@ use tokio::time::sleep;
 
 /// Minimum time that nodes have to converge.
 pub(crate) const SETTLE_LIMIT: Duration = Duration::from_secs(10);
+const IF_IT_LAGS: &str = "if it only lags, raise `final-reads` in [time-limits]";
 /// Time between two tries, at first and at most.
 const TRY_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
@@ -64,18 +65,66 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_ma
 /// age, so a node that stays behind is no anomaly, but its answers prove nothing. Returns a sentence about the first such node.
 pub(crate) async fn read_back(clients: &Clients<Requests>, limit: Duration) -> Option<String> {
     let reads = clients.load.with_workload(|workload| workload.read_back());
+    if reads.is_empty() {
+        return None;
+    }
     let begun = Instant::now();
-    for (node, name) in clients.settings.nodes.iter().enumerate().filter(|_| !reads.is_empty()) {
-        while !read(clients, node, &reads).await.is_ok_and(|found| found.iter().all(holds_data)) {
-            if begun.elapsed() >= limit {
-                return Some(format!(
-                    "{name} does not show all writes after healing, {} after they were acknowledged; if it only lags, raise \
-                     `final-reads` in [time-limits]",
-                    duration::format(limit)
-                ));
+    let waited = duration::format(limit);
+    for (node, name) in clients.settings.nodes.iter().enumerate() {
+        loop {
+            match read(clients, node, &reads).await {
+                Ok(found) if found.iter().all(holds_data) => break,
+                _ if begun.elapsed() < limit => {
+                    clients.settings.stop.run_until_cancelled(sleep(TRY_EVERY.0)).await?
+                }
+                Ok(_) => {
+                    return Some(format!(
+                        "{name} does not show all writes after healing, {waited} after they were acknowledged; {IF_IT_LAGS}"
+                    ));
+                }
+                Err(kind) => {
+                    return Some(format!(
+                        "{name} did not answer the reads of the writes after healing: {kind}"
+                    ));
+                }
+            }
+        }
+    }
+    compare_nodes(clients, limit).await
+}
+
+/// Waits until the nodes give the same answers to the final reads of transactions. A node may have the newest writes, and lack
+/// older ones. Returns a sentence about the first difference that stays.
+async fn compare_nodes(clients: &Clients<Requests>, limit: Duration) -> Option<String> {
+    let names = &clients.settings.nodes;
+    let mut patience = clients.settings.waits.data(limit);
+    let mut processes: Vec<_> = (0..names.len()).map(|node| (node, clients.late_process(node))).collect();
+    for request in clients.load.final_reads() {
+        while processes.len() > 1 {
+            let asks =
+                processes.iter_mut().map(|(_, process)| clients.load.ask(&request, &mut process.client));
+            let mut completions = join_all(asks).await.into_iter();
+            let mut answers = Vec::new();
+            // The recorded final reads deal with a node that does not answer.
+            processes.retain(|(node, _)| {
+                let Some(Completion::Ok(Value::Array(steps), _)) = completions.next() else { return false };
+                answers.push((&names[*node], steps));
+                true
+            });
+            let differs = |(one, other): &(&Value, &Value)| {
+                one != other && (holds_data(&one[2]) || holds_data(&other[2]))
+            };
+            let difference = answers.windows(2).find_map(|pair| {
+                let (step, _) = pair[0].1.iter().zip(&pair[1].1).find(differs)?;
+                Some(format!("{} and {} do not agree on key {} after healing", pair[0].0, pair[1].0, step[1]))
+            });
+            let Some(difference) = difference else { break };
+            if patience.is_over(false) {
+                return Some(format!("{difference}, so one of them lacks a write; {IF_IT_LAGS}"));
             }
             clients.settings.stop.run_until_cancelled(sleep(TRY_EVERY.0)).await?;
         }
+        patience.note_progress();
     }
     None
 }

@@ -103,3 +103,36 @@ fn workloads_run_side_by_side_on_their_own_keys() {
     dir.run(&format!("run --program @single_node.py -w register+append+set+bank {flags}")).exits(0);
     assert!(dir.read("run/bank/history.jsonl").contains("300000000"));
 }
+
+/// Each node numbers its writes by the clock, and passes on all but the first few. The latest write of a key wins.
+const GAPPED_REPLICA: &str = r#"#!/usr/bin/env python3
+import json, sys, time
+data, unsent = {}, int(sys.argv[1])
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    send = lambda dest, **fields: print(json.dumps({"src": message["dest"], "dest": dest, "body": fields}), flush=True)
+    stamp = body.get("stamp", time.monotonic_ns())
+    for step in body.get("txn", []):
+        if step[0] == "r":
+            step[2] = data.get(step[1], (0, None))[1]
+        elif stamp >= data.get(step[1], (0, None))[0]:
+            data[step[1]] = (stamp, step[2])
+    if body["type"] == "txn" and (unsent := unsent - 1) < 0:
+        send("n2" if message["dest"] == "n1" else "n1", type="copy", txn=body["txn"], stamp=stamp)
+    if body["type"] != "copy":
+        send(message["src"], type=body["type"] + "_ok", in_reply_to=body["msg_id"], txn=body.get("txn"))
+"#;
+
+#[test]
+fn nodes_must_agree_at_a_weak_level() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    dir.write_program("node.py", GAPPED_REPLICA);
+    let run = "run --program ./node.py -w txn --level read-committed --nodes 2 --load uses-per-key=10 --rate 100 \
+               --time-limit 3s --deadline 20s --seed 1";
+    dir.run(&format!("{run} --out whole -- 0")).exits(0);
+    dir.run(&format!("{run} --out gapped -- 40")).exits(3).says("n1 and n2 do not agree on key");
+}

@@ -115,7 +115,7 @@ pub(super) fn judge_all(
         results.notes.extend_from_slice(&outcome.slow_recoveries);
         results.notes.extend(outcome.waited_in_vain.map(|waited| {
             format!(
-                "the run waited {} s for the store to catch up; `final-reads` in [time-limits] of a system file changes that",
+                "the run waited {} s for the store to catch up; only a system file can change that, with `final-reads`",
                 waited.as_secs()
             )
         }));
