@@ -12,7 +12,7 @@ use crate::decode::bank::Transfer;
 
 /// An edge with more ranges of sums takes no further transfer, which then begins a parallel edge.
 const RANGES_MAX: usize = 64;
-/// The search gives up when its branches have visited so many edges in all.
+/// Limit of the search: its number of branches times the number of edges.
 const WORK_MAX: usize = 20_000_000;
 
 struct Edge {

@@ -1,4 +1,4 @@
-//! What the test needs to know of a spec.
+//! The traits through which the tests use a spec.
 
 use std::hash::Hash;
 

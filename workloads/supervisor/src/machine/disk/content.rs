@@ -18,7 +18,7 @@ const SECTOR: usize = 512;
 
 type Page = [u8; PAGE as usize];
 
-/// What becomes of the unsynced sectors of a file.
+/// The effect of a power loss on the unsynced sectors of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     Lost,

@@ -25,7 +25,7 @@ const TOTAL_LOSS_ONE_IN: u32 = 3;
 /// The metadata that a sync must write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Integrity {
-    /// What is needed to read the data, as with `fdatasync`.
+    /// The metadata that a read of the data needs, as with `fdatasync`.
     Data,
     /// Also times and the count of links, as with `fsync`.
     File,
