@@ -57,6 +57,9 @@ stores! {
         "late-release.scenario.toml" "stale-mode.scenario.toml";
     "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
         "delta-snapshot.scenario.toml" "early-trim.scenario.toml";
+    "ovsdb": "assay.ovsschema" "confirm_executed_twice.py" "confirm_stale_leader.py"
+        "local_cluster.py" "rpc.py"
+        "executed-twice.scenario.toml" "stale-leader.scenario.toml";
     "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
     "postgresql": "schema.sql";
     "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
