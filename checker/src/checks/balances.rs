@@ -158,10 +158,14 @@ impl<'a> Ledger<'a> {
 
     /// Returns the first refused transfer whose account held enough all the time, with the least balance. Keeps the `starts` under which
     /// there is none.
-    pub(super) fn untrue_refusal(&self, starts: &mut Vec<Vec<Range>>) -> Option<(&'a Call<Transfer>, i128)> {
+    pub(super) fn untrue_refusal(
+        &self,
+        starts: &mut Vec<Vec<Range>>,
+        is_current: bool,
+    ) -> Option<(&'a Call<Transfer>, i128)> {
         self.bank.refused.iter().find_map(|refused| {
             let account = refused.op.from?;
-            let change = self.change(window(refused, true))[account].0;
+            let change = self.change(window(refused, is_current))[account].0;
             let least = starts.iter().map(|start| start[account].0 + change).min()?;
             starts.retain(|start| start[account].0 + change < refused.op.amount.into());
             starts.is_empty().then_some((refused, least))
@@ -172,10 +176,10 @@ impl<'a> Ledger<'a> {
     pub(super) fn follow(
         &self,
         context: Context<'_>,
-        is_current: impl Fn(&Read) -> bool,
+        is_current: impl Fn(&Call<Read>) -> bool,
     ) -> Result<Found<'a>, Stop> {
         let reads = &self.bank.reads;
-        let window = |read: &Call<Read>| window(read, is_current(&read.op));
+        let window = |read: &Call<Read>| window(read, is_current(read));
         let initial = reads.iter().find_map(|read| read.op.initial).map(i128::from);
         let first =
             reads.iter().min_by_key(|read| self.count_open(window(read))).filter(|_| initial.is_none());
@@ -205,7 +209,7 @@ impl<'a> Ledger<'a> {
                     account,
                 }));
             }
-            let needs_search = open.is_none() && is_current(&read.op) && self.shows_final_state(read);
+            let needs_search = open.is_none() && is_current(read) && self.shows_final_state(read);
             if needs_search && !self.has_selection(context, &kept, read)? {
                 let first = first.map(|first| first.id);
                 return Ok(Found::Unexplained(Unexplained { read, first, account: None }));

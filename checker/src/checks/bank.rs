@@ -121,7 +121,7 @@ fn compare(
     let is_strict = is_strict(context, bank);
     // The initial balances that explain the reads, and overdraw no account.
     let follow = |are_all_current: bool| {
-        Ok(match ledger.follow(context, |read| are_all_current || read.initial.is_some())? {
+        Ok(match ledger.follow(context, |read| are_all_current || read.op.initial.is_some())? {
             Found::Unexplained(wrong) => Err(explain(context, bank, &wrong)),
             Found::Starts(starts) if allows_debt(context) => Ok(starts),
             Found::Starts(mut starts) => match ledger.overdraft(&mut starts) {
@@ -130,9 +130,10 @@ fn compare(
             },
         })
     };
-    let (mut anomaly, mut starts) = match follow(true)? {
+    let allows_old = context.options.model == Some(SERIALIZABLE);
+    let (mut anomaly, mut starts) = match follow(!allows_old)? {
         Ok(starts) => (None, starts),
-        Err(wrong) if is_strict => return Ok(Verdict::of(vec![wrong])),
+        Err(wrong) if is_strict || allows_old => return Ok(Verdict::of(vec![wrong])),
         Err(old) => match follow(false)? {
             Ok(starts) => ((!has_final_reads).then_some(old), starts),
             Err(wrong) => return Ok(Verdict::of(vec![wrong])),
@@ -140,7 +141,7 @@ fn compare(
     };
     if anomaly.is_none() {
         anomaly = ledger
-            .untrue_refusal(&mut starts)
+            .untrue_refusal(&mut starts, !allows_old)
             .map(|(transfer, least)| untrue_refusal(context, transfer, least));
     }
     // Without a level, only the bank of a run is known to allow old reads.
@@ -151,10 +152,16 @@ fn compare(
             Some(verdict) => anomaly = verdict.anomalies().first().cloned(),
             None => *unordered += bank.reads.len(),
         }
+    } else if anomaly.is_none() {
+        *unordered += bank.reads.len();
     }
-    if let Some(anomaly) = anomaly.filter(|_| context.options.model != Some(SERIALIZABLE)) {
-        return Ok(if is_strict || has_final_reads {
+    if let Some(anomaly) = anomaly {
+        return Ok(if is_strict || allows_old || has_final_reads {
             Verdict::of(vec![anomaly])
+        } else if let Ok(mut starts) = follow(false)?
+            && let Some((transfer, least)) = ledger.untrue_refusal(&mut starts, false)
+        {
+            Verdict::of(vec![untrue_refusal(context, transfer, least)])
         } else {
             not_observed(format!(
                 "whether answers may be old, as --level {SERIALIZABLE} allows. With --level {STRONGEST}, {}",
@@ -162,14 +169,48 @@ fn compare(
             ))
         });
     }
-    let is_initial = |(read, initial): (&Read, i64)| read.balances.iter().all(|balance| *balance == initial);
-    let what = "whether transfers were kept: every account ends at its initial balance, and only unanswered transfers \
-                explain that";
-    Ok(if has_final_reads && ledger.changes_a_balance() && final_reads(bank).all(is_initial) {
-        doubt(context, Verdict::Valid, what.to_owned())
+    if has_final_reads {
+        Ok(evidence_of_run(context, bank, ledger))
+    } else {
+        evidence(context, bank, ledger, allows_old)
+    }
+}
+
+/// Whether the reads show that transfers were kept, if none names the initial balances.
+fn evidence(
+    context: Context<'_>,
+    bank: &Bank,
+    ledger: &Ledger<'_>,
+    allows_old: bool,
+) -> Result<Verdict, Stop> {
+    let is_marked = |read: &Call<Read>| context.history.is_final(context.operation(read.id));
+    let last = if bank.reads.iter().any(is_marked) { None } else { bank.reads.last() };
+    let is_final = |read: &Call<Read>| last.map_or_else(|| is_marked(read), |last| last.id == read.id);
+    if allows_old && let Found::Unexplained(wrong) = ledger.follow(context, is_final)? {
+        return Ok(not_observed(format!(
+            "whether transfers were kept: a final read may be old. If it is not, {}",
+            explain(context, bank, &wrong).sentence
+        )));
+    }
+    let is_constant = bank.reads.windows(2).all(|pair| pair[0].op.balances == pair[1].op.balances);
+    Ok(if is_constant && ledger.changes_a_balance() {
+        not_observed(
+            "whether transfers were kept: all reads show the same balances; read them before and after the transfers",
+        )
     } else {
         Verdict::Valid
     })
+}
+
+fn evidence_of_run(context: Context<'_>, bank: &Bank, ledger: &Ledger<'_>) -> Verdict {
+    let is_initial = |(read, initial): (&Read, i64)| read.balances.iter().all(|balance| *balance == initial);
+    let what = "whether transfers were kept: every account ends at its initial balance, and only unanswered transfers \
+                explain that";
+    if ledger.changes_a_balance() && final_reads(bank).all(is_initial) {
+        doubt(context, Verdict::Valid, what.to_owned())
+    } else {
+        Verdict::Valid
+    }
 }
 
 fn explain(

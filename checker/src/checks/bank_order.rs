@@ -1,4 +1,4 @@
-//! Searches one order of all transfers and reads of a bank.
+//! Searches one order of all transfers, refusals and reads of a bank.
 //!
 //! Each read may fit some selection of the open transfers, and yet two reads contradict each other: a transfer shows, vanishes and shows
 //! again.
@@ -25,7 +25,7 @@ pub(super) fn check(
     starts: &[Vec<Range>],
     allows_debt: bool,
 ) -> Option<Verdict> {
-    let calls = calls(bank);
+    let calls = calls(context, bank, allows_debt);
     let budget = context.budget.part(SEARCH_TIME);
     let names: Vec<String> = (0..bank.accounts.len()).map(|account| bank.name(account).to_owned()).collect();
     let mut refuted = None;
@@ -43,7 +43,7 @@ pub(super) fn check(
 }
 
 /// In the order of their invocations.
-fn calls(bank: &Bank) -> Vec<Call<BankOp>> {
+fn calls(context: Context<'_>, bank: &Bank, allows_debt: bool) -> Vec<Call<BankOp>> {
     fn with<Op>(call: &Call<Op>, op: BankOp) -> Call<BankOp> {
         Call { id: call.id, op, invoked: call.invoked, returned: call.returned }
     }
@@ -60,6 +60,12 @@ fn calls(bank: &Bank) -> Vec<Call<BankOp>> {
         )
     });
     let mut calls: Vec<_> = reads.chain(transfers).collect();
+    if !allows_debt {
+        calls.extend(bank.refused.iter().filter_map(|call| {
+            let refusal = BankOp::Refusal { account: call.op.from?, amount: call.op.amount.into() };
+            Some(Call { returned: Some(context.operation(call.id).ended()?.i), ..with(call, refusal) })
+        }));
+    }
     calls.shared_sort_by_key(|call| call.invoked);
     calls
 }

@@ -15,7 +15,7 @@ use crate::verdict::{AnomalyKind, CheckResult, Verdict};
 use crate::witness::aside;
 
 /// Number of answers without a committed offset, after commits, from which on the commits count as unproved.
-const EMPTY_LISTS_MIN: usize = 20;
+const EMPTY_LISTS_MIN: usize = 5;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("offsets");

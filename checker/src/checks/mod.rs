@@ -41,6 +41,7 @@ mod tokens;
 mod try_lock;
 mod uncompared;
 mod unique_ids;
+mod unread;
 mod watch;
 
 pub(crate) use context::{Context, REPORTED_MAX, ResultBuilder};
@@ -80,6 +81,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         None => of_spec(context)?,
     };
     later_writes::acquit(context, &mut results);
+    unread::doubt(context, &mut results);
     uncompared::count(context, &mut results);
     results.extend(of_members(context));
     Ok(results)

@@ -3,14 +3,13 @@
 use serde_json::Value;
 
 use super::objects::{key, op};
-use super::{Answered, Decoded, Refusal, decode, unknown, wrong};
+use super::{Answered, Decoded, decode, unknown, wrong};
 use crate::history::codes::whole;
 use crate::history::conventions::{Totals, answered};
 use crate::history::lint::ProblemKind;
 use crate::history::numbers::is_integer;
 use crate::history::{History, Operation};
 use crate::linearizability::Call;
-use crate::sort::SharedSort;
 use crate::spec::counter::{Addition, CounterAction, CounterOp};
 use crate::workloads::Spec;
 
@@ -36,15 +35,7 @@ pub fn counter(history: &History) -> Decoded<CounterOp> {
         };
         op(CounterOp { key: key(operation), action })
     });
-    let found_nothing = |call: &mut Call<CounterOp>| {
-        let operation = history.operation(call.id);
-        operation.f == "read" && Refusal::of(operation) == Some(Refusal::KeyDoesNotExist)
-    };
-    let answered = decoded.calls.len();
-    decoded.calls.extend(decoded.failed.extract_if(.., found_nothing));
-    if decoded.calls.len() > answered {
-        decoded.calls.shared_sort_by_key(|call| call.id);
-    }
+    decoded.accept_absent_reads(history);
     decoded
 }
 

@@ -41,6 +41,7 @@ use crate::history::event::OpError;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{History, Operation, Outcome};
 use crate::linearizability::Call;
+use crate::sort::SharedSort;
 
 /// The valid revisions of a store. Arithmetic on them cannot overflow.
 const REVISIONS: std::ops::Range<i64> = 1..1 << 60;
@@ -56,6 +57,17 @@ pub struct Decoded<Op> {
     pub failed: Vec<Call<Op>>,
     /// Values that do not fit the workload.
     pub problems: Vec<Problem>,
+}
+
+impl<Op> Decoded<Op> {
+    /// Takes the reads that failed since their key does not exist for reads of the empty object.
+    fn accept_absent_reads(&mut self, history: &History) {
+        let answered = self.calls.len();
+        self.calls.extend(self.failed.extract_if(.., |call| history.operation(call.id).is_answered_read()));
+        if self.calls.len() > answered {
+            self.calls.shared_sort_by_key(|call| call.id);
+        }
+    }
 }
 
 enum Answered<'a> {

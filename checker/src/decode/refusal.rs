@@ -9,6 +9,13 @@ pub(crate) enum Refusal {
     KeyDoesNotExist,
 }
 
+impl Operation {
+    /// Whether it is a read that has found its object, or has found that there is none.
+    pub(crate) fn is_answered_read(&self) -> bool {
+        self.f == "read" && (self.is_ok() || Refusal::of(self) == Some(Refusal::KeyDoesNotExist))
+    }
+}
+
 impl Refusal {
     /// Returns the refusal of an operation. Separators and letter case do not matter.
     pub(crate) fn of(operation: &Operation) -> Option<Refusal> {

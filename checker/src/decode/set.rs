@@ -13,7 +13,7 @@ use crate::spec::set::{SetAction, SetOp};
 pub fn set(history: &History) -> Decoded<SetOp> {
     let mut keys: FxHashMap<String, Arc<str>> = FxHashMap::default();
     let codes = history.codes();
-    decode(history, |operation, asked, answered| {
+    let mut decoded = decode(history, |operation, asked, answered| {
         let action = match operation.f.as_str() {
             "add" | "write" => SetAction::Add(codes.number(asked)),
             "read" => match answered {
@@ -36,5 +36,7 @@ pub fn set(history: &History) -> Decoded<SetOp> {
             None => keys.entry(name.to_owned()).or_insert_with(|| Arc::from(name)).clone(),
         };
         Ok(Typed { op: SetOp { key, action }, serializable: false })
-    })
+    });
+    decoded.accept_absent_reads(history);
+    decoded
 }

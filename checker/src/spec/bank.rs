@@ -14,6 +14,8 @@ pub(crate) enum BankOp {
     Read(Vec<i128>),
     /// The accounts that it changes, each with the amount.
     Transfer { changes: Vec<(usize, i128)>, is_acknowledged: bool },
+    /// The account held less than the amount.
+    Refusal { account: usize, amount: i128 },
 }
 
 impl SequentialSpec for Accounts {
@@ -27,6 +29,9 @@ impl SequentialSpec for Accounts {
     fn step(&self, balances: &Vec<i128>, op: &BankOp) -> Option<Vec<i128>> {
         let (changes, is_acknowledged) = match op {
             BankOp::Read(found) => return (found == balances).then(|| balances.clone()),
+            BankOp::Refusal { account, amount } => {
+                return (balances[*account] < *amount).then(|| balances.clone());
+            }
             BankOp::Transfer { changes, is_acknowledged } => (changes, is_acknowledged),
         };
         let mut next = balances.clone();
@@ -40,7 +45,7 @@ impl SequentialSpec for Accounts {
     }
 
     fn read_only(&self, op: &BankOp) -> bool {
-        matches!(op, BankOp::Read(_))
+        matches!(op, BankOp::Read(_) | BankOp::Refusal { .. })
     }
 
     fn touches<'a>(&self, _op: &'a BankOp, _parts: &mut Vec<&'a str>) -> bool {

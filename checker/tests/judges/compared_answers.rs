@@ -85,7 +85,10 @@ fn old_balances_depend_on_the_level() {
     assert_has(&verdict(None, json!([5, 15])), "verdict: valid");
     assert_has(&verdict(None, json!([0, 20])), "verdict: anomaly");
     assert_has(&verdict(None, json!([10, 10])), "verdict: unknown");
-    assert_has(&verdict(Some("serializable"), json!([10, 10])), "verdict: valid");
+    assert_has(&verdict(Some("serializable"), json!([10, 10])), "whether transfers were kept");
+    let [old, new] = [[10, 10], [5, 15]].map(|balances| ("read", NULL, json!(balances)));
+    let transfer = ("transfer", json!({"from": 0, "to": 1, "amount": 5}), NULL);
+    assert_has(&report("bank", Some("serializable"), &[old.clone(), transfer, old, new]), "verdict: valid");
     assert_has(
         &verdict(Some("strict-serializable"), json!([10, 10])),
         "account 0 leave 5, given what #0 read",

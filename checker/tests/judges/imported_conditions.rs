@@ -111,8 +111,8 @@ fn other_conditions_are_named_until_they_are_ignored() {
         calls(&[("0", "write", "{:value 1 :floor 5}", "nil"), ("0", "read", "nil", "1")]),
         calls(&[("0", "write", "1", "1"), ("0", "read", "{:floor 5}", "1")]),
         calls(&[
+            ("0", "read", "nil", "{0 2 1 0}"),
             ("0", "transfer", transfer, transfer),
-            ("0", "read", "nil", "{0 1 1 1}"),
             ("0", "read", "nil", "{0 1 1 1}"),
         ]),
     ] {

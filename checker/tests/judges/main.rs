@@ -15,6 +15,7 @@ mod damage;
 mod engines;
 mod examples;
 mod extremes;
+mod final_evidence;
 mod guessed_orders;
 mod imported_calls;
 mod imported_conditions;

@@ -60,7 +60,7 @@ fn last_reads(history: &History) -> BTreeSet<OpId> {
         if operation.f != "read" {
             let until = added_until.entry(&operation.key).or_insert(0);
             *until = operation.ended().unwrap_or(operation.invoked).i.max(*until);
-        } else if operation.is_ok() {
+        } else if operation.is_answered_read() {
             last.insert((&operation.key, operation.process), operation);
         }
     }

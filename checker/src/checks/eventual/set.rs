@@ -106,7 +106,9 @@ impl<'a> Set<'a> {
     /// Failed operations must come last.
     fn note(&mut self, operation: &'a Operation, action: &'a SetAction) {
         match action {
-            SetAction::Read(found) => self.reads.extend(operation.is_ok().then_some((operation, &found[..]))),
+            SetAction::Read(found) => {
+                self.reads.extend(operation.is_answered_read().then_some((operation, &found[..])))
+            }
             SetAction::Add(value) => {
                 let new = Element {
                     add: operation,

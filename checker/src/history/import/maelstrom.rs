@@ -21,17 +21,16 @@ pub(super) fn recognise(history: &mut History) {
         Spec::Counter => ("g-counter", "counter"),
         _ => return mark_final_reads(history),
     };
-    let mut operations = history.operations().iter();
-    if !operations
-        .clone()
-        .all(|operation| matches!(operation.f.as_str(), "add" | "read") && operation.key.is_none())
-    {
-        return;
-    }
-    // Maelstrom's counters mark their final reads.
-    if !operations.any(|read| history.is_final(read))
-        && (strict != "set" || after_recovery(history).is_empty())
-    {
+    let operations = || history.operations().iter();
+    // Maelstrom has a single object, and marks the final reads only of a counter.
+    let is_set_of_maelstrom = || {
+        strict == "set"
+            && operations().all(|operation| operation.key.is_none())
+            && !after_recovery(history).is_empty()
+    };
+    let is_eventual = operations().all(|operation| matches!(operation.f.as_str(), "add" | "read"))
+        && (operations().any(|read| history.is_final(read)) || is_set_of_maelstrom());
+    if !is_eventual {
         return;
     }
     workload.clone_into(&mut history.header.scenario);

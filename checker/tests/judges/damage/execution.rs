@@ -62,8 +62,9 @@ pub fn execute<R: Reference>(reference: &R, draw: &mut Draw, mistake: Option<Mis
     let states = vec![vec![R::State::default()]; keys.len()];
     let mut run =
         Execution { reference, draw, keys, states, ops: Vec::new(), position: 0, mistake, late: Vec::new() };
-    run.load(count, clients);
-    run.finish();
+    run.ask_each_object(&reference.first_requests(), false);
+    run.load(run.ops.len() + count, clients);
+    run.ask_each_object(&reference.final_requests(), true);
     reference.record(&mut run.ops);
     run.mistake.is_none().then_some(run.ops)
 }
@@ -95,11 +96,11 @@ impl<R: Reference> Execution<'_, R> {
         }
     }
 
-    fn finish(&mut self) {
+    fn ask_each_object(&mut self, requests: &[Request], is_final: bool) {
         let process = self.ops.iter().map(|op| op.process + 1).max().unwrap_or(0);
         for key in 0..self.keys.len() {
-            for request in self.reference.final_requests() {
-                let index = self.invoke(process, key, request, true);
+            for request in requests {
+                let index = self.invoke(process, key, request.clone(), is_final);
                 self.ops[index].outcome = self.serve(index);
                 self.ops[index].ended = self.next_position();
             }

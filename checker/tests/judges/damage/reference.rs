@@ -20,6 +20,11 @@ pub trait Reference: Sized {
     /// Returns each right outcome of a request, with the state after it.
     fn outcomes(&self, state: &Self::State, request: &Request) -> Vec<(Outcome, Self::State)>;
 
+    /// The requests to each object before all others.
+    fn first_requests(&self) -> Vec<Request> {
+        Vec::new()
+    }
+
     /// The requests to each object after all others have ended.
     fn final_requests(&self) -> Vec<Request> {
         Vec::new()

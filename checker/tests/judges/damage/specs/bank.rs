@@ -138,6 +138,10 @@ impl Reference for Bank {
         }]
     }
 
+    fn first_requests(&self) -> Vec<Request> {
+        self.final_requests()
+    }
+
     fn final_requests(&self) -> Vec<Request> {
         vec![request("read", ())]
     }
@@ -174,10 +178,12 @@ impl Guarantee for Bank {
             let reads = ops.iter().filter(|op| op.request.f == "read" && op.is_ok());
             let starts: Vec<Vec<Amounts>> = reads.map(|read| self.starts(ops, read)).collect();
             let Some(first) = starts.first() else { return true };
-            let refused =
-                || ops.iter().filter(|op| op.outcome == Outcome::Fail(TOO_LOW) && !self.reads_may_lag());
-            let effective: Vec<Op> =
-                ops.iter().filter(|op| op.outcome != Outcome::Fail(TOO_LOW)).cloned().collect();
+            let refused = || ops.iter().filter(|op| op.outcome == Outcome::Fail(TOO_LOW));
+            let effective: Vec<Op> = ops
+                .iter()
+                .filter(|op| !self.allows_debt || op.outcome != Outcome::Fail(TOO_LOW))
+                .cloned()
+                .collect();
             first.iter().any(|start| {
                 starts.iter().all(|others| others.contains(start))
                     && refused().all(|transfer| self.is_overdraft(ops, transfer, start))

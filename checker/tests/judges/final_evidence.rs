@@ -1,0 +1,84 @@
+//! Histories of other tools that a store could have written after it had lost everything.
+
+use checker::Options;
+
+use crate::imported_histories::load;
+
+/// Each call is its outcome, its fields in EDN, and its answer. The calls follow one another.
+fn verdict(level: Option<&'static str>, calls: &[(&str, &str, &str)]) -> &'static str {
+    let call = |(process, (outcome, fields, answer)): (usize, &(&str, &str, &str))| {
+        format!(
+            "{{:type :invoke :process {process} {fields}}}\n{{:type :{outcome} :process {process} {fields} {answer}}}\n"
+        )
+    };
+    let text: String = calls.iter().enumerate().map(call).collect();
+    checker::check(&load(&text).expect(&text), &Options { model: level, ..Options::default() }).verdict.name()
+}
+
+const STRICT: Option<&str> = Some("strict-serializable");
+const SERIALIZABLE: Option<&str> = Some("serializable");
+const READ: &str = ":f :read";
+const FINAL: &str = ":f :read :final? true";
+const TRANSFER: &str = ":f :transfer :value {:from 0 :to 1 :amount 3}";
+const UNCHANGED: &str = ":value {0 10, 1 10}";
+
+#[test]
+fn final_read_without_an_answer_is_no_evidence() {
+    for (early, last) in [(":value 1", ":value 3"), (":value [1]", ":value [1 2]")] {
+        let load = [
+            ("ok", ":f :add :value 1", ""),
+            ("ok", READ, early),
+            ("ok", ":f :add :value 2", ""),
+            ("info", FINAL, ""),
+        ];
+        for level in [None, STRICT] {
+            assert_eq!(verdict(level, &load), "unknown", "{early} {level:?}");
+            assert_eq!(
+                verdict(level, &[&load[..], &[("ok", FINAL, last)]].concat()),
+                "valid",
+                "{early} {level:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn absent_set_is_empty() {
+    let added = [("ok", ":f :add :value 1", ""), ("ok", READ, ":value [1]")];
+    let absent = |read| [("fail", read, ":error :key_does_not_exist")];
+    assert_eq!(verdict(None, &[&absent(READ)[..], &added].concat()), "valid");
+    for (level, read) in [(None, READ), (None, FINAL), (Some("read-after-write"), FINAL)] {
+        assert_eq!(verdict(level, &[&added[..], &absent(read)].concat()), "anomaly", "{level:?} {read}");
+    }
+}
+
+#[test]
+fn bank_that_shows_no_transfer_is_never_valid() {
+    let calls = [("ok", READ, UNCHANGED), ("ok", TRANSFER, ""), ("ok", FINAL, UNCHANGED)];
+    for level in [None, SERIALIZABLE, STRICT] {
+        assert_ne!(verdict(level, &calls), "valid", "{level:?}");
+        assert_eq!(verdict(level, &calls[1..]), "unknown", "{level:?}");
+        let reset = [calls[0], calls[1], ("ok", READ, ":value {0 7, 1 13}"), calls[0]];
+        assert_ne!(verdict(level, &reset), "valid", "{level:?}");
+    }
+}
+
+#[test]
+fn refusal_of_a_bank_needs_a_state_with_too_little() {
+    let refused = ("fail", TRANSFER, ":error :precondition_failed");
+    let start = [("ok", READ, UNCHANGED), ("ok", TRANSFER, "")];
+    let end = ("ok", FINAL, ":value {0 7, 1 13}");
+    assert_eq!(verdict(SERIALIZABLE, &[&start[..], &[refused, end]].concat()), "anomaly");
+    let vanishing = ("info", ":f :transfer :value {:from 0 :to 1 :amount 6}", "");
+    assert_eq!(verdict(STRICT, &[&start[..], &[vanishing, refused, end]].concat()), "anomaly");
+}
+
+#[test]
+fn marked_final_reads_allow_lag_also_with_keys() {
+    let calls = [
+        ("ok", r#":f :add :key "a" :value 1"#, ""),
+        ("ok", r#":f :read :key "a""#, ":value []"),
+        ("ok", r#":f :read :key "a" :final? true"#, ":value [1]"),
+    ];
+    assert_eq!([None, STRICT].map(|level| verdict(level, &calls)), ["valid", "anomaly"]);
+}
