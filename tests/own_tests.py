@@ -78,6 +78,14 @@ def test_with_a_mistake_in_a_thread(cluster):
     read(cluster, "n1", "x")
 
 
+def test_with_a_wrong_step_in_a_thread(cluster):
+    write(cluster, "n1", "x", 1)
+    thread = threading.Thread(target=cluster.do, args=({"kill": "leeder"},))
+    thread.start()
+    thread.join()
+    read(cluster, "n1", "x")
+
+
 def test_with_a_thread_during_a_step(cluster):
     write(cluster, "n1", "x", 1)
     # The step lasts until the nodes have logged a line, which none does, and so outlasts the requests.
@@ -111,6 +119,7 @@ class Python(Project):
         for name, words in [
             ("test_without_a_verdict", ["1 failed in", "stale read", "report.html"]),
             ("test_with_a_mistake_in_a_thread", ["1 failed", "KeyError('typo')"]),
+            ("test_with_a_wrong_step_in_a_thread", ["1 failed", "leeder"]),
             ("test_with_bytes_that_are_no_text", ["1 failed in", "no text in UTF-8"]),
         ]:
             with self.subTest(name):

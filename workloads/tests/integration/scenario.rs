@@ -190,6 +190,26 @@ fn own_client_must_read_a_value_from_before_the_fault() {
     dir.run("run --replay store/latest").refuses("only that test can repeat it");
 }
 
+#[test]
+fn element_that_is_added_again_is_no_evidence_and_a_row_is_no_element() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    dir.run("init --tests store.toml").exits(0);
+    let mut session = Session::begin(&dir, "run --system-file store.toml --scenario - --own-client -w g-set");
+    session.record("add", json!(1), Value::Null);
+    assert_eq!(session.ask(json!({"kill": "n1", "for": "10ms"}))["ok"], true);
+    session.record("read", Value::Null, json!([]));
+    session.record("add", json!(1), Value::Null);
+    session.record("read", Value::Null, json!([1]));
+    let id = session.ask(json!({"invoke": "read"}))["id"].take();
+    assert_eq!(session.ask(json!({"complete": id, "outcome": "ok", "value": [[1]]}))["ok"], false);
+    let answer = session.ask(json!({"verdict": true}));
+    assert!(answer["reasons"].to_string().contains("no value from before"), "{answer}");
+    assert_eq!(session.assay.wait().unwrap().code(), Some(3));
+}
+
 /// Records operations of the form `[invocation, result]`, and returns the verdict.
 fn verdict_of(dir: &Folder, flags: &str, operations: Value) -> Value {
     let mut session =
@@ -225,6 +245,8 @@ fn own_client_gets_verdicts_on_sets_transactions_and_sessions() {
             [{"invoke": "read", "key": 1, "session": "c"}, 7],
         ])
     };
+    let mut partly_named = stale("c");
+    partly_named[0][0].as_object_mut().unwrap().remove("session");
     for (flags, operations, verdict) in [
         ("-w g-set", set(json!([7])), "valid"),
         ("-w g-set", set(json!([])), "anomaly"),
@@ -233,6 +255,7 @@ fn own_client_gets_verdicts_on_sets_transactions_and_sessions() {
         ("--level read-your-writes", stale("a"), "anomaly"),
         ("--level read-your-writes", stale("b"), "unknown"),
         ("--level read-your-writes", stale("c"), "valid"),
+        ("--level read-your-writes", partly_named, "unknown"),
     ] {
         assert_eq!(verdict_of(&dir, flags, operations.clone()), verdict, "{flags}: {operations}");
     }

@@ -16,6 +16,8 @@ const NOT_EXECUTED: [&str; 2] = ["126", "127"];
 /// mistake leaves no exit status of its own.
 const DIAGNOSTICS: [&str; 5] =
     [": not found", ": command not found", ": parameter not set", ": unbound variable", ": bad substitution"];
+/// Programs that start another one, and report in their own name if it is missing.
+const WRAPPERS: [&str; 6] = ["timeout: ", "env: ", "nice: ", "nohup: ", "xargs: ", "stdbuf: "];
 /// Length of the end of the output that an error quotes, in lines.
 const QUOTED_LINES: usize = 3;
 
@@ -43,7 +45,20 @@ pub(super) fn obstacle(completion: &Completion) -> Option<&str> {
 
 /// A script that succeeds if the command has run, and prints its status as the last line. The lines keep their numbers.
 fn with_status(command: &str) -> String {
-    format!("set +e; (set -e; {command}\n); printf '\\n%s\\n' \"$?\"")
+    // The command may redirect the shell's diagnostic. A program that is missing can be started here without harm, to print it.
+    let lookup = first_program(command)
+        .map(|name| format!("command -v {name} >/dev/null || '{name}'; "))
+        .unwrap_or_default();
+    format!("set +e; (set -e; {lookup}{command}\n); printf '\\n%s\\n' \"$?\"")
+}
+
+/// `None` if it is no plain word, or if the script may have a fallback for it.
+fn first_program(command: &str) -> Option<&str> {
+    let mut words = command.split_whitespace().skip_while(|word| *word == "!");
+    let name = words.next()?;
+    let is_plain = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-./".contains(letter));
+    let is_definition = words.next().is_some_and(|word| word.starts_with('('));
+    (is_plain && !is_definition && !command.contains("||")).then_some(name)
 }
 
 fn completion(output: &str) -> Completion {
@@ -52,6 +67,8 @@ fn completion(output: &str) -> Completion {
     let lines: Vec<&str> = output.trim().lines().collect();
     let is_diagnostic = |line: &&&str| {
         line.starts_with("sh: ") && DIAGNOSTICS.iter().any(|ending| line.to_lowercase().ends_with(ending))
+            || WRAPPERS.iter().any(|name| line.starts_with(name))
+                && line.ends_with(": No such file or directory")
     };
     let error = |kind: &str, text: String| OpError { kind: kind.to_owned(), text };
     if let Some(line) = lines.iter().find(is_diagnostic) {
@@ -87,6 +104,10 @@ mod tests {
             ("echo 'key: not found'; exit 2", "fail"),
             ("missing-client check", NOT_RUN),
             ("missing-client check | grep -q leader", NOT_RUN),
+            ("missing-client check 2>&1 | grep -q leader", NOT_RUN),
+            ("missing-client check 2>/dev/null || true", "ok"),
+            ("if true; then echo a; fi", "ok"),
+            ("timeout 2 missing-client | grep -q leader", NOT_RUN),
             ("! missing-client check", NOT_RUN),
             ("test \"$(missing-client get)\" = 1", NOT_RUN),
             ("ls \"$MISSPELT\"", NOT_RUN),

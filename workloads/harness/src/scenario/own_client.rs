@@ -9,7 +9,7 @@ use checker::history::event::{Event, Header, OpError, ProcessId, What};
 use checker::history::recorder::Recorder;
 use checker::isolation::levels;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -30,8 +30,9 @@ pub(super) struct OwnClient {
     sessions: BTreeMap<String, Session>,
     /// Whether two operations of one session have succeeded.
     has_order: bool,
-    /// The numbers and strings that were written to registers, as text.
-    written: BTreeSet<String>,
+    lacks_session: bool,
+    /// Whether a written value or an added element was a list or an object.
+    has_nested_values: bool,
     pub(super) read_back: ReadBack,
 }
 
@@ -58,8 +59,9 @@ impl OwnClient {
             invoked: 0,
             sessions: BTreeMap::new(),
             has_order: false,
-            written: BTreeSet::new(),
-            read_back: ReadBack::default(),
+            lacks_session: false,
+            has_nested_values: false,
+            read_back: ReadBack::of_spec(promise.spec),
         }
     }
 
@@ -72,21 +74,41 @@ impl OwnClient {
                 "the session `{name}` has the open operation {id}; complete that first, or give each thread its own session"
             )));
         }
+        // The checks take an object that is read for a value with its version.
+        if self.promise.spec == "register" && invocation.f == "write" && invocation.value.is_object() {
+            return Err(Mistake(
+                "a written value is a number or a string; record an object as text".to_owned(),
+            ));
+        }
         self.check_form(invocation, unknown_outcome())
     }
 
     pub(super) fn check_completion(&self, id: u64, completion: &Completion) -> Result<(), Mistake> {
         let Open { invocation, .. } = self.open.get(&id).ok_or_else(|| not_open(id))?;
         let completion = invocation.as_recorded(completion.clone());
-        // The checks would take the bytes of a value for a value that no client wrote.
+        // The checks would take a row of a table, or the bytes of a value, for a value that no client wrote.
         if let Completion::Ok(result, _) = &completion
-            && let Some(text) = bytes_as_text(result).filter(|text| self.written.contains(text))
+            && !self.has_nested_values
+            && let Some(nested) =
+                self.values_read(invocation, result).into_iter().find(|value| is_nested(value))
         {
             return Err(Mistake(format!(
-                "the result is a list of the bytes of {text:?}; record it as it was written"
+                "the result has {:.100}, but only numbers and strings were written; record a value as it was written, not as a row or as a list of the bytes",
+                nested.to_string()
             )));
         }
         self.check_form(invocation, completion)
+    }
+
+    /// The parts of a result that should be written values.
+    fn values_read<'a>(&self, invocation: &Invocation, result: &'a Value) -> Vec<&'a Value> {
+        match (self.promise.spec, &*invocation.f) {
+            // A read of etcd's API has its version beside the value.
+            ("register", "read") => vec![result.get("value").unwrap_or(result)],
+            ("set" | "g-set", "read") => elements(result).collect(),
+            ("append", "txn") => elements(result).flat_map(|step| elements(&step[2])).collect(),
+            _ => Vec::new(),
+        }
     }
 
     /// Asks the checker whether it can read this operation.
@@ -111,10 +133,12 @@ impl OwnClient {
             session.open = Some(id);
             process = session.process;
         }
-        if self.promise.spec == "register" {
-            // That of a `cas` is the second of two.
-            self.written.extend(text_of(invocation.value.get(1).unwrap_or(&invocation.value)));
-        }
+        self.lacks_session |= invocation.session.is_none();
+        self.has_nested_values |= match &*invocation.f {
+            "cas" => is_nested(&invocation.value[1]),
+            "txn" => elements(&invocation.value).any(|step| is_nested(&step[2])),
+            _ => is_nested(&invocation.value),
+        };
         let position = self.recorder.append(invocation.event(process))?;
         self.read_back.on_invocation(position, &invocation);
         self.open.insert(id, Open { invocation, process, position });
@@ -127,8 +151,8 @@ impl OwnClient {
         let Open { invocation, process, position } =
             self.open.remove(&id).expect("the completion was checked");
         let is_ok = matches!(completion, Completion::Ok(..));
-        if is_ok {
-            self.read_back.on_success(position, &invocation);
+        if let Completion::Ok(result, _) = &completion {
+            self.read_back.on_success(position, &invocation, result);
         }
         if let Some(name) = &invocation.session {
             let session = self.sessions.get_mut(name).expect("its invocation has added it");
@@ -150,10 +174,14 @@ impl OwnClient {
             self.complete(id, unknown_outcome())?;
         }
         self.recorder.append(checker::history::final_reads(node, self.read_back.final_reads()))?;
-        let of_sessions = self.promise.level.filter(|level| levels::needs_sessions(level) && !self.has_order).map(|level| {
+        let lack = if self.has_order {
+            "some operations had no session"
+        } else {
+            "no session had two successful operations"
+        };
+        let of_sessions = self.promise.level.filter(|level| levels::needs_sessions(level) && (self.lacks_session || !self.has_order)).map(|level| {
             format!(
-                "the level {level} judges the order within sessions, and no session had two successful operations; give each `invoke` the \
-                 name of its client as `session`"
+                "the level {level} judges the order within sessions, and {lack}; give each `invoke` the name of its client as `session`"
             )
         });
         Ok(self.read_back.lack().into_iter().chain(of_sessions).collect())
@@ -186,16 +214,12 @@ pub(super) fn keys_to_text(steps: &mut Value) {
     }
 }
 
-fn text_of(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Number(number) => Some(number.to_string()),
-        Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
-    }
+fn is_nested(value: &Value) -> bool {
+    value.is_array() || value.is_object()
 }
 
-fn bytes_as_text(value: &Value) -> Option<String> {
-    String::from_utf8(serde_json::from_value(Value::Array(value.as_array()?.clone())).ok()?).ok()
+fn elements(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 fn not_open(id: u64) -> Mistake {

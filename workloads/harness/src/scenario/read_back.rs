@@ -3,6 +3,7 @@
 //! No workload reads the store back then. So a verdict needs the test's own reads of all that it wrote, after the last fault.
 
 use super::step::Invocation;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 const KEYS_SHOWN: usize = 5;
@@ -10,6 +11,8 @@ const KEYS_SHOWN: usize = 5;
 /// Operations are known by the positions of their invocations in the history.
 #[derive(Default)]
 pub(super) struct ReadBack {
+    /// Whether a repeated `add` has an effect of its own.
+    is_counter: bool,
     /// The position after that of the latest invocation.
     next: u64,
     /// For each object that was written and not read since, the position from which a read counts.
@@ -17,6 +20,9 @@ pub(super) struct ReadBack {
     written: BTreeSet<String>,
     /// The objects whose values are from before the last fault. `None` if there was none, or one of them was read since.
     survivors: Option<BTreeSet<String>>,
+    /// The elements of sets that were added since the last fault, and those from before it that were not added again.
+    elements: BTreeMap<String, BTreeSet<String>>,
+    old_elements: BTreeMap<String, BTreeSet<String>>,
     /// The position from which no fault was in force.
     healed: u64,
     /// For each object, the position from which no write to it has begun or succeeded.
@@ -38,7 +44,16 @@ impl Invocation {
     }
 }
 
+/// `1` and `"1"` are the same element.
+fn text(element: &Value) -> String {
+    element.as_str().map_or_else(|| element.to_string(), str::to_owned)
+}
+
 impl ReadBack {
+    pub(super) fn of_spec(spec: &str) -> ReadBack {
+        ReadBack { is_counter: spec.ends_with("counter"), ..ReadBack::default() }
+    }
+
     pub(super) fn on_invocation(&mut self, position: u64, invocation: &Invocation) {
         self.next = position + 1;
         for (object, _) in invocation.objects().into_iter().filter(|(_, is_read)| !is_read) {
@@ -46,13 +61,15 @@ impl ReadBack {
         }
     }
 
-    pub(super) fn on_success(&mut self, position: u64, invocation: &Invocation) {
+    pub(super) fn on_success(&mut self, position: u64, invocation: &Invocation, result: &Value) {
         let objects = invocation.objects();
         let names: Vec<String> = objects.iter().map(|(object, _)| object.clone()).collect();
         for (object, is_read) in objects {
             if is_read {
                 if self.unread.get(&object).is_some_and(|since| position >= *since) {
                     self.unread.remove(&object);
+                }
+                if position >= self.healed && self.may_show_old_data(&object, result) {
                     self.survivors.take_if(|objects| objects.contains(&object));
                 }
                 let last = self.last_reads.entry((object, invocation.to.clone())).or_default();
@@ -60,7 +77,7 @@ impl ReadBack {
                     *last = (position, names.clone());
                 }
             } else {
-                if invocation.f == "write"
+                if self.replaces_old_data(&object, invocation)
                     && let Some(objects) = &mut self.survivors
                 {
                     objects.remove(&object);
@@ -72,10 +89,35 @@ impl ReadBack {
         }
     }
 
+    /// The read of a set may lag, so the checks allow one without the old elements.
+    fn may_show_old_data(&self, object: &str, result: &Value) -> bool {
+        let mut found = result.as_array().into_iter().flatten();
+        self.is_counter
+            || self
+                .old_elements
+                .get(object)
+                .is_none_or(|old| found.any(|element| old.contains(&text(element))))
+    }
+
+    /// Takes note of a write, and returns whether its object now looks the same whatever the last fault has erased.
+    fn replaces_old_data(&mut self, object: &str, write: &Invocation) -> bool {
+        if write.f != "add" {
+            return write.f == "write";
+        }
+        let element = text(&write.value);
+        let is_last =
+            self.old_elements.get_mut(object).is_some_and(|old| old.remove(&element) && old.is_empty());
+        self.elements.entry(object.to_owned()).or_default().insert(element);
+        is_last && !self.is_counter
+    }
+
     /// Earlier reads say nothing about what a fault has done.
     pub(super) fn on_fault(&mut self) {
         self.unread = self.written.iter().map(|object| (object.clone(), self.next)).collect();
         self.survivors = Some(self.written.clone());
+        for (object, mut elements) in std::mem::take(&mut self.elements) {
+            self.old_elements.entry(object).or_default().append(&mut elements);
+        }
         self.healed = self.next;
     }
 

@@ -221,6 +221,8 @@ fn lasting_outage(operations: &[Operation], faults: &[FaultResult]) -> Option<St
 /// Describes a load that was too small, although the store served most of it.
 fn small_load(results: &Results) -> Option<String> {
     let is_served = results.availability.share().is_some_and(|share| share > 0.5);
+    let has_only_steps = results.run.time_limit_s == 0.0
+        && results.checks.iter().any(|check| check.name == super::steps::CHECK);
     let has_few_writes = results.doubts.iter().any(|doubt| doubt.kind == DoubtKind::HardlyAnyWrite);
     results
         .workloads
@@ -228,7 +230,7 @@ fn small_load(results: &Results) -> Option<String> {
         .filter(|workload| has_few_writes || workload.verdict == Conclusion::Unknown)
         .find_map(|workload| {
             let sent: u64 = workload.counts.values().map(|counts| counts.total()).sum();
-            (is_served && sent < FEW).then(|| {
+            (is_served && sent < FEW && !has_only_steps).then(|| {
                 format!("{} had only {sent} operations; raise --rate or --time-limit", workload.name)
             })
         })
