@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cells import Cell, arguments
+from table import WITH_SCHEMA
 
 VERDICTS = {0: "valid", 1: "anomaly", 3: "unknown"}
 TIME_LIMIT_S = 600
@@ -46,10 +47,14 @@ def find_mistake(cell: Cell, verdict: str, folder: Path) -> str:
         return "there is no verdict"
     if "shown" not in trace:
         return NOT_SHOWN
-    if verdict not in cell.row.verdicts.split():
-        return f"it should be {cell.row.verdicts.replace(' ', ' or ')}"
-    if verdict == "unknown" and not re.search(cell.row.reason, " ".join(read_reasons(folder))):
-        return f"no reason matches `{cell.row.reason}`"
+    verdicts, reason = cell.row.verdicts, cell.row.reason
+    # `test` applies Maelstrom's schemas of answers, which are closed.
+    if (cell.mode, cell.row.name) == ("test", "extra-fields") and cell.workload in WITH_SCHEMA:
+        verdicts, reason = "unknown", "Maelstrom allows no field"
+    if verdict not in verdicts.split():
+        return f"it should be {verdicts.replace(' ', ' or ')}"
+    if verdict == "unknown" and not re.search(reason, " ".join(read_reasons(folder))):
+        return f"no reason matches `{reason}`"
     return ""
 
 
