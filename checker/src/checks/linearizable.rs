@@ -167,8 +167,13 @@ fn explain<S: SequentialSpec>(
     let mut ids: Vec<OpId> = shrunk.calls.iter().map(|call| call.id).collect();
     ids.shared_sort();
     ids.dedup();
-    let longest =
+    let mut longest =
         longest_order(spec, if shrunk.calls.len() <= ORDER_CALLS { &shrunk.calls } else { &[] }, ORDER_STEPS);
+    // Of two overlapping operations that contradict each other, either one fits an order without the other.
+    if longest.order.contains(&shrunk.stuck.id) {
+        let others: Vec<_> = shrunk.calls.iter().filter(|call| call.id != shrunk.stuck.id).cloned().collect();
+        longest = longest_order(spec, &others, ORDER_STEPS);
+    }
     // With an order at hand, its own result says more than what other orders may lead to.
     let states = if longest.order.is_empty() { shrunk.stuck.states } else { longest.states[..1].to_vec() };
     let states = states.iter().take(STATES_TOLD).map(|state| spec.describe(state)).collect();

@@ -11,7 +11,7 @@ use super::shown::{describe_operations, describe_states};
 use super::steps::{Explored, Start, State, Steps};
 use crate::budget::Budget;
 use crate::checks::Context;
-use crate::history::OpId;
+use crate::history::{OpId, Operation};
 use crate::linearizability::{Call, Class, WIDTH_FIRST};
 use crate::render::{LISTED_MAX, answer, invocation, listed_briefly, who};
 use crate::sort::SharedSort;
@@ -56,8 +56,14 @@ pub(super) fn explain(
     let kept = age.map(|age| age + 2).filter(|kept| *kept <= WRITES[1]).unwrap_or(WRITES[0]);
     let earlier = reduction.drop_early_calls(&writes, kept)?;
     let mut shown = reduction.needed_calls()?;
-    let open = reduction.calls.len() - shown.len();
+    let is_source = |call: &&Call<Class>| {
+        shares_a_value(context.operation(call.id), context.operation(id))
+            && shown.iter().all(|other| other.id != call.id)
+    };
+    let sources: Calls = reduction.calls.iter().rev().filter(is_source).take(LISTED_MAX).cloned().collect();
+    let open = reduction.calls.len() - shown.len() - sources.len();
     let unlisted = shown.drain(..shown.len().saturating_sub(SHOWN_MAX)).count();
+    shown.extend(sources);
     // The first writes that a stale answer missed, and the write before them.
     let around = age.map_or(0..0, |age| (age + 1).saturating_sub(LISTED_MAX)..writes.len().min(age + 2));
     shown.extend(writes[around].iter().cloned());
@@ -112,6 +118,16 @@ pub(super) fn explain(
         None => format!("no valid order{part}: {seen}, which the model allows in no possible state"),
     };
     Ok(Anomaly { kind: AnomalyKind::NotLinearizable, sentence, witness })
+}
+
+/// Whether the answer to `read` is the argument of `write`, or has one of its fields. Without that write, the value would look invented.
+fn shares_a_value(write: &Operation, read: &Operation) -> bool {
+    let Some(found) = read.answer().map(|answer| answer.read()) else { return false };
+    let written = write.value.read();
+    match written.as_object() {
+        Some(fields) => fields.iter().any(|(name, value)| found.get(name).unwrap_or(&found) == value),
+        None => !written.is_null() && written == found,
+    }
 }
 
 impl Reduction<'_, '_> {

@@ -164,3 +164,13 @@ fn lists_that_disagree_give_the_first_reads_and_both_appends() {
     let (anomaly, text) = only_at(&script, Some("read-committed"));
     assert_eq!(ids(&anomaly), [0, 1, 2, 3], "{text}");
 }
+
+#[test]
+fn blamed_operation_is_not_in_the_valid_order() {
+    let text =
+        "process,f,value,start,end\n1,write,4,0,110\n2,write,5,30,60\n3,read,5,250,360\n4,read,4,252,300\n";
+    let report = checker::check(&crate::imported_histories::load(text).unwrap(), &Default::default());
+    let witness = &report.verdict.anomalies()[0].witness;
+    assert!(witness.because[0].contains("#2 fits no"), "{witness:?}");
+    assert_eq!(witness.legal_prefix.iter().map(ToString::to_string).collect::<Vec<_>>(), ["#1", "#0", "#3"]);
+}
