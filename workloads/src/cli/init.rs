@@ -187,6 +187,8 @@ impl Example<'_> {
             }
             None => {
                 programs.extend(templates(&["adapter.py", "maelstrom.py"]));
+                // Scripts for compose files rely on it.
+                programs.extend(templates(&["etcd.py"]));
                 program::TEMPLATE.to_owned()
             }
         };
@@ -198,6 +200,9 @@ impl Example<'_> {
         match name.split_once('.').map_or(name, |(stem, _)| stem) {
             "server" if self.store.eq_ignore_ascii_case("example") => {
                 "an example server; replace it with your own"
+            }
+            "etcd" if self.store.eq_ignore_ascii_case("example") => {
+                "an adapter for etcd, which the example does not use"
             }
             "adapter" | "etcd" => "the adapter: it passes Assay's requests on to a server",
             "maelstrom" => "the library with which adapters and programs talk to Assay",

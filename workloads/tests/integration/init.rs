@@ -26,7 +26,15 @@ fn output_explains_each_file() {
             let line = output.lines().find(|line| line.split_whitespace().nth(1) == Some(&name));
             assert!(line.is_some_and(|line| line.split_whitespace().count() > 4), "{name}: {output}");
         }
-        assert_eq!(folder.join("etcd.py").exists(), flags.contains("etcd"));
+    }
+}
+
+#[test]
+fn plain_init_writes_the_files_of_every_release() {
+    let folder = Folder::new();
+    folder.run("init").exits(0);
+    for name in ["store.toml", "server.py", "adapter.py", "maelstrom.py", "etcd.py"] {
+        assert!(folder.join(name).is_file(), "{name}");
     }
 }
 

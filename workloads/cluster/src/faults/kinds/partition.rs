@@ -215,7 +215,7 @@ fn reach(testbed: &Testbed, dropped: &BTreeMap<Link, u64>) -> Reach {
     }
     let remedy = match testbed.hosts().traffic() {
         Some(traffic) if traffic.types().is_empty() => {
-            "the nodes send each other no messages at all, so leave this fault out"
+            "the nodes had sent each other nothing so far; if they talk rarely, raise --fault-time, and if never, they need no partitions"
         }
         Some(_) => "if these nodes talk rarely, raise --fault-time",
         None => {
