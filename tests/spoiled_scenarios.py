@@ -165,6 +165,9 @@ def main() -> None:
             print(f"{subject.name}: {len(subject.spoiled)} spoiled; unspoiled {controls[0]} if broken, {controls[1]} if sound", flush=True)
             wrong += controls[0] != "anomaly" or controls[1] not in (PASSES, "skipped", NO_CONTROL)
             cases = [(spoiled, is_broken) for spoiled in subject.spoiled for is_broken in (True, False)]
+            if subject.name.endswith(".toml"):
+                # Every verdict is allowed there.
+                cases = [(spoiled, is_broken) for spoiled, is_broken in cases if not (is_broken and spoiled.kind == DELETED)]
             results = [pool.submit(subject.run, spoiled.text, is_broken) for spoiled, is_broken in cases]
             for (spoiled, is_broken), result in zip(cases, (future.result() for future in results)):
                 store = "broken" if is_broken else "sound"

@@ -25,7 +25,8 @@ impl Turn {
 }
 
 impl Request {
-    /// Replaces the faults and the time of the load by these turns. The first one gives the roles that the others use.
+    /// Replaces the faults and the time of the load by these turns. Shrinking keeps the first one, since it gave the roles in
+    /// the rounds of release 6aae6425.
     pub(crate) fn set_turns(&mut self, turns: &[Turn]) {
         let mut draft = ScenarioDraft::default();
         draft.set("optional", true);
@@ -70,7 +71,7 @@ mod tests {
     #[test]
     fn turns_are_read_back() {
         let mut turns = vec![Turn::of(Step::sleep_ms(1)); 2];
-        turns[1].step(Break::intercept(Handling::Hold, "a\n\n]\x7f", None, None));
+        turns[1].step(Break::intercept(Handling::Hold, Some("a\n\n]\x7f"), "n1", "all"));
         assert_eq!(Request::default().turns(), []);
         assert_eq!(Request::default().with(|round| round.set_turns(&turns)).turns(), turns);
     }

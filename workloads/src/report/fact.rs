@@ -23,6 +23,8 @@ pub(crate) enum Fact {
     Level { of: String, level: String },
     /// A finding of a ready store, as `STORE/NAME`. Together, these explain all anomalies of the run.
     Known { name: String },
+    /// The same if another bug could have left this evidence.
+    Similar { name: String },
     /// Most answers came after the deadline.
     MostlyLate { late: u64, answers: u64, deadline: String },
 }
@@ -77,6 +79,9 @@ impl fmt::Display for Fact {
             }
             Fact::Level { of, level } => write!(f, "{of} are checked against the level {level}"),
             Fact::Known { name } => write!(f, "the evidence fits the catalogued finding {name}"),
+            Fact::Similar { name } => {
+                write!(f, "the anomaly is similar to the catalogued finding {name}, but may be another bug")
+            }
             Fact::MostlyLate { late, answers, deadline } => {
                 write!(f, "{late} of {answers} answers came after {deadline}; raise --deadline")
             }

@@ -119,6 +119,9 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
         match results.facts.iter().find(|fact| fact.to_string() == *note) {
             Some(Fact::Tested { .. } | Fact::Files { .. } | Fact::Model { .. }) => tested.push(note),
             Some(Fact::Known { name }) => screen.always(format!("known     {name}; see docs/findings.md")),
+            Some(Fact::Similar { name }) => {
+                screen.always(format!("similar   to {name}, but it may be another bug; see docs/findings.md"))
+            }
             Some(Fact::Exactness { .. } | Fact::Level { .. } | Fact::MostlyLate { .. }) | None => {
                 notes.push(format!("note: {note}"))
             }

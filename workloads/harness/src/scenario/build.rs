@@ -134,6 +134,10 @@ impl Await {
         Await { within, ..self }
     }
 
+    pub fn optional(self) -> Await {
+        Await { is_optional: true, ..self }
+    }
+
     pub fn named(mut self, role: &str) -> Await {
         self.binding.name = Some(role.to_owned());
         self
@@ -178,10 +182,27 @@ impl Break {
         Break::new(Damage::Cut(nodes.into(), from.into()))
     }
 
-    /// Holds, drops or copies the messages of one type. `None` stands for all nodes.
-    pub fn intercept(handling: Handling, name: &str, from: Option<&str>, to: Option<&str>) -> Break {
-        let [from, to] = [from, to].map(|end| end.map(Nodes::from).unwrap_or_default());
-        Break::new(Damage::Intercept { handling, pattern: of_type(Some(name)), from, to, limit: None })
+    /// Holds, drops or copies the messages of one type. `None` stands for all messages, or for all bytes of a server.
+    pub fn intercept(
+        handling: Handling,
+        name: Option<&str>,
+        from: impl Into<Nodes>,
+        to: impl Into<Nodes>,
+    ) -> Break {
+        Break::new(Damage::Intercept {
+            handling,
+            pattern: of_type(name),
+            from: from.into(),
+            to: to.into(),
+            limit: None,
+        })
+    }
+
+    /// Limits the number of messages that [`Break::intercept`] takes.
+    pub fn only_first(mut self, count: u64) -> Break {
+        let Damage::Intercept { limit, .. } = &mut self.damage else { panic!("{self:?} takes no messages") };
+        *limit = Some(count.into());
+        self
     }
 
     pub fn named(self, label: &str) -> Break {
@@ -217,6 +238,11 @@ impl Request {
         Request::new("write", to)
     }
 
+    pub fn key(mut self, name: &str) -> Request {
+        self.wanted.key = Some(name.to_owned());
+        self
+    }
+
     pub fn count(self, count: impl Into<Span>) -> Request {
         Request { count: count.into(), ..self }
     }
@@ -232,10 +258,6 @@ impl Request {
 
     pub fn deadline_ms(self, time: u64) -> Request {
         Request { deadline: Some(Duration::from_millis(time)), ..self }
-    }
-
-    pub fn expect_ok(self) -> Request {
-        Request { demand: Some(Demand::success(Force::Expect)), ..self }
     }
 
     pub fn until_ok(self, within: Duration) -> Request {

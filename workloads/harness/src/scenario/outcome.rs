@@ -56,6 +56,10 @@ impl From<io::Error> for Miss {
 pub struct Played {
     /// Number of steps that were completed.
     pub steps: u64,
+    /// Numbers of the situations that have ended with a wait for `recovery` after `heal = "all"`, and of those among them in which no
+    /// required step was skipped.
+    pub situations: u64,
+    pub reached_situations: u64,
     /// Why the scenario proves less than it should, one sentence each.
     pub doubts: Vec<String>,
     /// The sentence of each `assert` that did not hold.

@@ -4,7 +4,7 @@ use super::check::{Check, Vocabulary};
 use super::director::{Director, limited};
 use super::fields::Mistake;
 use super::live::{self, Input};
-use super::nodes::Roles;
+use super::nodes::{ALL, Roles};
 use super::operations::{check_operation, record, record_at_once};
 use super::outcome::{Miss, Necessity, Played, SOME_SKIPPED};
 use super::own_client::{OwnClient, Promise};
@@ -92,6 +92,8 @@ struct Play<'a> {
     played: Played,
     /// Whether a step was skipped or not reached, so that the store may not be in the situation that later demands assume.
     has_strayed: bool,
+    /// Whether a required step of the current situation was skipped.
+    has_skipped: bool,
     start: Instant,
 }
 
@@ -134,6 +136,7 @@ impl Scenario {
             own_client: Arc::new(Mutex::new(OwnClient::new(recorder, self.promise))),
             played: Played::default(),
             has_strayed: false,
+            has_skipped: false,
             start: Instant::now(),
         };
         if !self.vocabulary.has_own_client {
@@ -177,6 +180,10 @@ impl Play<'_> {
                     return;
                 }
                 self.perform(&format!("line {number}, {},", shortened(text)), step).await;
+                if matches!(step, Step::Recovery(_)) && at > 0 && lines[at - 1].step == Step::heal(ALL) {
+                    self.played.situations += 1;
+                    self.played.reached_situations += u64::from(!std::mem::take(&mut self.has_skipped));
+                }
             }
         }
     }
@@ -279,11 +286,17 @@ impl Play<'_> {
             && !self.director.stop.is_cancelled();
         let answer = match result {
             Ok(answer) if answer.get(SKIPPED).is_some() => {
-                self.played.skipped.insert(format!("{place} whose event did not come"));
+                let part = if may_skip {
+                    SOME_SKIPPED.to_owned()
+                } else {
+                    format!("{place} whose event did not come")
+                };
+                self.played.skipped.insert(part);
                 answer
             }
             Ok(answer) => answer,
             Err(Miss::Unreached(why) | Miss::Unexpected(why)) if may_skip => {
+                self.has_skipped = true;
                 self.played.skipped.insert(SOME_SKIPPED.to_owned());
                 json!({SKIPPED: why})
             }

@@ -10,10 +10,14 @@ const LENGTH_MIN: Duration = Duration::from_secs(4);
 const SMOOTHING: f64 = 0.3;
 /// The limits of the time to which rounds are lengthened.
 const LENGTHENED: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(80)];
+/// The most situations in a round, and the first guess of the real time of each in s: on real time, and on virtual time.
+const SITUATIONS: [(usize, f64); 2] = [(8, 4.0), (20, 0.7)];
 
 pub(super) struct Budget {
     end: Instant,
     pace: Pace,
+    /// The real time of a situation in s, with its share of the start and the checks of its round.
+    situation_s: Option<f64>,
     /// The least time of load for the workloads that have needed more than they got, such as for a lease to expire.
     needs: BTreeMap<String, Duration>,
 }
@@ -39,7 +43,7 @@ impl Pace {
 
 impl Budget {
     pub(super) fn new(end: Instant, pace: Pace) -> Budget {
-        Budget { end, pace, needs: BTreeMap::new() }
+        Budget { end, pace, situation_s: None, needs: BTreeMap::new() }
     }
 
     pub(super) fn left(&self) -> Duration {
@@ -57,6 +61,23 @@ impl Budget {
         };
         let longest = Duration::from_secs(longest_s as u64);
         (longest >= LENGTH_MIN || is_first).then_some(longest.max(LENGTH_MIN))
+    }
+
+    /// The number of situations for a round that starts now; `None` if there is no time for one.
+    pub(super) fn situations(&self, is_virtual: bool) -> Option<usize> {
+        let (most, guess_s) = SITUATIONS[usize::from(is_virtual)];
+        let start_s = match self.pace {
+            Pace::Plus(extra_s) => extra_s,
+            Pace::Times(_) => 0.0,
+        };
+        let fitting = ((self.left().as_secs_f64() - start_s) / self.situation_s.unwrap_or(guess_s)) as usize;
+        (fitting > 0).then_some(fitting.min(most))
+    }
+
+    pub(super) fn note_situations(&mut self, took: Duration, count: usize) {
+        let latest = took.as_secs_f64() / count as f64;
+        let mean = self.situation_s.get_or_insert(latest);
+        *mean += (latest - *mean) * SMOOTHING;
     }
 
     /// Gives a round the time that its workload needs, as far as `longest` allows. Random faults also last as long as the rest of the round,

@@ -57,6 +57,22 @@ pub(super) fn lacks_evidence(results: &Results) -> bool {
             .any(|check| check.elapsed_ms < QUICK_MS)
 }
 
+pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
+    results.doubts.iter().any(|doubt| doubt.kind == kind)
+}
+
+/// Whether the store has understood the requests of a run, and has answered one wrongly.
+pub(super) fn shows_wrong_answer(results: &Results) -> bool {
+    let is_understood = [DoubtKind::MalformedAnswers, DoubtKind::HardlyAnyWrite]
+        .iter()
+        .all(|kind| !has_doubt(results, *kind));
+    let breaks_assertion =
+        results.checks.iter().any(|check| check.name == ASSERTIONS && !check.anomalies.is_empty());
+    is_understood
+        && (breaks_assertion
+            || results.workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly))
+}
+
 /// The kind and the description of answers or assertions that cannot be judged.
 pub(super) fn malformed(results: &Results) -> Option<(&'static str, &str)> {
     let answers = results.doubts.iter().find(|doubt| doubt.kind == DoubtKind::MalformedAnswers);

@@ -1,4 +1,4 @@
-//! The faults and workloads that the user named. A search proves nothing about one that had no turn.
+//! The faults and workloads that the user named, and the families of the promise. A search proves nothing about one that had no turn.
 
 use crate::run::setup::rounds::Space;
 use serde::{Deserialize, Serialize};
@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// After the first rounds, one round in so many goes to the missing faults. A fault that never finds its moment must not
 /// take the whole search.
 const TURN_EVERY: u64 = 3;
+/// The rounds that go to the families that have had no turn. Most get one by chance before the first of them.
+const ROUNDS_OF_FAMILIES: [u64; 4] = [6, 9, 15, 30];
 
 pub(super) type Counts = BTreeMap<String, u64>;
 
@@ -15,6 +17,9 @@ pub(super) struct Named {
     /// Each name with its possible faults, of which one must take effect.
     pub(super) faults: BTreeMap<String, BTreeSet<String>>,
     pub(super) workloads: BTreeSet<String>,
+    /// The same as `faults` for each family of the store's promise.
+    #[serde(default)]
+    pub(super) families: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Named {
@@ -23,6 +28,9 @@ impl Named {
         for (name, faults) in &space.named_faults {
             let possible = faults.iter().filter(|fault| space.faults.contains(*fault));
             named.faults.insert(name.clone(), possible.map(|fault| fault.to_string()).collect());
+        }
+        for fault in space.faults.iter() {
+            named.families.entry(fault.family().to_string()).or_default().insert(fault.to_string());
         }
         if space.names_workloads {
             named.workloads.extend(space.workload_names());
@@ -34,19 +42,24 @@ impl Named {
         for (name, faults) in other.faults {
             self.faults.entry(name).or_default().extend(faults);
         }
+        self.families.extend(other.families);
         self.workloads.extend(other.workloads);
     }
 
     /// The names that the round of this number should give a turn.
     pub(super) fn due(&self, round: u64, proved: &Counts) -> Vec<&str> {
-        let is_early = round <= self.faults.len() as u64;
-        if is_early || round.is_multiple_of(TURN_EVERY) { self.missing_faults(proved) } else { Vec::new() }
+        let mut due = Vec::new();
+        if round <= self.faults.len() as u64 || round.is_multiple_of(TURN_EVERY) {
+            due = missing(&self.faults, proved);
+        }
+        if ROUNDS_OF_FAMILIES.contains(&round) {
+            due.extend(self.missing_families(proved));
+        }
+        due
     }
 
-    fn missing_faults(&self, proved: &Counts) -> Vec<&str> {
-        let missing =
-            self.faults.iter().filter(|(_, faults)| !faults.iter().any(|fault| proved.contains_key(fault)));
-        missing.map(|(name, _)| name.as_str()).collect()
+    pub(super) fn missing_families(&self, proved: &Counts) -> Vec<&str> {
+        missing(&self.families, proved)
     }
 
     /// A sentence for each name without a turn.
@@ -67,6 +80,12 @@ impl Named {
             format!("the workload {name} had no round; raise --time-limit, or name fewer with --workload")
         };
         let workloads = self.workloads.iter().filter(|name| !judged.contains_key(*name));
-        self.missing_faults(proved).into_iter().map(of_fault).chain(workloads.map(of_workload)).collect()
+        missing(&self.faults, proved).into_iter().map(of_fault).chain(workloads.map(of_workload)).collect()
     }
+}
+
+/// The names none of whose faults has taken effect.
+fn missing<'a>(names: &'a BTreeMap<String, BTreeSet<String>>, proved: &Counts) -> Vec<&'a str> {
+    let missing = names.iter().filter(|(_, faults)| !faults.iter().any(|fault| proved.contains_key(fault)));
+    missing.map(|(name, _)| name.as_str()).collect()
 }

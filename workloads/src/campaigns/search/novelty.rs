@@ -13,8 +13,8 @@ pub(super) struct Tried(BTreeSet<[String; 2]>);
 fn pairs(round: &Request) -> Vec<[String; 2]> {
     let faults = round.faults.names.iter().flat_map(|names| names.split(',')).map(str::to_owned);
     let settings = round.store.env.iter().map(|(name, value)| format!("{name}={value}"));
-    let shape = [round.workload().to_owned(), format!("{:?} nodes", round.given_nodes())];
-    let features: BTreeSet<String> = faults.chain(settings).chain(shape).collect();
+    // The number of nodes is no feature, since the rare numbers must stay rare.
+    let features: BTreeSet<String> = faults.chain(settings).chain([round.workload().to_owned()]).collect();
     let with_later = |one: &String| {
         features.range(one.clone()..).map(|other| [one.clone(), other.clone()]).collect::<Vec<_>>()
     };

@@ -4,7 +4,7 @@ use super::growth::{Growth, Step};
 use super::named::{Counts, Named};
 use crate::campaigns::shrink::scenario::Reliability;
 use crate::report::{self, Check, Conclusion, Fact, Results, RunResults, figures};
-use crate::run::runner::ASSERTIONS;
+use crate::run::runner::{ASSERTIONS, SITUATIONS};
 use checker::isolation::levels::STRONGEST;
 use harness::scenario::SOME_SKIPPED;
 use serde::{Deserialize, Serialize};
@@ -44,6 +44,9 @@ pub(crate) struct Outcome {
     pub(crate) coverage: Coverage,
     #[serde(default)]
     pub(super) named: Named,
+    /// Whether no node was at the centre of the calm run's messages. The leaders that faults record are then only the busiest nodes.
+    #[serde(skip)]
+    pub(super) lacks_leader: bool,
     /// The runs without a verdict, by the kind of their reason.
     pub(super) unknown: BTreeMap<String, Unknown>,
     /// The parts of a search that the store did not get, by the reason.
@@ -65,8 +68,11 @@ pub(super) struct Finding {
     /// The catalogued findings that explain its run, as `STORE/NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) known: Vec<String>,
+    /// The same if another bug could have left their evidence. It is then treated as a new one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) similar: Vec<String>,
     pub(super) rounds: u64,
-    /// The end of the first of them, in s from the start of the search; `None` for a calm run before the rounds.
+    /// The end of the first of them, in s from the start of the search; `None` for a calm run.
     #[serde(default)]
     pub(super) found_s: Option<f64>,
     /// Folders of the first run that showed it, and of the smallest one, relative to that of the search.
@@ -102,6 +108,11 @@ pub(super) struct Unknown {
 pub(crate) struct Coverage {
     pub(super) rounds: u64,
     pub(crate) operations: u64,
+    /// The situations that were played, and those among them that reached every step.
+    #[serde(default)]
+    pub(super) situations: u64,
+    #[serde(default)]
+    pub(super) reached_situations: u64,
     /// Only those that show from the start of one fault to the next.
     pub(super) leader_changes: u64,
     /// Rounds.
@@ -160,6 +171,12 @@ impl Outcome {
     /// Adds a round with a verdict that has just ended. Returns whether it has the first anomaly of its kind.
     pub(super) fn add_round(&mut self, results: &RunResults, run: &Path, kind: &str) -> bool {
         self.coverage.add_round(results, self.duration_s);
+        if !self.lacks_leader {
+            let leaders: Vec<&str> =
+                results.faults.iter().filter_map(|fault| fault.value["leader"].as_str()).collect();
+            self.coverage.leader_changes +=
+                leaders.windows(2).filter(|pair| pair[0] != pair[1]).count() as u64;
+        }
         add(&mut self.coverage.kinds, [(kind.to_owned(), 1)]);
         let found_s = Some(self.duration_s);
         self.name_store(&results.run.system, &results.run.started);
@@ -285,8 +302,11 @@ impl Finding {
     }
 
     pub(super) fn headline(&self) -> String {
-        let known =
-            if self.is_new() { String::new() } else { format!(" (known as {})", self.known.join(" and ")) };
+        let known = match (&self.known[..], &self.similar[..]) {
+            ([], []) => String::new(),
+            ([], similar) => format!(" (similar to {})", similar.join(" and ")),
+            (known, _) => format!(" (known as {})", known.join(" and ")),
+        };
         format!("{}{known}: {}", self.kind, self.sentence)
     }
 
@@ -316,12 +336,14 @@ impl Finding {
         let (workload, check, anomaly) = results.clearest_anomaly()?;
         let mut levels = Vec::new();
         let mut known = Vec::new();
+        let mut similar = Vec::new();
         for fact in &results.facts {
             match fact {
                 Fact::Level { level, .. } if results.workloads.iter().all(|one| one.name == workload) => {
                     levels.push(level.as_str())
                 }
                 Fact::Known { name } => known.push(name.clone()),
+                Fact::Similar { name } => similar.push(name.clone()),
                 _ => {}
             }
         }
@@ -336,6 +358,7 @@ impl Finding {
                 named => Some(named.join(" and ")),
             },
             known,
+            similar,
             rounds: 1,
             found_s: None,
             first: folder.clone(),
@@ -362,12 +385,16 @@ impl Coverage {
         self.faults.contains_key(name) || self.workloads.contains_key(name)
     }
 
+    pub(super) fn add_situations(&mut self, results: &Results) {
+        let [played, reached] = SITUATIONS
+            .map(|key| results.checks.iter().filter_map(|check| check.counts.get(key)).sum::<u64>());
+        self.situations += played;
+        self.reached_situations += reached;
+    }
+
     fn add_round(&mut self, results: &Results, at_s: f64) {
         self.rounds += 1;
         self.operations += results.total().total();
-        let leaders: Vec<&str> =
-            results.faults.iter().filter_map(|fault| fault.value["leader"].as_str()).collect();
-        self.leader_changes += leaders.windows(2).filter(|pair| pair[0] != pair[1]).count() as u64;
         add(&mut self.workloads, results.workloads.iter().map(|workload| (workload.name.clone(), 1)));
         add(&mut self.faults, proved_faults(results).map(|name| (name, 1)));
         for fault in &results.faults {
@@ -402,6 +429,8 @@ impl Coverage {
 
     fn add(&mut self, other: Coverage) {
         self.rounds += other.rounds;
+        self.situations += other.situations;
+        self.reached_situations += other.reached_situations;
         self.misses.extend(other.misses);
         self.operations += other.operations;
         self.leader_changes += other.leader_changes;

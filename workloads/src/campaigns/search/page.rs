@@ -30,6 +30,9 @@ impl Outcome {
             ("operations", covered.operations.to_string()),
             ("proved faults", covered.faults.values().sum::<u64>().to_string()),
         ];
+        facts.extend((covered.situations > 0).then(|| {
+            ("situations reached", format!("{} of {}", covered.reached_situations, covered.situations))
+        }));
         facts.extend(
             (covered.leader_changes > 0).then(|| ("leader changes", covered.leader_changes.to_string())),
         );
@@ -61,7 +64,11 @@ impl Outcome {
     pub(crate) fn main_reason(&self) -> String {
         match (self.verdict, self.reasons.first()) {
             (Conclusion::Valid, _) | (_, None) => {
-                format!("every check passed in {}", counted(self.coverage.rounds, "round"))
+                format!(
+                    "every check passed in {}{}",
+                    counted(self.coverage.rounds, "round"),
+                    self.missing_families()
+                )
             }
             (Conclusion::Anomaly, Some(first)) if self.reasons.len() > 1 => {
                 format!("{} (and {} more)", in_one_line(first), self.reasons.len() - 1)

@@ -85,14 +85,31 @@ impl Outcome {
         page
     }
 
+    /// The first line of the result, after the verdict.
     pub(super) fn headline(&self) -> String {
+        match self.findings.first() {
+            Some(Finding { found_s: None, .. }) => format!("{}; a calm run has found it", self.totals()),
+            Some(_) => self.totals(),
+            None => self.totals() + &self.missing_families(),
+        }
+    }
+
+    /// Ends a sentence with the families of the promise that had no turn.
+    pub(super) fn missing_families(&self) -> String {
+        let missing = self.named.missing_families(&self.coverage.faults);
+        if missing.is_empty() || self.coverage.rounds == 0 {
+            String::new()
+        } else {
+            format!("; not tested: {}", missing.join(", "))
+        }
+    }
+
+    pub(super) fn totals(&self) -> String {
         let covered = &self.coverage;
         let faults: u64 = covered.faults.values().sum();
         let took = duration::format(Duration::from_secs(self.duration_s as u64));
-        let is_early = covered.rounds == 0 && !self.findings.is_empty();
-        let early = if is_early { "; a calm run before the first round has found it" } else { "" };
         format!(
-            "{} {}, {} operations, {faults} proved faults, {took}{early}",
+            "{} {}, {} operations, {faults} proved faults, {took}",
             covered.rounds,
             if covered.rounds == 1 { "round" } else { "rounds" },
             covered.operations
@@ -115,6 +132,11 @@ impl Outcome {
             ("faults", list(&families)),
             ("messages", list(&covered.message_types)),
         ];
+        if covered.situations > 0 {
+            let text =
+                format!("{}, of which {} reached every step", covered.situations, covered.reached_situations);
+            rows.insert(1, ("situations", text));
+        }
         if covered.leader_changes > 0 {
             rows.push(("leaders", format!("{} changes seen", covered.leader_changes)));
         }

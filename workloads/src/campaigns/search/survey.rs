@@ -2,20 +2,21 @@
 //! failure there would be a false alarm.
 
 use super::budget::Pace;
-use super::doubt::malformed;
-use super::kinds::{Election, Habits};
+use super::doubt::{has_doubt, malformed, shows_wrong_answer};
+use super::election::{Election, has_centre};
+use super::kinds::Habits;
 use super::outcome::Outcome;
 use super::say;
-use crate::cluster::faults::{Family, Fault, Rudeness, Target};
+use crate::cluster::faults::Family;
 use crate::failure::Failure;
 use crate::report::{Conclusion, DoubtKind, Results, RunResults, figures};
-use crate::request::{Nodes, Request};
+use crate::request::Request;
 use crate::run::runner::Stop;
-use crate::run::setup::rounds::{Choice, Space, VALUE_BYTES, calm, set_load};
+use crate::run::setup::rounds::{Choice, Space, calm};
 use crate::run::trial::{self, Order, Pool, Trial, Width};
 use checker::sort::SharedSort;
 use harness::duration;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -24,10 +25,6 @@ use std::time::{Duration, Instant};
 const LENGTHS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(6), Duration::from_secs(25)];
 /// Time limit for a run of a guessed workload, as a multiple of its time under load.
 const GUESS_TIMES: u32 = 3;
-/// A variant gets twice the time of the plain runs, and this.
-const VARIANT_EXTRA: Duration = Duration::from_secs(10);
-/// A shorter search has hardly any long round, for which it would need virtual time.
-const VIRTUAL_TIME_MIN: Duration = Duration::from_secs(100);
 /// Further numbers of nodes for a program that elects no leader. Its messages may then take several hops.
 const LARGE_SIZES: [usize; 2] = [7, 9];
 
@@ -40,18 +37,32 @@ pub(super) struct Survey<'a> {
     pub(super) stop: &'a Stop,
     /// The end of the search's time.
     pub(super) end: Instant,
-    pub(super) tries_virtual_time: bool,
 }
 
-/// A way to run the store that it may not support.
-#[derive(Debug)]
-enum Variant {
-    Size(usize),
-    /// Values are strings in the workload of this index.
-    Strings(usize),
-    VirtualTime,
-    /// Its adapter loses connections.
-    CutRequests,
+/// The calm run that the store has served.
+#[derive(Clone, Copy)]
+pub(super) struct Calm {
+    /// The time of its load, and its real time.
+    pub(super) length: Duration,
+    pub(super) took: Duration,
+    pub(super) pace: Pace,
+}
+
+/// A run without faults under the workload of this index, with the first value of each varied variable.
+pub(super) fn calm_run(
+    user: &Request,
+    space: &Space,
+    workload: usize,
+    length: Duration,
+    seed: u64,
+) -> Request {
+    let mut request = calm(user, &space.workloads[workload], length, seed);
+    for values in &space.choices {
+        if let [variable @ Choice::Variable(..), ..] = &values[..] {
+            variable.apply(user, &mut request);
+        }
+    }
+    request
 }
 
 impl Survey<'_> {
@@ -59,29 +70,36 @@ impl Survey<'_> {
     ///
     /// # Errors
     /// If the store does not serve without faults.
-    pub(super) fn run(&mut self) -> Result<(Pace, Habits), Failure> {
-        let start = Instant::now();
-        let mut habits = Habits { election: None, runs_on_virtual_time: self.request.clock.virtual_time };
+    pub(super) fn run(&mut self) -> Result<(Calm, Habits), Failure> {
+        let mut habits = Habits::default();
         let (length, took) = self.plain_runs(&mut habits)?;
-        if self.space.takes_steps_alone && habits.election.is_none() && !self.space.sizes.is_empty() {
+        if self.space.shows_messages && habits.election.is_none() && !self.space.sizes.is_empty() {
             self.space.sizes.extend(LARGE_SIZES);
         }
-        if self.outcome.new_findings() == 0 {
-            self.variants(length, start.elapsed() * 2 + VARIANT_EXTRA, &mut habits);
+        Ok((Calm { length, took, pace: Pace::of(took, length, self.request.clock.virtual_time) }, habits))
+    }
+
+    /// Learns from the messages of a program whether and how it chooses a leader.
+    fn observe(&mut self, served: &[(Order<usize>, RunResults)], habits: &mut Habits) {
+        let mut has_leader = !self.space.shows_messages;
+        for (order, results) in served {
+            let (journal, _) = program::read_journal(&order.out.join("nodes"), |_| true).unwrap_or_default();
+            let nodes: Vec<String> = results.nodes.iter().map(|node| node.name.clone()).collect();
+            habits.election = habits.election.take().or_else(|| Election::of(&journal, &nodes));
+            has_leader |= habits.election.is_some() || has_centre(&journal, &nodes);
+            habits.add_types(results);
         }
-        Ok((Pace::of(took, length, self.request.clock.virtual_time), habits))
+        if !has_leader {
+            self.space.forget_leader();
+            self.outcome.lacks_leader = true;
+        }
     }
 
     fn order<T>(&self, name: &str, workload: usize, length: Duration, tag: T) -> Order<T> {
         // A run would wait long for the final answers to a workload that the program lacks.
         let limit =
             if self.space.guesses_workloads { length * GUESS_TIMES } else { length + trial::OVERHEAD };
-        let mut request = calm(self.request, &self.space.workloads[workload], length, self.outcome.seed);
-        for values in &self.space.choices {
-            if let [variable @ Choice::Variable(..), ..] = &values[..] {
-                variable.apply(self.request, &mut request);
-            }
-        }
+        let request = calm_run(self.request, self.space, workload, length, self.outcome.seed);
         Order { request, out: self.out.join(format!("calm-{name}")), limit, tag }
     }
 
@@ -140,7 +158,7 @@ impl Survey<'_> {
             }
             if !served.is_empty() || self.stop.is_stopped() {
                 failure.iter().for_each(|(_, folder, _)| trial::remove(folder));
-                habits.election = served.iter().find_map(|(order, results)| election(&order.out, results));
+                self.observe(&served, habits);
                 return self.accept(served).map(|()| (length, longest));
             }
             // A store that has answered some workloads is not just slow to start. One that has not may need the time.
@@ -203,119 +221,19 @@ impl Survey<'_> {
         }
         Ok(())
     }
-
-    fn variants(&mut self, length: Duration, limit: Duration, habits: &mut Habits) {
-        let space = &*self.space;
-        let mut waiting = VecDeque::new();
-        for size in BTreeSet::from_iter(space.sizes.iter().copied().filter(|size| *size != space.sizes[0])) {
-            let mut order = self.order(&format!("{size}-nodes"), 0, length, Variant::Size(size));
-            order.request.hosts.nodes = Some(Nodes::Count(size));
-            // Some protocols recover only with the help of other nodes.
-            if size == 1 && space.faults.contains(Fault::Kill(Target::One)) {
-                let faults = &mut order.request.faults;
-                faults.names = Some("kill-one".to_owned());
-                faults.rough = Some(Duration::from_secs(60));
-                faults.fault_time = Some(Duration::from_millis(10));
-            }
-            waiting.push_back(order);
-        }
-        for (at, workload) in
-            space.workloads.iter().enumerate().filter(|(_, workload)| workload.open.contains(&VALUE_BYTES))
-        {
-            let mut order =
-                self.order(&format!("{}-strings", workload.name), at, length, Variant::Strings(at));
-            set_load(&mut order.request, VALUE_BYTES, 12);
-            waiting.push_back(order);
-        }
-        if self.tries_virtual_time && self.end.saturating_duration_since(Instant::now()) >= VIRTUAL_TIME_MIN {
-            let mut order = self.order("virtual-time", 0, length, Variant::VirtualTime);
-            order.request.clock.virtual_time = true;
-            waiting.push_back(order);
-        }
-        let cut = Fault::Rude(Rudeness::Cut);
-        if space.faults.contains(cut) && !space.named_faults.contains_key(&cut.to_string()) {
-            let mut order = self.order(&cut.to_string(), 0, length * 2, Variant::CutRequests);
-            let faults = &mut order.request.faults;
-            faults.names = Some(cut.to_string());
-            faults.rough = Some(length / 4);
-            faults.fault_time = Some(length / 4);
-            waiting.push_back(order);
-        }
-        let mut pool = Pool::new(self.width, self.stop);
-        while let Some((order, trial)) = pool.next(|| Some(Order { limit, ..waiting.pop_front()? })) {
-            let has_missed = trial
-                .as_ref()
-                .is_ok_and(|trial| trial.results.faults.iter().all(|fault| fault.miss().is_some()));
-            let why = match trial {
-                Ok(trial) if trial.results.verdict == Conclusion::Valid => {
-                    habits.runs_on_virtual_time |= matches!(order.tag, Variant::VirtualTime);
-                    trial::remove(&order.out);
-                    continue;
-                }
-                Ok(trial)
-                    if matches!(order.tag, Variant::Size(2..))
-                        && trial.results.doubts.is_empty()
-                        && self.outcome.add_finding(&trial.results, &order.out) =>
-                {
-                    continue;
-                }
-                Ok(trial)
-                    if matches!(order.tag, Variant::CutRequests)
-                        && trial.results.verdict == Conclusion::Anomaly =>
-                {
-                    if !self.outcome.add_finding(&trial.results, &order.out) {
-                        trial::remove(&order.out);
-                    }
-                    continue;
-                }
-                Ok(trial) => {
-                    let verdict = trial.results.verdict;
-                    format!(
-                        "a calm run with that was {verdict}: {}; see {}",
-                        trial.results.sentence(),
-                        order.out.display()
-                    )
-                }
-                Err(failure) => failure.to_string(),
-            };
-            match order.tag {
-                Variant::VirtualTime => trial::remove(&order.out),
-                Variant::CutRequests => {
-                    // If the adapter does not use its node's port, no delay reaches it either.
-                    let is_futile = |fault| fault == cut || has_missed && matches!(fault, Fault::Rude(_));
-                    self.space.remove_faults(is_futile, &why);
-                }
-                Variant::Size(size) => {
-                    self.space.sizes.retain(|other| *other != size);
-                    self.space.leave_out(format!("--nodes {size}"), why);
-                }
-                Variant::Strings(at) => {
-                    self.space.workloads[at].open.retain(|name| *name != VALUE_BYTES);
-                    self.space.leave_out(format!("long strings in {}", self.space.workloads[at].name), why);
-                }
-            }
-        }
-    }
 }
 
 /// Whether the store speaks the workload of this run, rightly or not.
 fn is_served(results: &Results, is_guess: bool) -> bool {
     match results.verdict {
         Conclusion::Valid => true,
-        Conclusion::Anomaly => !results.workloads.is_empty() && (!is_guess || results.doubts.is_empty()),
+        Conclusion::Anomaly => {
+            !results.workloads.is_empty()
+                && (!is_guess || results.doubts.is_empty() || shows_wrong_answer(results))
+        }
         // A node has crashed under load. The rounds will make that a finding.
         Conclusion::Unknown => !is_guess && has_doubt(results, DoubtKind::NoStore) && results.total().ok > 0,
     }
-}
-
-pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
-    results.doubts.iter().any(|doubt| doubt.kind == kind)
-}
-
-fn election(run: &Path, results: &Results) -> Option<Election> {
-    let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).ok()?;
-    let nodes: Vec<String> = results.nodes.iter().map(|node| node.name.clone()).collect();
-    Election::of(&journal, &nodes)
 }
 
 /// Whether a node of a program has left anything in its data folder.

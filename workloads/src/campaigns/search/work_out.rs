@@ -86,6 +86,7 @@ impl Search {
                 first: finding.first.clone(),
                 level: finding.level.take(),
                 known: Vec::new(),
+                similar: std::mem::take(&mut finding.similar),
                 exactness: finding.exactness.take(),
                 exact: None,
                 ..*finding

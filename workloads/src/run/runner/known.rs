@@ -6,9 +6,13 @@ use crate::report::{Anomaly, Check, Fact, FaultResult, RunResults};
 use checker::History;
 use checker::history::{Operation, Outcome};
 use serde::Deserialize;
-use std::collections::BTreeSet;
+use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+
+/// The variables of a ready store that choose its server.
+const BUILD: [&str; 3] = ["VERSION", "SUITE", "PROGRAMS"];
 
 /// The parts of a `findings.toml` that tell a finding.
 #[derive(Default, Deserialize)]
@@ -62,17 +66,44 @@ struct Case<'a> {
     folder: &'a Path,
 }
 
-/// Names the findings, if they explain every anomaly of the run.
-pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut RunResults) {
-    for name in explain(store, folder, results).unwrap_or_default() {
-        results.state(Fact::Known { name: format!("{}/{name}", store.name) });
+impl Evidence {
+    /// Whether it has a mark of the bug itself. Any bug of the store may need the same settings, faults and requests.
+    fn is_specific(&self) -> bool {
+        !self.logged.is_empty() || self.in_logs.is_some() || self.refused.is_some() || self.vanished
     }
 }
 
-fn explain(store: &Entry, folder: &Path, results: &RunResults) -> Option<BTreeSet<String>> {
+/// Names the findings, if they fit every anomaly of the run. They are only similar unless all the evidence is specific, and the run has
+/// tested the build in which they were found.
+pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut RunResults) {
+    let findings = explain(store, folder, results).unwrap_or_default();
+    let is_known = findings.values().all(|is_specific| *is_specific) && has_default_build(store, results);
+    for name in findings.keys().map(|name| format!("{}/{name}", store.name)) {
+        results.state(if is_known { Fact::Known { name } } else { Fact::Similar { name } });
+    }
+}
+
+fn has_default_build(store: &Entry, results: &RunResults) -> bool {
+    let file: Value = toml::from_str(store.files[0].1).expect("a test reads all system files");
+    let mut of_build = settings(results)
+        .filter_map(|setting| setting.split_once('='))
+        .filter(|(name, _)| BUILD.contains(name));
+    of_build.all(|(name, value)| file["environment"][name].as_str().unwrap_or_default() == value)
+}
+
+/// Each as `NAME=VALUE`.
+fn settings(results: &RunResults) -> impl Iterator<Item = &String> {
+    results.facts.iter().flat_map(|fact| match fact {
+        Fact::Tested { part, values } if part == "settings" => &values[..],
+        _ => &[],
+    })
+}
+
+/// Returns the name of each finding, and whether its evidence is specific.
+fn explain(store: &Entry, folder: &Path, results: &RunResults) -> Option<BTreeMap<String, bool>> {
     let Catalogue { finding, rare } = toml::from_str(store.findings).expect("a test reads all findings");
     let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
-    let mut names = BTreeSet::new();
+    let mut names = BTreeMap::new();
     for (checks, history) in of_workloads.chain([(&results.checks, None)]) {
         let mut failed: Vec<&Check> = checks.iter().filter(|check| !check.anomalies.is_empty()).collect();
         if failed.is_empty() {
@@ -86,7 +117,11 @@ fn explain(store: &Entry, folder: &Path, results: &RunResults) -> Option<BTreeSe
         let operations = history.as_ref().map_or(&[][..], History::operations);
         for anomaly in failed.iter().flat_map(|check| &check.anomalies) {
             let case = Case { anomaly, operations, results, folder };
-            names.insert(finding.iter().chain(&rare).find(|known| case.shows(known))?.name.clone());
+            let fitting = finding.iter().chain(&rare).filter(|known| case.shows(known));
+            let (name, is_specific) = fitting
+                .map(|known| (&known.name, known.evidence.as_ref().is_some_and(Evidence::is_specific)))
+                .min_by_key(|(_, is_specific)| !is_specific)?;
+            names.insert(name.clone(), is_specific);
         }
     }
     Some(names)
@@ -119,9 +154,7 @@ impl Case<'_> {
     }
 
     fn has_setting(&self, setting: &str) -> bool {
-        self.results.facts.iter().any(|fact| {
-            matches!(fact, Fact::Tested { part, values } if part == "settings" && values.iter().any(|one| one == setting))
-        })
+        settings(self.results).any(|one| one == setting)
     }
 
     /// An anomaly without operations, such as a failed assertion, has no time.
@@ -166,10 +199,16 @@ mod tests {
     use crate::catalogue::STORES;
     use crate::report::Results;
     use crate::report::WorkloadResult;
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     /// A run whose witness begins in second 20. Each word is a request and its outcome. The fault lasts for a second.
-    fn explained(store: &str, kind: &str, witness: &str, (fault, start_s): (&str, f64), text: &str) -> bool {
+    fn recognised(
+        store: &str,
+        kind: &str,
+        witness: &str,
+        (fault, start_s): (&str, f64),
+        text: &str,
+    ) -> Option<Fact> {
         let folder = tempfile::tempdir().unwrap();
         let mut lines = vec![
             json!({"v": 1, "seed": 1, "scenario": "s", "system": "s", "nodes": 1, "clock": "monotonic_ns"}),
@@ -207,14 +246,49 @@ mod tests {
             ..Results::default()
         };
         let values = text.split(", ").map(str::to_owned).collect();
-        let results = RunResults { results, facts: vec![Fact::Tested { part: "settings".into(), values }] };
-        explain(Entry::named(store).unwrap(), folder.path(), &results).is_some()
+        let mut results =
+            RunResults { results, facts: vec![Fact::Tested { part: "settings".into(), values }] };
+        recognise(Entry::named(store).unwrap(), folder.path(), &mut results);
+        results.facts.get(1).cloned()
+    }
+
+    fn explained(store: &str, kind: &str, witness: &str, fault: (&str, f64), text: &str) -> bool {
+        recognised(store, kind, witness, fault, text).is_some()
+    }
+
+    /// A planted bug: the store loses a write, under the very settings and faults of a catalogued finding.
+    #[test]
+    fn lost_write_is_never_a_known_finding() {
+        for store in STORES {
+            let Catalogue { finding, rare } = toml::from_str(store.findings).unwrap();
+            for Known { name, shown_by, evidence } in finding.iter().chain(&rare) {
+                let Some(Evidence { settings, faults, request, .. }) = evidence else { continue };
+                let witness = format!("{}:1 read:null", request.as_deref().unwrap_or("write"));
+                let fault = (faults.first().map_or("kill", String::as_str), 19.5);
+                for kind in shown_by {
+                    let fact = recognised(store.name, kind, &witness, fault, &settings.join(", "));
+                    assert!(!matches!(fact, Some(Fact::Known { .. })), "{name} {kind}: {fact:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn finding_in_another_build_is_only_similar() {
+        let name = || "nats/rejected-write".to_owned();
+        let with = |settings| {
+            recognised("nats", "failed-op-observed", "cas:txn_conflict read:1", ("pause-one", 19.0), settings)
+        };
+        assert_eq!(with("SUITE=sid, VERSION="), Some(Fact::Known { name: name() }));
+        for settings in ["SUITE=trixie", "VERSION=3", "PROGRAMS=<hidden>"] {
+            assert_eq!(with(settings), Some(Fact::Similar { name: name() }));
+        }
     }
 
     #[test]
     fn all_evidence_is_well_formed() {
         for store in STORES {
-            assert_eq!(explain(store, Path::new("."), &RunResults::default()), Some(BTreeSet::new()));
+            assert_eq!(explain(store, Path::new("."), &RunResults::default()), Some(BTreeMap::new()));
         }
     }
 

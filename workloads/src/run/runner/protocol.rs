@@ -151,6 +151,9 @@ impl Store for ProtocolStore {
         results.notes.extend(first_crash(history, self.subject.channel().log));
         if self.subject.channel().has_adapters {
             super::refused_write::advise(workload, &mut results.notes);
+            if spec.is_round && super::early_timeout::is_seen(history) {
+                results.left_out.extend([super::early_timeout::LATE_EFFECTS.to_owned()]);
+            }
         }
         if self.subject.system_file().is_some_and(|(file, _)| !file.asks_servers())
             && let Some(note) = super::bypass::note(history)

@@ -14,6 +14,8 @@ pub(crate) const SCENARIO: &str = "scenario.toml";
 const TRAIL: &str = "steps.txt";
 /// A line for each kind of call that `watch` steps have seen.
 pub(crate) const DISK_CALLS: &str = "disk-calls.txt";
+/// The keys of [`Played::situations`] and [`Played::reached_situations`] in the counts of the check.
+pub(crate) const SITUATIONS: [&str; 2] = ["situations", "reached situations"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Steps {
@@ -60,12 +62,18 @@ pub(super) fn judge(played: &Played, faults: &[FaultResult], out: &Path, results
         Played { doubts, .. } if !doubts.is_empty() => Conclusion::Unknown,
         Played { .. } => Conclusion::Valid,
     };
+    let mut counts = BTreeMap::from([("steps".to_owned(), played.steps)]);
+    if played.situations > 0 {
+        counts.extend(
+            SITUATIONS.map(str::to_owned).into_iter().zip([played.situations, played.reached_situations]),
+        );
+    }
     Check {
         name: CHECK.into(),
         verdict,
         reasons: played.doubts.clone(),
         anomalies: played.violations.iter().map(anomaly).collect(),
-        counts: [("steps".to_owned(), played.steps)].into(),
+        counts,
         ..Check::default()
     }
 }

@@ -51,16 +51,16 @@ pub(crate) struct Space {
     pub(crate) guesses_durability: bool,
     /// Numbers of nodes, the store's own first; empty if it has no other.
     pub(crate) sizes: Vec<usize>,
-    /// The number of nodes of a round that draws none.
-    pub(crate) members: usize,
+    /// The names of the nodes that serve clients, in a round that draws no number of nodes.
+    pub(crate) members: Vec<String>,
     pub(crate) overlap_max: usize,
     /// Whether steps can wait for a server that leads, and for its calls to the disk.
     pub(crate) tells_leader: bool,
     pub(crate) shows_calls: bool,
     /// Whether the store is meant to serve while a minority of its nodes is down.
     pub(crate) has_failover: bool,
-    /// Whether the workloads get a verdict from the requests of steps alone.
-    pub(crate) takes_steps_alone: bool,
+    /// Whether steps can act on single messages between the nodes.
+    pub(crate) shows_messages: bool,
     /// Mean times between faults.
     pub(crate) gaps: Vec<Duration>,
     /// The parts of a search that the store does not get, by the reason.
@@ -93,7 +93,7 @@ pub(crate) struct Draw<'a> {
     pub(crate) ease: u32,
     /// Maximum time of the load, before it is eased.
     pub(crate) longest: Duration,
-    /// Named faults that take the place of the drawn ones.
+    /// Named faults or families that take the place of the drawn ones.
     pub(crate) due: &'a [&'a str],
 }
 
@@ -157,6 +157,25 @@ impl Space {
     /// Workloads that run side by side count one by one.
     pub(crate) fn workload_names(&self) -> impl Iterator<Item = String> {
         self.workloads.iter().flat_map(|workload| workload.name.split([',', '+'])).map(str::to_owned)
+    }
+
+    /// The names of the nodes that serve clients in this round.
+    pub(crate) fn members_of(&self, round: &Request) -> Vec<String> {
+        match round.given_nodes() {
+            Some(nodes) if !self.sizes.is_empty() => (1..=nodes).map(|number| format!("n{number}")).collect(),
+            Some(_) | None => self.members.clone(),
+        }
+    }
+
+    /// Removes the faults that aim at a leader or a follower, also from the parts that are left out. Named ones stay.
+    pub(crate) fn forget_leader(&mut self) {
+        let is_aimed = |fault: Fault| fault.needs().contains(&Need::Leader);
+        let is_named = |fault: Fault| self.named_faults.contains_key(&fault.to_string());
+        self.faults = self.faults.iter().filter(|fault| !is_aimed(*fault) || is_named(*fault)).collect();
+        self.left_out.retain(|_, parts| {
+            parts.retain(|part| !Fault::all().any(|fault| is_aimed(fault) && fault.to_string() == *part));
+            !parts.is_empty()
+        });
     }
 
     /// Treats `kill` as named if no fault is. Without a restart, a store that forgets everything would be `valid`.
@@ -241,7 +260,9 @@ impl Space {
     fn draw_named(&self, name: &str, workload: &Workload, rng: &mut ChaCha8Rng) -> Option<Fault> {
         let largest = self.sizes.iter().copied().max();
         let fits = |fault: &Fault| self.faults.contains(*fault) && workload.allows(*fault, largest);
-        let faults: Vec<Fault> = self.named_faults.get(name)?.iter().filter(fits).collect();
+        let of_family = || self.faults.iter().filter(|fault| fault.family().to_string() == name).collect();
+        let faults: Vec<Fault> =
+            self.named_faults.get(name).cloned().unwrap_or_else(of_family).iter().filter(fits).collect();
         faults.choose(rng).copied()
     }
 

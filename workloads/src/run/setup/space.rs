@@ -41,11 +41,11 @@ pub(crate) fn space(
     }
     let Properties { is_routed, runs_side_by_side, file, .. } = tested.properties();
     let mut space = Space {
-        members: tested.members(),
+        members: tested.node_names().into_iter().take(tested.members()).collect(),
         tells_leader: !is_routed && tested.lack(Need::Leader).is_none(),
         shows_calls: runs_side_by_side && tested.lack(Need::Hosts(Ability::Syscalls)).is_none(),
         has_failover: file.is_none_or(SystemFile::has_failover),
-        takes_steps_alone: is_routed,
+        shows_messages: is_routed,
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
         overlap_max: OVERLAP_MAX,
         named_faults: request.named_faults(tested),

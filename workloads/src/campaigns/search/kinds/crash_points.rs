@@ -2,14 +2,14 @@
 
 use super::dice::Dice;
 use crate::campaigns::events;
+use crate::campaigns::search::point::Point;
 use crate::campaigns::turns::Turn;
 use crate::cluster::events::DiskCall;
 use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss};
-use crate::cluster::testbed::gate;
 use crate::report::{Results, figures};
 use crate::request::Request;
 use crate::run::runner::DISK_CALLS;
-use harness::scenario::{self, Await, Break, Step};
+use harness::scenario::{self, Break, Step};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -19,28 +19,6 @@ const TURNS: usize = 6;
 const KINDS_MAX: usize = 200;
 const WITHIN: Duration = Duration::from_secs(3);
 const WATCH_MS: u64 = 2000;
-
-/// A moment between two steps of a node.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Point {
-    /// A call and the pattern of its file, such as `sync` and `wal.*`.
-    Disk { call: DiskCall, file: String },
-    /// The type of a message. The sends of a server have none.
-    Send(Option<String>),
-}
-
-impl Point {
-    fn event(&self, dice: &mut Dice<'_>) -> Await {
-        let is_after = dice.choose(&[false, true]);
-        let send = if is_after { gate::Point::AfterSend } else { gate::Point::BeforeSend };
-        let event = match self {
-            Point::Disk { call, file } => Await::disk(is_after, *call, file),
-            Point::Send(Some(name)) => Await::message(send, Some(name)).nth(1..=2),
-            Point::Send(None) => Await::message(send, None).nth(1..=12),
-        };
-        event.within(WITHIN)
-    }
-}
 
 /// The points that rounds have shown.
 #[derive(Default)]
@@ -54,6 +32,10 @@ struct Known {
 }
 
 impl CrashPoints {
+    pub(super) fn points(&self) -> impl Iterator<Item = &Point> {
+        self.0.keys()
+    }
+
     pub(super) fn learn_calls(&mut self, round: &Request, folder: &Path) {
         let text = fs::read_to_string(folder.join(DISK_CALLS)).unwrap_or_default();
         for (call, file) in text.lines().filter_map(|line| line.split_once(' ')) {
@@ -65,7 +47,7 @@ impl CrashPoints {
     }
 
     pub(super) fn learn_sends(&mut self, round: &Request, results: &Results) {
-        // A succession has no load, and a long round has its own deadline and clock.
+        // Situations have no load, and a long round has its own deadline and clock.
         if round.load.scenario.is_some() || round.faults.fault_time.is_some() {
             return;
         }
@@ -134,7 +116,7 @@ pub(super) fn turns(dice: &mut Dice<'_>, point: &Point) -> Vec<Turn> {
     let mut turns = vec![Turn::of(Step::sleep_ms(300))];
     for _ in 0..TURNS {
         let mut turn = Turn::default();
-        let event = point.event(dice);
+        let event = point.event(dice.chance(0.5)).within(WITHIN);
         if dice.chance(0.3) {
             // The call then falls into a recovery or a catch-up.
             turn.step(crash("any").named("victim"));
@@ -151,7 +133,7 @@ pub(super) fn turns(dice: &mut Dice<'_>, point: &Point) -> Vec<Turn> {
             turn.step(hit("victim").for_ms(10..=200));
         }
         turn.step(Step::recovery());
-        if dice.may_overlap && dice.nodes == 3 && dice.allows("partition-one") && dice.chance(0.3) {
+        if dice.space.overlap_max > 1 && dice.nodes == 3 && dice.allows("partition-one") && dice.chance(0.3) {
             rely_on_victim(&mut turn, crash);
         }
         turns.push(turn);

@@ -1,20 +1,19 @@
 //! The random choices of a round, and the limits of the store's promise.
 
-use crate::cluster::faults::FaultSet;
+use crate::run::setup::rounds::Space;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
 pub(super) struct Dice<'a> {
     pub(super) rng: ChaCha8Rng,
-    pub(super) faults: &'a FaultSet,
-    pub(super) may_overlap: bool,
+    pub(super) space: &'a Space,
     pub(super) nodes: usize,
 }
 
 impl Dice<'_> {
     pub(super) fn allows(&self, fault: &str) -> bool {
-        self.faults.contains(fault.parse().expect("it is in the catalogue"))
+        self.space.faults.contains(fault.parse().expect("it is in the catalogue"))
     }
 
     pub(super) fn chance(&mut self, probability: f64) -> bool {

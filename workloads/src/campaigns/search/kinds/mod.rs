@@ -2,35 +2,38 @@
 
 mod crash_points;
 mod dice;
-mod election;
-mod old_messages;
 mod rude;
-mod succession;
 
+use super::election::Election;
+use super::point::Point;
+use super::situations::{Situations, Stage};
+use crate::campaigns::turns::Turn;
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::generator::Rate;
-use crate::report::Results;
+use crate::report::{Results, figures};
 use crate::request::{Nodes, Request};
 use crate::run::setup::rounds::{Choice, Space, set_load};
 use crash_points::CrashPoints;
 use dice::Dice;
-pub(super) use election::Election;
+use harness::scenario::Step;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
-use succession::{Succession, Theme};
 
 const STREAM: u64 = 0x6b69_6e64;
 /// Steps take as long as the store needs, so they are drawn only if this much time is left.
 const STEPS_TIME: Duration = Duration::from_secs(20);
 /// Number of mixed rounds that come early, since most bugs need no special order of events.
-const MIXED_FIRST: u64 = 6;
+const MIXED_FIRST: u64 = 3;
 /// One round of crash points in so many looks for further calls, under other settings.
 const TOUR_EVERY: u64 = 3;
-const RATE_OF_SUCCESSION: u64 = 5;
+/// The workloads of servers need a light load beside the steps for their verdict.
+const RATE_OF_SITUATIONS: u64 = 5;
+/// A textbook for more types of messages would take the whole search.
+const TYPES_MAX: usize = 16;
 const RATE_OF_CRASH_POINTS: u64 = 50;
 const RATE_OF_RUDE: u64 = 40;
 /// The moment at which a power loss is most likely to lose a write.
@@ -44,8 +47,8 @@ const RATE_OF_LONG: u64 = 10;
 pub(super) enum Kind {
     /// A few families of faults at random times.
     Mixed,
-    /// Each leader is deposed after a few messages.
-    Succession,
+    /// Many short situations, one after the other.
+    Situations,
     /// Crashes and cuts at one kind of send, or of call to the disk.
     CrashPoints,
     /// One fault, very short and very often.
@@ -60,7 +63,7 @@ impl Kind {
     pub(super) fn name(self) -> &'static str {
         match self {
             Kind::Mixed => "mixed",
-            Kind::Succession => "succession",
+            Kind::Situations => "situation",
             Kind::CrashPoints => "crash-point",
             Kind::Rapid => "rapid",
             Kind::Long => "long",
@@ -69,51 +72,142 @@ impl Kind {
     }
 }
 
-/// The observations of the calm runs that decide which kinds a store can get.
+/// The observations of the calm runs about the messages between the nodes of a program.
 #[derive(Debug, Default)]
 pub(super) struct Habits {
     pub(super) election: Option<Election>,
-    pub(super) runs_on_virtual_time: bool,
+    pub(super) message_types: BTreeSet<String>,
+}
+
+impl Habits {
+    pub(super) fn add_types(&mut self, results: &Results) {
+        for (name, _) in figures::message_types(results) {
+            if self.message_types.len() < TYPES_MAX {
+                self.message_types.insert(name);
+            }
+        }
+    }
 }
 
 /// Chooses the kind of each round, and remembers what the rounds have tried.
 pub(super) struct Planner<'a> {
     user: &'a Request,
-    space: &'a Space,
     habits: Habits,
+    runs_on_virtual_time: bool,
+    has_virtual_situations: bool,
+    /// `None` if the store gets none.
+    situations: Option<Situations>,
     crash_points: CrashPoints,
     rounds: BTreeMap<Kind, u64>,
     /// Rounds that had only this fault.
     alone: BTreeMap<Fault, u64>,
 }
 
+fn has_own_pace(user: &Request) -> bool {
+    let faults = &user.faults;
+    faults.rough.is_some() || faults.fault_time.is_some() || faults.fault_at.is_some() || user.has_steps()
+}
+
+fn dice<'a>(space: &'a Space, round: &Request) -> Dice<'a> {
+    let mut rng = ChaCha8Rng::seed_from_u64(round.seed.unwrap_or_default());
+    rng.set_stream(STREAM);
+    Dice { rng, space, nodes: space.members_of(round).len() }
+}
+
 impl<'a> Planner<'a> {
-    pub(super) fn new(user: &'a Request, space: &'a Space, habits: Habits) -> Planner<'a> {
+    pub(super) fn new(user: &'a Request, habits: Habits) -> Planner<'a> {
         let (crash_points, rounds, alone) = Default::default();
-        Planner { user, space, habits, crash_points, rounds, alone }
+        Planner {
+            user,
+            habits,
+            runs_on_virtual_time: user.clock.virtual_time,
+            has_virtual_situations: user.clock.virtual_time,
+            situations: (!has_own_pace(user)).then(Situations::default),
+            crash_points,
+            rounds,
+            alone,
+        }
+    }
+
+    pub(super) fn allow_virtual_time(&mut self, also_for_situations: bool) {
+        self.runs_on_virtual_time = true;
+        self.has_virtual_situations = also_for_situations;
+    }
+
+    pub(super) fn has_virtual_situations(&self) -> bool {
+        self.has_virtual_situations
     }
 
     pub(super) fn learn(&mut self, round: &Request, results: &Results, folder: &Path) {
+        self.habits.add_types(results);
         self.crash_points.learn_calls(round, folder);
         self.crash_points.learn_sends(round, results);
     }
 
-    /// Turns a mixed round into one of a drawn kind, which must end within `left`.
-    pub(super) fn specialise(&mut self, round: &mut Request, left: Duration) -> Kind {
-        let mut rng = ChaCha8Rng::seed_from_u64(round.seed.unwrap_or_default());
-        rng.set_stream(STREAM);
-        let nodes = round.given_nodes().unwrap_or(self.space.members);
-        let mut dice =
-            Dice { rng, faults: &self.space.faults, may_overlap: self.space.overlap_max > 1, nodes };
-        let kinds = [Kind::Mixed, Kind::Succession, Kind::CrashPoints, Kind::Rapid, Kind::Long, Kind::Rude];
+    /// The number of nodes whose textbook has made the least progress, if one has situations left.
+    fn open_textbook(&self, space: &Space) -> Option<usize> {
+        let situations = self.situations.as_ref()?;
+        let sizes = [space.members.len()].into_iter().chain(space.sizes.contains(&5).then_some(5));
+        sizes.filter_map(|nodes| Some((situations.progress(nodes)?, nodes))).min().map(|(_, nodes)| nodes)
+    }
+
+    pub(super) fn is_textbook_open(&self, space: &Space) -> bool {
+        !space.faults.is_empty() && self.open_textbook(space).is_some()
+    }
+
+    /// Turns a mixed round into one of at most so many situations, and returns their number; `None` if the store gets none.
+    pub(super) fn set_situations(
+        &mut self,
+        space: &Space,
+        round: &mut Request,
+        most: usize,
+    ) -> Option<usize> {
+        if !space.sizes.is_empty() {
+            let drawn = round.given_nodes().filter(|nodes| *nodes == 5).unwrap_or(space.members.len());
+            round.hosts.nodes = Some(Nodes::Count(self.open_textbook(space).unwrap_or(drawn)));
+        }
+        let dice = &mut dice(space, round);
+        one_workload(round, dice);
+        let mut points: BTreeSet<Point> =
+            self.habits.message_types.iter().map(|name| Point::Send(Some(name.clone()))).collect();
+        if space.shows_calls {
+            points.extend(self.crash_points.points().filter(|point| point.is_of_disk()).cloned());
+            points.extend((!space.shows_messages).then_some(Point::Send(None)));
+        }
+        let stage = Stage {
+            space,
+            election: self.habits.election.as_ref(),
+            points: points.into_iter().collect(),
+            members: space.members_of(round),
+            workload: round.workload().to_owned(),
+        };
+        let situations = self.situations.as_mut()?.next_round(&stage, most, &mut dice.rng);
+        if situations.is_empty() {
+            self.situations = None;
+            return None;
+        }
+        round.clock.virtual_time |= self.has_virtual_situations;
+        // The steps decide the order of the messages.
+        round.network.latency.clone_from(&self.user.network.latency);
+        round.load.rate =
+            self.user.load.rate.or(Rate::new(if space.shows_messages { 0 } else { RATE_OF_SITUATIONS }));
+        round.set_turns(
+            &[&[Turn::of(Step::recovery())], &situations[..], &[Turn::of(Step::abort("all"))]].concat(),
+        );
+        Some(situations.len())
+    }
+
+    /// Turns a mixed round into one of a drawn kind with a load, which must end within `left`.
+    pub(super) fn specialise(&mut self, space: &Space, round: &mut Request, left: Duration) -> Kind {
+        let mut dice = dice(space, round);
+        let kinds = [Kind::Mixed, Kind::CrashPoints, Kind::Rapid, Kind::Long, Kind::Rude];
         let possible: Vec<Kind> =
             kinds.into_iter().filter(|kind| self.is_possible(*kind, &dice, left)).collect();
         let kind = *possible
-            .choose_weighted(&mut dice.rng, |kind| self.weight(*kind))
+            .choose_weighted(&mut dice.rng, |kind| self.weight(*kind, space))
             .expect("a round can be mixed");
         match kind {
-            Kind::Mixed => {}
-            Kind::Succession => self.succession(round, &mut dice),
+            Kind::Mixed | Kind::Situations => {}
             Kind::CrashPoints => self.crash_points(round, &mut dice),
             Kind::Rapid => self.rapid(round, &mut dice),
             Kind::Long => self.long(round, &mut dice, left),
@@ -123,71 +217,35 @@ impl<'a> Planner<'a> {
         kind
     }
 
-    /// Mixed rounds get about a third of the CPU time. A succession on messages takes less than half as much as one of them. A kind that
-    /// has had no round comes soon.
-    fn weight(&self, kind: Kind) -> u32 {
+    /// A kind that has had no round comes soon.
+    fn weight(&self, kind: Kind, space: &Space) -> u32 {
+        let knows_leader = self.habits.election.is_some() || space.tells_leader;
         match kind {
+            Kind::Situations => 0,
             Kind::Mixed if self.rounds.get(&kind).is_none_or(|rounds| *rounds < MIXED_FIRST) => 50,
-            Kind::Succession if self.habits.election.is_some() => 28,
-            _ if !self.rounds.contains_key(&kind) => 12,
-            Kind::Mixed | Kind::Succession => 10,
+            Kind::CrashPoints if !self.rounds.contains_key(&kind) => 50,
+            Kind::Rude if !space.faults.families().contains(&Family::Client) => 1,
             // Little happens during a fault unless another node takes over, so the number of faults counts.
-            Kind::Rapid if !self.space.has_failover || !self.knows_leader() => 16,
-            Kind::CrashPoints | Kind::Rapid => 6,
-            Kind::Rude if self.space.faults.families().contains(&Family::Client) => 4,
-            Kind::Rude => 1,
+            Kind::Rapid if !space.has_failover || !knows_leader => 16,
+            _ if !self.rounds.contains_key(&kind) => 8,
+            Kind::Mixed => 12,
+            Kind::CrashPoints => 10,
+            Kind::Rapid | Kind::Rude => 4,
             Kind::Long => 1,
         }
     }
 
-    fn knows_leader(&self) -> bool {
-        self.habits.election.is_some() || self.space.tells_leader
-    }
-
     fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
-        let faults = &self.user.faults;
-        let has_own_pace = faults.rough.is_some()
-            || faults.fault_time.is_some()
-            || faults.fault_at.is_some()
-            || self.user.has_steps();
-        let has_leader = self.habits.election.is_some() || self.space.tells_leader && dice.may_overlap;
-        let time_of_succession = if self.has_virtual_succession() { STEPS_TIME / 4 } else { STEPS_TIME };
         match kind {
-            Kind::Mixed => true,
-            _ if has_own_pace => false,
-            Kind::Succession => {
-                left >= time_of_succession && has_leader && dice.nodes >= 3 && dice.allows("partition-one")
-            }
+            Kind::Mixed | Kind::Situations => true,
+            _ if has_own_pace(self.user) => false,
             Kind::CrashPoints => {
-                left >= STEPS_TIME && self.space.shows_calls && crash_points::are_possible(dice)
+                left >= STEPS_TIME && dice.space.shows_calls && crash_points::are_possible(dice)
             }
             Kind::Rude => left >= STEPS_TIME && rude::faults(dice).next().is_some(),
-            Kind::Rapid => self.simple_faults(dice).next().is_some(),
-            Kind::Long => self.simple_faults(dice).next().is_some() && !self.long_times(left).is_empty(),
+            Kind::Rapid => Self::simple_faults(dice).next().is_some(),
+            Kind::Long => Self::simple_faults(dice).next().is_some() && !self.long_times(left).is_empty(),
         }
-    }
-
-    /// Hardly any virtual time passes while a node restarts, so more moves on messages succeed.
-    fn has_virtual_succession(&self) -> bool {
-        self.habits.runs_on_virtual_time && self.habits.election.is_some()
-    }
-
-    fn succession(&self, round: &mut Request, dice: &mut Dice<'_>) {
-        // Without requests, a heartbeat is the only message of a leader, and the round is cheap.
-        let has_load = dice.chance(0.25) || !self.space.takes_steps_alone;
-        round.load.rate = self.user.load.rate.or(Rate::new(if has_load { RATE_OF_SUCCESSION } else { 0 }));
-        round.clock.virtual_time |= self.has_virtual_succession();
-        one_workload(round, dice);
-        let election = self.habits.election.as_ref();
-        let theme = Theme::of_round(self.rounds.get(&Kind::Succession).copied().unwrap_or(0));
-        if let Some(nodes) =
-            theme.nodes().filter(|nodes| election.is_some() && self.space.sizes.contains(nodes))
-        {
-            round.hosts.nodes = Some(Nodes::Count(nodes));
-            dice.nodes = nodes;
-        }
-        let turns = Succession { dice, election }.turns(theme);
-        round.set_turns(&turns);
     }
 
     fn crash_points(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
@@ -195,7 +253,7 @@ impl<'a> Planner<'a> {
         let point = if is_tour { None } else { self.crash_points.next() };
         if let Some((_, earlier)) = &point {
             *round = earlier.with(|again| again.seed = round.seed);
-            dice.nodes = round.given_nodes().unwrap_or(self.space.members);
+            dice.nodes = dice.space.members_of(round).len();
         }
         round.load.rate = round.load.rate.or(Rate::new(RATE_OF_CRASH_POINTS));
         one_workload(round, dice);
@@ -206,7 +264,7 @@ impl<'a> Planner<'a> {
     }
 
     fn rude(&self, round: &mut Request, dice: &mut Dice<'_>) {
-        let open = self.space.workloads.iter().filter(|workload| workload.name == round.workload());
+        let open = dice.space.workloads.iter().filter(|workload| workload.name == round.workload());
         let open: Vec<&str> = open.flat_map(|workload| workload.open.clone()).collect();
         for (name, value) in rude::LOAD {
             if open.contains(&name) && dice.chance(0.5) {
@@ -222,9 +280,9 @@ impl<'a> Planner<'a> {
     }
 
     /// The faults that need no special moment, and take no time to begin or to end.
-    fn simple_faults(&self, dice: &Dice<'_>) -> impl Iterator<Item = Fault> {
+    fn simple_faults(dice: &Dice<'_>) -> impl Iterator<Item = Fault> {
         let nodes = dice.nodes;
-        let all = &self.space.faults;
+        let all = &dice.space.faults;
         // A minority of a small cluster is one node.
         let is_repeat = move |fault: &Fault| {
             let alike = fault.to_string().strip_suffix("-minority").map(|family| format!("{family}-one"));
@@ -259,8 +317,8 @@ impl<'a> Planner<'a> {
     fn rapid(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
         let [gap, time] =
             [dice.choose(&[300, 600]), dice.choose(&[50, 200, 200, 400])].map(Duration::from_millis);
-        let power_loss = self.space.faults.iter().filter(|fault| fault.to_string() == RAPID_POWER_LOSS);
-        let faults: FaultSet = self.simple_faults(dice).chain(power_loss).collect();
+        let power_loss = dice.space.faults.iter().filter(|fault| fault.to_string() == RAPID_POWER_LOSS);
+        let faults: FaultSet = Self::simple_faults(dice).chain(power_loss).collect();
         self.one_fault(round, dice, &faults, [gap, time]);
         // The answers that a fault has delayed must still count.
         Choice::Deadline(Duration::from_secs(3)).apply(self.user, round);
@@ -268,16 +326,16 @@ impl<'a> Planner<'a> {
 
     /// The durations of faults for which there is time. Waiting is nearly free on virtual time.
     fn long_times(&self, left: Duration) -> Vec<Duration> {
-        let speed = if self.habits.runs_on_virtual_time { 5 } else { 1 };
+        let speed = if self.runs_on_virtual_time { 5 } else { 1 };
         let times = LONG_FAULT_TIMES_S.map(Duration::from_secs).into_iter();
         times.filter(|time| *time * (LONG_FAULTS + 2) <= left.saturating_mul(speed)).collect()
     }
 
     fn long(&mut self, round: &mut Request, dice: &mut Dice<'_>, left: Duration) {
         let time = dice.choose(&self.long_times(left));
-        let faults: FaultSet = self.simple_faults(dice).collect();
+        let faults: FaultSet = Self::simple_faults(dice).collect();
         self.one_fault(round, dice, &faults, [time / 4, time]);
-        round.clock.virtual_time |= self.habits.runs_on_virtual_time;
+        round.clock.virtual_time |= self.runs_on_virtual_time;
         round.load.time_limit = Some(time * LONG_FAULTS + time / 2);
         round.load.rate = self.user.load.rate.or(Rate::new(RATE_OF_LONG));
         Choice::Deadline(dice.choose(&[Duration::from_secs(3), time])).apply(self.user, round);
@@ -297,7 +355,6 @@ mod tests {
     use crate::run::setup::rounds::{Draw, Workload};
     use crate::run::setup::scenario_file::ScenarioFile;
     use harness::scenario::{Check, Vocabulary};
-    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     fn election() -> Election {
@@ -313,16 +370,26 @@ mod tests {
             sizes: vec![3, 5],
             overlap_max: 3,
             gaps: vec![Duration::from_secs(1)],
+            members: ["n1", "n2", "n3"].map(String::from).into(),
             shows_calls: true,
+            shows_messages: true,
             ..Space::default()
         };
         let election = Some(election());
-        let mut planner = Planner::new(user, &space, Habits { election, runs_on_virtual_time: true });
+        let mut planner = Planner::new(
+            user,
+            Habits { election, message_types: ["a\"", "b", "c", "d"].map(String::from).into() },
+        );
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("disk-calls.txt"), "sync wal.*\nsync (the data folder)\n").unwrap();
         let draw = |seed| {
             let mut round = space.draw(user, Draw::of(seed));
-            let kind = planner.specialise(&mut round, Duration::MAX);
+            let has_situations = seed % 4 == 0 && planner.set_situations(&space, &mut round, 5).is_some();
+            let kind = if has_situations {
+                Kind::Situations
+            } else {
+                planner.specialise(&space, &mut round, Duration::MAX)
+            };
             if let Some(text) = &round.load.scenario_text {
                 let members = round.nodes();
                 let nodes = (1..=members).map(|number| format!("n{number}")).collect();
@@ -343,22 +410,15 @@ mod tests {
     #[test]
     fn drawn_steps_are_read_back_as_they_were_printed() {
         let faults = FaultSet::parse("kill-*,partition-*,message,disk-*,client-*", &[], |_| None).unwrap();
-        let election = election();
+        let space = Space { faults, overlap_max: 3, ..Space::default() };
         let points = [
-            crash_points::Point::Send(None),
-            crash_points::Point::Send(Some("\\".to_owned())),
-            crash_points::Point::Disk { call: DiskCall::ALL[1], file: "wal.*".to_owned() },
+            Point::Send(None),
+            Point::Send(Some("\\".to_owned())),
+            Point::Disk { call: DiskCall::ALL[1], file: "wal.*".to_owned() },
         ];
         for seed in 0..48 {
-            let dice = &mut Dice {
-                rng: ChaCha8Rng::seed_from_u64(seed),
-                faults: &faults,
-                may_overlap: true,
-                nodes: 5,
-            };
-            let election = (seed % 5 > 0).then_some(&election);
-            let mut turns = Succession { dice, election }.turns(Theme::of_round(seed));
-            turns.extend(crash_points::turns(dice, &points[seed as usize % points.len()]));
+            let dice = &mut Dice { rng: ChaCha8Rng::seed_from_u64(seed), space: &space, nodes: 5 };
+            let mut turns = crash_points::turns(dice, &points[seed as usize % points.len()]);
             turns.extend(crash_points::tour(dice));
             turns.extend(rude::turns(dice));
             assert_eq!(
@@ -374,7 +434,7 @@ mod tests {
         let user = Request::default();
         assert_eq!(kinds("kill-*,partition-*,message,disk-power-loss,client-*", &user).len(), 6);
         assert!(!kinds("partition-one", &user).contains(&Kind::CrashPoints));
-        assert!(!kinds("kill-one,message", &user).contains(&Kind::Succession));
+        assert!(!kinds("cpu-one", &user).contains(&Kind::Situations));
         let paced = user.with(|user| user.faults.rough = Some(Duration::from_secs(5)));
         assert_eq!(kinds("kill-*,partition-*", &paced), [Kind::Mixed].into());
     }

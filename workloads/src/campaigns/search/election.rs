@@ -9,7 +9,7 @@ const RARITY: usize = 4;
 
 /// The types of the messages of a change of leader.
 #[derive(Clone, Debug, PartialEq)]
-pub(in crate::campaigns::search) struct Election {
+pub(super) struct Election {
     /// A node asks the others to follow it.
     pub(super) campaign: String,
     /// Their answer.
@@ -22,12 +22,25 @@ pub(in crate::campaigns::search) struct Election {
     pub(super) took: Duration,
 }
 
+/// The messages between the nodes, each with its type.
+fn between<'a>(journal: &'a [Journaled], nodes: &[String]) -> Vec<(&'a str, &'a Journaled)> {
+    let all = journal.iter().filter(|entry| nodes.contains(&entry.from) && nodes.contains(&entry.to));
+    all.filter_map(|entry| Some((entry.message["body"]["type"].as_str()?, entry))).collect()
+}
+
+/// Whether one node is an end of nearly all recent messages, as a leader or a fixed primary is. Otherwise it has two thirds or fewer.
+pub(super) fn has_centre(journal: &[Journaled], nodes: &[String]) -> bool {
+    let typed = between(journal, nodes);
+    let late = &typed[typed.len() / 2..];
+    let of_node =
+        |node: &String| late.iter().filter(|(_, entry)| entry.from == *node || entry.to == *node).count();
+    nodes.iter().any(|node| of_node(node) * 10 > late.len() * 8)
+}
+
 impl Election {
     /// `None` if the messages show no single leader, or no election before it.
-    pub(in crate::campaigns::search) fn of(journal: &[Journaled], nodes: &[String]) -> Option<Election> {
-        let all = journal.iter().filter(|entry| nodes.contains(&entry.from) && nodes.contains(&entry.to));
-        let typed: Vec<(&str, &Journaled)> =
-            all.filter_map(|entry| Some((entry.message["body"]["type"].as_str()?, entry))).collect();
+    pub(super) fn of(journal: &[Journaled], nodes: &[String]) -> Option<Election> {
+        let typed = between(journal, nodes);
         let count = |name: &str| typed.iter().filter(|(other, _)| *other == name).count();
 
         // The first half may have had other leaders.

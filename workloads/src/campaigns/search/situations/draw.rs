@@ -1,0 +1,139 @@
+//! Draws situations, and prefers the combinations of parts that none has had.
+
+use super::act::{Act, Company, Late, Mishap, Part, Side, Situation, Stop, Takeover, Victim, Work};
+use super::stage::Stage;
+use super::textbook::Chapter;
+use rand::RngExt;
+use rand::seq::{IndexedMutRandom, IndexedRandom};
+use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeSet;
+
+const CANDIDATES: usize = 3;
+/// The share of the situations that are no variation of the textbook.
+const FREE_SHARE: f64 = 0.25;
+/// Numbers of changed parts in a variation. With none, only the state of the store and the ranges of the steps differ.
+const CHANGES: [usize; 6] = [0, 0, 1, 1, 2, 3];
+
+/// The pairs of parts that have met in one act, or in two consecutive ones.
+#[derive(Default)]
+pub(super) struct Visited(BTreeSet<[Part; 2]>);
+
+fn pairs(situation: &[Act]) -> BTreeSet<[Part; 2]> {
+    let mut pairs = BTreeSet::new();
+    for (at, act) in situation.iter().enumerate() {
+        for later in situation[at..].iter().take(2).flat_map(Act::parts) {
+            pairs.extend(act.parts().map(|part| [part, later.clone()]));
+        }
+    }
+    pairs
+}
+
+impl Visited {
+    pub(super) fn add(&mut self, situation: &[Act]) {
+        self.0.extend(pairs(situation));
+    }
+
+    /// Returns some candidates, the one with the most new pairs last.
+    pub(super) fn candidates(
+        &self,
+        stage: &Stage<'_>,
+        chapters: &[Chapter],
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<Situation> {
+        let base = if rng.random_bool(FREE_SHARE) {
+            None
+        } else {
+            chapters.choose(rng).and_then(|all| all.choose(rng))
+        };
+        let changes = choose(&CHANGES, rng);
+        let draw = |_| match base {
+            Some(base) => vary(stage, base.clone(), changes, rng),
+            None => chain(stage, rng),
+        };
+        let mut candidates: Vec<Situation> = (0..CANDIDATES).map(draw).collect();
+        candidates.sort_by_cached_key(|situation| pairs(situation).difference(&self.0).count());
+        candidates
+    }
+}
+
+fn vary(stage: &Stage<'_>, mut situation: Situation, changes: usize, rng: &mut ChaCha8Rng) -> Situation {
+    for _ in 0..changes {
+        situation.choose_mut(rng).expect("a situation has acts").set(part(stage, rng));
+    }
+    situation
+}
+
+/// The sides mostly act in turn, and each act is stopped somewhere.
+fn chain(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Situation {
+    let mut situation = vec![Act::new(Side::First, Company::All, Work::Write)];
+    let mut side = Side::First;
+    for _ in 0..rng.random_range(2..=4) {
+        let company = choose(&[Company::All, Company::Majority, Company::Majority], rng);
+        let mut act = Act::new(side, company, work(rng)).until(stop(stage, rng));
+        let before = situation.last().expect("it has an opening");
+        if matches!(before.stop, Stop::Before(_) | Stop::After(_)) && rng.random_bool(0.7) {
+            act.mishap = stage.crash(Victim::Stopped);
+        }
+        if before.side != side {
+            act.takeover = choose(&[Takeover::Elected, Takeover::Elected, Takeover::Forced], rng);
+        }
+        act.set(part(stage, rng));
+        situation.push(act);
+        if rng.random_bool(0.7) {
+            side = side.other();
+        }
+    }
+    situation
+}
+
+fn part(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Part {
+    use Company::{All, Majority, Minority, OtherMajority, OtherMinority};
+    match rng.random_range(0..if stage.has_leader() { 8 } else { 7 }) {
+        0 => Part::Company(choose(&[All, Majority, OtherMajority, Minority, OtherMinority], rng)),
+        1 | 2 => Part::Mishap(mishap(stage, rng)),
+        3 => Part::Work(work(rng)),
+        4 | 5 => Part::Stop(stop(stage, rng)),
+        6 => Part::Late(choose(&[Late::NotYet, Late::BeforeWork, Late::AfterWork], rng)),
+        _ => Part::Takeover(choose(
+            &[Takeover::None, Takeover::Elected, Takeover::Forced, Takeover::CaughtUp],
+            rng,
+        )),
+    }
+}
+
+fn mishap(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Mishap {
+    use Victim::{Actor, All, Rival, Shared, Stopped};
+    let victim = choose(&[Shared, Shared, Actor, Rival, Stopped, All], rng);
+    choose(&[Mishap::None, Mishap::Restart(victim), stage.crash(victim), Mishap::Pause, Mishap::Silence], rng)
+}
+
+/// Many requests cost as much as several situations.
+fn work(rng: &mut ChaCha8Rng) -> Work {
+    use Work::{Burst, FewWrites, ManyWrites, Mixed, None, Read, Relayed, Write};
+    let weights = [
+        (None, 2),
+        (Read, 5),
+        (Write, 6),
+        (Relayed, 3),
+        (FewWrites, 3),
+        (Burst, 2),
+        (ManyWrites, 1),
+        (Mixed, 3),
+    ];
+    weights.choose_weighted(rng, |(_, weight)| *weight).expect("the weights are positive").0
+}
+
+fn stop(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Stop {
+    let mut stops = vec![Stop::AtEnd, Stop::AfterAnswers(rng.random_range(1..=8))];
+    if let Some(point) = stage.points.choose(rng) {
+        stops.extend([Stop::Before, Stop::After].map(|stop| stop(point.clone())));
+    }
+    if let Some(messages) = stage.messages().choose(rng) {
+        stops.extend([Stop::Hold, Stop::Hold, Stop::Copy, Stop::Switch].map(|stop| stop(messages.clone())));
+    }
+    choose(&stops, rng)
+}
+
+fn choose<T: Clone>(values: &[T], rng: &mut ChaCha8Rng) -> T {
+    values.choose(rng).expect("there is a choice").clone()
+}

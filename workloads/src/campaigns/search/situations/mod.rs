@@ -1,0 +1,97 @@
+//! Situations: a few requests and faults in a chosen order, after which the cluster is whole again. Many share one start of the cluster.
+//!
+//! ```text
+//! textbook, then draw -> acts -> write -> steps
+//! ```
+
+mod act;
+mod cast;
+mod draw;
+mod script;
+mod stage;
+#[cfg(test)]
+mod tests;
+mod textbook;
+mod write;
+
+use crate::campaigns::turns::Turn;
+use crate::run::setup::scenario_file::BYTES_MAX;
+use act::Situation;
+use draw::Visited;
+use rand_chacha::ChaCha8Rng;
+pub(super) use stage::Stage;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use textbook::Chapter;
+
+/// A narrow promise rules out most candidates. After so many draws in vain, it is taken to allow none.
+const DRAWS_MAX: usize = 100;
+/// Leaves room in a scenario file for the last situation, and for the settings.
+const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
+
+#[derive(Default)]
+pub(super) struct Situations {
+    /// By the number of nodes.
+    textbooks: BTreeMap<usize, Progress>,
+    visited: Visited,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// The situations of the textbook that rounds have got. It grows when rounds show further types of messages.
+    begun: BTreeSet<Situation>,
+    is_complete: bool,
+}
+
+impl Situations {
+    /// The number of the textbook's situations for so many nodes that rounds have got; `None` if they have got all.
+    pub(super) fn progress(&self, nodes: usize) -> Option<usize> {
+        self.textbooks
+            .get(&nodes)
+            .map_or(Some(0), |progress| (!progress.is_complete).then_some(progress.begun.len()))
+    }
+
+    /// Returns the steps of at most `count` situations; none if the store's promise allows none.
+    pub(super) fn next_round(&mut self, stage: &Stage<'_>, count: usize, rng: &mut ChaCha8Rng) -> Vec<Turn> {
+        let mut chapters = textbook::chapters(stage);
+        for chapter in &mut chapters {
+            chapter.retain(|situation| write::steps(stage, situation, "", rng).is_some());
+        }
+        chapters.retain(|chapter| !chapter.is_empty());
+        let progress = self.textbooks.entry(stage.members.len()).or_default();
+        let mut unplayed = interleaved(&chapters);
+        unplayed.retain(|situation| !progress.begun.contains(situation));
+        // Drawn situations would delay the textbook for another number of nodes.
+        let count =
+            if progress.is_complete || unplayed.is_empty() { count } else { count.min(unplayed.len()) };
+        let mut round: Vec<Turn> = Vec::new();
+        let mut bytes = 0;
+        while round.len() < count && bytes < ROUND_BYTES {
+            let key = format!("k{}", round.len() + 1);
+            let found = (0..DRAWS_MAX).find_map(|_| {
+                let candidates = match unplayed.pop_front() {
+                    Some(situation) => {
+                        progress.begun.insert(situation.clone());
+                        vec![situation]
+                    }
+                    None => self.visited.candidates(stage, &chapters, rng),
+                };
+                candidates
+                    .into_iter()
+                    .rev()
+                    .find_map(|acts| Some((write::steps(stage, &acts, &key, rng)?, acts)))
+            });
+            let Some((steps, acts)) = found else { break };
+            self.visited.add(&acts);
+            bytes += steps.steps().iter().map(|step| step.to_string().len()).sum::<usize>();
+            round.push(steps);
+        }
+        progress.is_complete |= unplayed.is_empty();
+        round
+    }
+}
+
+/// The first situation of each chapter, then the second, so that even a short search asks each question.
+fn interleaved(chapters: &[Chapter]) -> VecDeque<Situation> {
+    let longest = chapters.iter().map(Vec::len).max().unwrap_or(0);
+    (0..longest).flat_map(|at| chapters.iter().filter_map(move |chapter| chapter.get(at).cloned())).collect()
+}

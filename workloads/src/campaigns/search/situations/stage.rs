@@ -1,0 +1,106 @@
+//! The cluster for which situations are written.
+
+use super::act::{Direction, Messages, Mishap, Victim};
+use crate::campaigns::search::election::Election;
+use crate::campaigns::search::point::Point;
+use crate::run::setup::rounds::Space;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+/// A step waits for so many elections of a program, within these limits.
+const ELECTIONS: u32 = 3;
+const PATIENCE: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(20)];
+/// A server that names no leader may still elect one.
+const PATIENCE_OF_SERVERS: Duration = Duration::from_secs(6);
+
+pub(in crate::campaigns::search) struct Stage<'a> {
+    pub(in crate::campaigns::search) space: &'a Space,
+    pub(in crate::campaigns::search) election: Option<&'a Election>,
+    /// The sends and the calls to the disk that runs have shown.
+    pub(in crate::campaigns::search) points: Vec<Point>,
+    pub(in crate::campaigns::search) members: Vec<String>,
+    pub(in crate::campaigns::search) workload: String,
+}
+
+impl Stage<'_> {
+    pub(super) fn allows(&self, fault: &str) -> bool {
+        self.space.faults.contains(fault.parse().expect("it is in the catalogue"))
+    }
+
+    pub(super) fn has_leader(&self) -> bool {
+        self.members.len() >= 3 && (self.election.is_some() || self.space.tells_leader)
+    }
+
+    /// The number of nodes on each side.
+    pub(super) fn minority(&self) -> usize {
+        if self.allows("partition-minority") { (self.members.len().saturating_sub(1) / 2).max(1) } else { 1 }
+    }
+
+    /// The harshest crash that the store must survive.
+    pub(super) fn crash(&self, victim: Victim) -> Mishap {
+        let power_loss = if victim == Victim::All { "disk-power-loss-all" } else { "disk-power-loss" };
+        if self.allows(power_loss) { Mishap::PowerLoss(victim) } else { Mishap::Restart(victim) }
+    }
+
+    /// Each kind of message that a step can hold back.
+    pub(super) fn messages(&self) -> Vec<Messages> {
+        if !self.space.shows_messages {
+            let bytes = |direction| Messages { name: None, direction, is_electoral: false };
+            return [Direction::FromActor, Direction::ToActor].map(bytes).into();
+        }
+        let names = self.points.iter().filter_map(|point| match point {
+            Point::Send(name) => name.as_deref(),
+            Point::Disk { .. } => None,
+        });
+        names.map(|name| self.of_type(name)).collect()
+    }
+
+    /// The kinds that the actor's own requests and campaigns cause.
+    pub(super) fn own_messages(&self) -> Vec<Messages> {
+        let Some(Election { campaign, ballot, heartbeat, acknowledgement, .. }) = self.election else {
+            return self.messages();
+        };
+        [ballot, heartbeat, acknowledgement, campaign].map(|name| self.of_type(name)).into()
+    }
+
+    /// The kinds that only the request of another node may cause.
+    pub(super) fn relayed_messages(&self) -> Vec<Messages> {
+        self.messages()
+            .into_iter()
+            .filter(|kind| self.election.is_none() || kind.direction == Direction::Both)
+            .collect()
+    }
+
+    pub(super) fn of_type(&self, name: &str) -> Messages {
+        let (direction, is_electoral) = match self.election {
+            Some(election) if name == election.campaign => (Direction::FromActor, true),
+            Some(election) if name == election.ballot => (Direction::ToActor, true),
+            Some(election) if name == election.heartbeat => (Direction::FromActor, false),
+            Some(election) if name == election.acknowledgement => (Direction::ToActor, false),
+            Some(_) | None => (Direction::Both, false),
+        };
+        Messages { name: Some(name.to_owned()), direction, is_electoral }
+    }
+
+    /// The time in which a majority should serve again, in whole seconds.
+    pub(super) fn patience(&self) -> Duration {
+        let patience = match self.election {
+            Some(election) => election.took * ELECTIONS,
+            None if self.space.tells_leader => PATIENCE[1],
+            None if self.space.shows_messages => PATIENCE[0],
+            None => PATIENCE_OF_SERVERS,
+        };
+        Duration::from_secs(patience.clamp(PATIENCE[0], PATIENCE[1]).as_secs())
+    }
+
+    /// The time of a few messages and syncs.
+    pub(super) fn moment_ms(&self) -> u64 {
+        if self.space.shows_messages { 30 } else { 150 }
+    }
+
+    /// The longest gap between random faults lies around the store's timeouts.
+    pub(super) fn silence_ms(&self) -> RangeInclusive<u64> {
+        let gap = self.space.gaps.iter().max().map_or(0, |gap| gap.as_millis() as u64);
+        gap..=2 * gap
+    }
+}

@@ -1,0 +1,361 @@
+//! Turns the acts of a situation into steps.
+
+use super::act::{Act, Company, Direction, Late, Messages, Mishap, Side, Stop, Takeover, Victim, Work};
+use super::cast::Cast;
+use super::script::{BeyondPromise, Script, Written};
+use super::stage::Stage;
+use crate::campaigns::search::election::Election;
+use crate::campaigns::turns::Turn;
+use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss};
+use crate::cluster::testbed::gate::{Handling, Point};
+use harness::scenario::{Await, Break, Request, Step};
+use rand::seq::SliceRandom;
+use rand_chacha::ChaCha8Rng;
+use std::time::Duration;
+
+/// Short enough that a node meets the messages for its last process.
+const RESTART_MS: u64 = 10;
+/// The deadline of a request that is left open. Its client outwaits the situation, so that a late effect has a late answer.
+const OPEN_MS: u64 = 30_000;
+/// The time for a request or its messages, in moments.
+const MOMENTS: u64 = 10;
+const STOPPED: &str = "stopped";
+const SILENCED: &str = "silenced";
+
+struct Writer<'a> {
+    stage: &'a Stage<'a>,
+    cast: &'a Cast,
+    script: Script<'a>,
+    key: &'a str,
+    /// Whether the act before has given the role [`STOPPED`].
+    has_stopped: bool,
+}
+
+/// Returns `None` if the situation is beyond the store's promise, or has no fault. `key` is a new name for its key.
+pub(super) fn steps(stage: &Stage<'_>, acts: &[Act], key: &str, rng: &mut ChaCha8Rng) -> Option<Turn> {
+    let cast = &Cast::new(stage, rng);
+    let mut writer = Writer { stage, cast, script: Script::new(stage), key, has_stopped: false };
+    writer.give_roles(acts);
+    acts.iter().try_for_each(|act| writer.act(act)).ok()?;
+    writer.ask_majorities(acts.last()?, rng).ok()?;
+    writer.script.finish()
+}
+
+fn is_minority(company: Company) -> bool {
+    matches!(company, Company::Minority | Company::OtherMinority)
+}
+
+impl Writer<'_> {
+    /// The first side leads, unless it is the first one to campaign.
+    fn give_roles(&mut self, acts: &[Act]) {
+        if !self.stage.has_leader() {
+            return;
+        }
+        let campaign = acts.iter().find(|act| act.is_campaign() || act.takeover != Takeover::None);
+        let is_follower = campaign.is_some_and(|act| act.side == Side::First);
+        let leader = if is_follower { &self.cast.shared } else { self.cast.actor(Side::First) };
+        let event = match self.stage.election {
+            Some(election) => self.send(&election.heartbeat),
+            None => Await::leader().within(self.stage.patience()),
+        };
+        self.script.step(self.cast.bind(event, leader, &[Side::First, Side::Second]));
+    }
+
+    fn act(&mut self, act: &Act) -> Written {
+        let takeover = self.possible_takeover(act);
+        let first_company = match takeover {
+            Takeover::Elected => Company::Majority,
+            Takeover::CaughtUp => Company::All,
+            Takeover::Forced if is_minority(act.company) && !act.is_campaign() => Company::Majority,
+            Takeover::Forced | Takeover::None => company_at_work(act),
+        };
+        if act.mishap != Mishap::None || takeover != Takeover::None {
+            self.script.resume();
+        }
+        self.script.isolate(self.cast.isolated(act.side, first_company))?;
+        self.mishap(act)?;
+        if act.late == Late::BeforeWork {
+            self.script.release();
+        }
+        match (takeover, self.stage.election) {
+            (Takeover::None, _) => {}
+            (Takeover::Forced | Takeover::CaughtUp, Some(election)) => self.force(act, takeover, election)?,
+            (Takeover::Elected, _) | (_, None) => self.elect(act.side),
+        }
+        if !act.is_campaign() {
+            self.script.isolate(self.cast.isolated(act.side, company_at_work(act)))?;
+            self.intercept(act)?;
+            self.work(act)?;
+        }
+        if act.late == Late::AfterWork {
+            self.script.release();
+        }
+        self.has_stopped = matches!(act.stop, Stop::Before(_) | Stop::After(_));
+        Ok(())
+    }
+
+    fn possible_takeover(&self, act: &Act) -> Takeover {
+        let can_force =
+            self.stage.election.is_some() && self.stage.allows("message-drop") && self.script.may_overlap();
+        match act.takeover {
+            _ if !self.stage.has_leader() => Takeover::None,
+            _ if act.is_campaign() => Takeover::Forced,
+            Takeover::Forced | Takeover::CaughtUp if !can_force => Takeover::Elected,
+            takeover => takeover,
+        }
+    }
+
+    fn mishap(&mut self, act: &Act) -> Written {
+        let cast = self.cast;
+        let node = |victim| match victim {
+            Victim::Shared => &cast.shared,
+            Victim::Actor => cast.actor(act.side),
+            Victim::Rival => cast.actor(act.side.other()),
+            Victim::Stopped if self.has_stopped => STOPPED,
+            Victim::Stopped => "any",
+            Victim::All => "all",
+        };
+        let (fault, step) = match act.mishap {
+            Mishap::None => return Ok(()),
+            Mishap::Pause => return self.script.pause(node(Victim::Rival)),
+            Mishap::Silence => {
+                self.script.step(Step::sleep_ms(self.stage.silence_ms()));
+                return Ok(());
+            }
+            Mishap::Restart(Victim::All) => ("kill-all", Break::kill("all")),
+            Mishap::Restart(victim) => ("kill-one", Break::kill(node(victim))),
+            Mishap::PowerLoss(Victim::All) => {
+                ("disk-power-loss-all", Break::fault(Fault::Power(PowerLoss::All), None, None))
+            }
+            Mishap::PowerLoss(victim) => (
+                "disk-power-loss",
+                Break::fault(Fault::Disk(DiskTrouble::PowerLoss), Some(node(victim).into()), None),
+            ),
+        };
+        self.script.admit(fault)?;
+        self.script.step(step.for_ms(RESTART_MS));
+        Ok(())
+    }
+
+    fn send(&self, name: &str) -> Await {
+        Await::message(Point::BeforeSend, Some(name)).within(self.stage.patience())
+    }
+
+    /// Waits for the next leader of a side's majority, and makes it the actor.
+    fn elect(&mut self, side: Side) {
+        let majority = self.cast.company(side, Company::Majority);
+        let event = match self.stage.election {
+            Some(election) => {
+                // An earlier leader still sends heartbeats when it comes back, so only those after a campaign count.
+                self.script.step(self.send(&election.campaign).at(majority.clone()).optional());
+                self.send(&election.heartbeat).at(majority.clone()).peers(majority)
+            }
+            None => Await::leader().within(self.stage.patience()),
+        };
+        self.script.step(self.cast.bind(event, self.cast.actor(side), &[side]));
+    }
+
+    /// Silences the other nodes until the actor leads, or until its campaign is stopped.
+    fn force(&mut self, act: &Act, takeover: Takeover, election: &Election) -> Written {
+        let actor = self.cast.actor(act.side);
+        if takeover == Takeover::CaughtUp {
+            self.script.step(Request::write(actor).until_ok(self.stage.patience()));
+        }
+        if act.is_campaign() {
+            self.intercept(act)?;
+        }
+        self.script.admit("message-drop")?;
+        for name in [&election.campaign, &election.heartbeat] {
+            self.script.step(
+                Break::intercept(Handling::Drop, Some(name), &*format!("!{actor}"), "all").named(SILENCED),
+            );
+        }
+        if act.is_campaign() {
+            self.await_stop(act)?;
+        } else {
+            self.script.step(self.send(&election.campaign).at(actor).optional());
+            let leads = self.send(&election.heartbeat).at(actor);
+            if takeover == Takeover::CaughtUp {
+                // The silenced nodes raise their terms too, so this may take several elections.
+                self.script.step(leads.within(self.stage.patience() * 3));
+                self.script.wait_a_moment();
+            } else {
+                self.script.step(leads.optional());
+            }
+        }
+        self.script.step(Step::heal(SILENCED));
+        Ok(())
+    }
+
+    /// A leader sends and receives its further types of messages mostly for the requests of other nodes.
+    fn is_relayed(&self, act: &Act) -> bool {
+        let is_further =
+            matches!(&act.stop, Stop::Hold(kind) | Stop::Copy(kind) if kind.direction == Direction::Both);
+        act.work == Work::Relayed || self.stage.has_leader() && is_further
+    }
+
+    /// The node through which a write is relayed.
+    fn neighbour(&self, act: &Act) -> &str {
+        match act.company {
+            Company::All | Company::OtherMajority => self.cast.actor(act.side.other()),
+            Company::Majority | Company::OtherMinority => &self.cast.shared,
+            Company::Minority => self.cast.side(act.side).get(1).unwrap_or(&self.cast.shared),
+        }
+    }
+
+    fn intercept(&mut self, act: &Act) -> Written {
+        let (handling, fault, Messages { name, direction, .. }) = match &act.stop {
+            Stop::Hold(bytes @ Messages { name: None, .. }) => (Handling::Hold, "partition-one-way", bytes),
+            Stop::Hold(messages) => (Handling::Hold, "message-hold", messages),
+            Stop::Copy(messages) => (Handling::Copy, "message-repeat", messages),
+            Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Before(_) | Stop::After(_) | Stop::Switch(_) => {
+                return Ok(());
+            }
+        };
+        if self.stage.members.len() < 3 {
+            return Err(BeyondPromise);
+        }
+        let actor = vec![self.cast.actor(act.side).to_owned()];
+        let peers = if name.is_none() || act.work == Work::Relayed {
+            vec![self.neighbour(act).to_owned()]
+        } else {
+            self.cast.company(act.side, act.company)
+        };
+        let links = match direction {
+            Direction::FromActor => vec![[actor, peers]],
+            Direction::ToActor => vec![[peers, actor]],
+            Direction::Both => vec![[actor.clone(), peers.clone()], [peers, actor]],
+        };
+        let step = |[from, to]: [Vec<String>; 2]| {
+            let step = Break::intercept(handling, name.as_deref(), from, to);
+            // The copy of a later message would repair the harm of an earlier one.
+            if handling == Handling::Copy { step.only_first(1) } else { step }
+        };
+        self.script.keep(fault, links.into_iter().map(step).collect(), handling == Handling::Hold)
+    }
+
+    fn request(&self, act: &Act) -> Option<Request> {
+        let actor = self.cast.actor(act.side);
+        let workload = &*self.stage.workload;
+        // In a workload of transactions, a write with a key is a drawn transaction, and so has several keys.
+        let has_keys = workload == "lin-kv" || workload.starts_with("txn");
+        let write_of =
+            |key: &str, to: &str| if has_keys { Request::write(to).key(key) } else { Request::write(to) };
+        let write = |to| write_of(self.key, to);
+        Some(match act.work {
+            Work::None => return None,
+            Work::Read if workload == "lin-kv" => Request::new("read", actor).key(self.key),
+            Work::Read => Request::new("any", actor).count(4).burst(),
+            Work::Write | Work::Relayed if self.is_relayed(act) => write(self.neighbour(act)),
+            Work::Write | Work::Relayed => write(actor),
+            Work::FewWrites => Request::write(actor).count(2..=5).burst(),
+            // Each further key would cost a final read at each node.
+            Work::Burst => write_of(&format!("{}-burst", self.key), actor).count(18..=30).burst(),
+            Work::ManyWrites => write(actor).count(70..=130).burst(),
+            Work::Mixed => Request::new("any", "all").count(2..=6).burst(),
+        })
+    }
+
+    fn work(&mut self, act: &Act) -> Written {
+        let wakes = self.script.has_paused() && act.mishap != Mishap::Pause;
+        let is_open =
+            act.stop != Stop::AtEnd || is_minority(act.company) || act.late == Late::AfterWork || wakes;
+        let must_succeed = matches!(act.work, Work::Write | Work::Read)
+            && !self.script.holds_messages()
+            && self.stage.space.has_failover
+            && (act.work == Work::Write || self.stage.workload == "lin-kv");
+        if let Some(request) = self.request(act) {
+            let request =
+                request.deadline_ms(if is_open { OPEN_MS } else { self.stage.moment_ms() * MOMENTS });
+            self.script.step(match (is_open, must_succeed) {
+                (true, _) => request.left_open(),
+                (false, true) => request.until_ok(self.stage.patience()),
+                (false, false) => request,
+            });
+        }
+        if wakes {
+            self.script.resume();
+        }
+        if is_open && (act.work != Work::None || act.stop != Stop::AtEnd) {
+            self.await_stop(act)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn await_stop(&mut self, act: &Act) -> Written {
+        let soon = Duration::from_millis(self.stage.moment_ms() * MOMENTS);
+        let company = self.cast.company(act.side, company_at_work(act));
+        let message =
+            |point, name| Await::message(point, Some(name)).at(company.clone()).peers(company.clone());
+        match &act.stop {
+            Stop::AfterAnswers(count) if self.stage.space.shows_messages => {
+                let name = self.stage.election.map(|election| &*election.acknowledgement);
+                let answer = Await::message(Point::AfterReceive, name).at(self.cast.actor(act.side));
+                self.script.step(answer.nth(*count).within(soon).optional());
+            }
+            Stop::AfterAnswers(count) => self.script.step(Step::sleep_ms(count * 5)),
+            Stop::Before(point) | Stop::After(point) => {
+                let mut event = point.event(matches!(act.stop, Stop::After(_)));
+                // The next majority depends on the disk of this node.
+                if act.company == Company::Majority && point.is_of_disk() {
+                    event = event.at(&*self.cast.shared);
+                }
+                self.script.step(event.within(soon).named(STOPPED));
+            }
+            Stop::Hold(Messages { name: Some(name), .. }) | Stop::Copy(Messages { name: Some(name), .. }) => {
+                let mut event = message(Point::AfterSend, name).within(soon);
+                if let Some(election) = self.stage.election
+                    && act.is_campaign()
+                {
+                    let actor = self.cast.actor(act.side);
+                    event = if *name == election.campaign { event.at(actor) } else { event.peers(actor) };
+                    event = event.within(self.stage.patience());
+                }
+                self.script.step(event);
+                self.script.wait_a_moment();
+            }
+            Stop::Switch(Messages { name, .. }) => {
+                self.script
+                    .step(message(Point::BeforeSend, name.as_ref().ok_or(BeyondPromise)?).within(soon));
+                self.script.isolate(self.cast.isolated(act.side, act.company))?;
+                // The message for the new majority may have been lost already, and must be repeated.
+                self.script.step(Step::sleep_ms(soon.as_millis() as u64 / 2));
+            }
+            Stop::AtEnd | Stop::Hold(_) | Stop::Copy(_) => self.script.wait_a_moment(),
+        }
+        Ok(())
+    }
+
+    /// Reads through the majorities before the nodes can repair each other. With a leader each would cost an election, so only the
+    /// majority that the last act has left out is asked.
+    fn ask_majorities(&mut self, last: &Act, rng: &mut ChaCha8Rng) -> Written {
+        self.script.resume();
+        while self.script.release() {}
+        if self.stage.has_leader() {
+            if is_minority(last.company) {
+                let rival = Act::new(last.side.other(), Company::Majority, Work::Read);
+                self.work(&rival)?;
+            }
+        } else if self.stage.space.shows_messages
+            && self.stage.members.len() >= 3
+            && self.stage.allows("partition-one")
+        {
+            let mut majorities = [
+                (Side::First, Company::Majority),
+                (Side::Second, Company::Majority),
+                (last.side, Company::OtherMajority),
+            ];
+            majorities.shuffle(rng);
+            for (side, company) in majorities {
+                self.act(&Act::new(side, company, Work::Read))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The company in which the requests of an act are sent.
+fn company_at_work(act: &Act) -> Company {
+    if matches!(act.stop, Stop::Switch(_)) { Company::OtherMajority } else { act.company }
+}
