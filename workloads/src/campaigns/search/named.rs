@@ -26,7 +26,11 @@ impl Named {
     pub(super) fn of(space: &Space) -> Named {
         let mut named = Named::default();
         for (name, faults) in &space.named_faults {
-            let possible = faults.iter().filter(|fault| space.faults.contains(*fault));
+            // In a run, the name of a family may stand for only one of its faults, and steps use another.
+            let possible = space
+                .faults
+                .iter()
+                .filter(|fault| faults.contains(*fault) || fault.family().to_string() == *name);
             named.faults.insert(name.clone(), possible.map(|fault| fault.to_string()).collect());
         }
         for fault in space.faults.iter() {
@@ -88,4 +92,23 @@ impl Named {
 fn missing<'a>(names: &'a BTreeMap<String, BTreeSet<String>>, proved: &Counts) -> Vec<&'a str> {
     let missing = names.iter().filter(|(_, faults)| !faults.iter().any(|fault| proved.contains_key(fault)));
     missing.map(|(name, _)| name.as_str()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::faults::FaultSet;
+
+    #[test]
+    fn any_fault_of_a_family_gives_it_its_turn() {
+        let parse = |names| FaultSet::parse(names, &[], |_| None).unwrap();
+        let named = Named::of(&Space {
+            faults: parse("kill-one,kill-minority,disk-power-loss"),
+            named_faults: [("kill".to_owned(), parse("kill-minority"))].into(),
+            ..Space::default()
+        });
+        let proved = Counts::from([("kill-one".to_owned(), 1)]);
+        assert!(named.doubts(&proved, &Counts::new()).is_empty());
+        assert_eq!(named.missing_families(&proved), ["disk"]);
+    }
 }
