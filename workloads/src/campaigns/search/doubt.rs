@@ -63,9 +63,8 @@ pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {
 
 /// Whether the store has understood the requests of a run, and has answered one wrongly.
 pub(super) fn shows_wrong_answer(results: &Results) -> bool {
-    let is_understood = [DoubtKind::MalformedAnswers, DoubtKind::HardlyAnyWrite]
-        .iter()
-        .all(|kind| !has_doubt(results, *kind));
+    // Few writes are no excuse: the online check ends a run at its first anomaly.
+    let is_understood = !has_doubt(results, DoubtKind::MalformedAnswers);
     let breaks_assertion =
         results.checks.iter().any(|check| check.name == ASSERTIONS && !check.anomalies.is_empty());
     is_understood

@@ -225,11 +225,13 @@ impl Survey<'_> {
 
 /// Whether the store speaks the workload of this run, rightly or not.
 fn is_served(results: &Results, is_guess: bool) -> bool {
+    // A program for another workload may answer the reads of this one.
+    let takes_writes = !has_doubt(results, DoubtKind::HardlyAnyWrite);
     match results.verdict {
         Conclusion::Valid => true,
         Conclusion::Anomaly => {
             !results.workloads.is_empty()
-                && (!is_guess || results.doubts.is_empty() || shows_wrong_answer(results))
+                && (!is_guess || results.doubts.is_empty() || takes_writes && shows_wrong_answer(results))
         }
         // A node has crashed under load. The rounds will make that a finding.
         Conclusion::Unknown => !is_guess && has_doubt(results, DoubtKind::NoStore) && results.total().ok > 0,

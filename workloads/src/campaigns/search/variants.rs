@@ -148,7 +148,7 @@ impl Variant {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Anomaly, Check, WorkloadResult};
+    use crate::report::{Anomaly, Check, Doubt, DoubtKind, WorkloadResult};
     use crate::run::setup::rounds::Workload;
 
     #[test]
@@ -165,7 +165,8 @@ mod tests {
             let of_nodes = Results { verdict, checks: checks.clone(), ..Results::default() };
             assert!(!variant.is_finding(&Space::default(), &of_nodes), "{variant:?} may crash the store");
             let workloads = vec![WorkloadResult { verdict, checks, ..WorkloadResult::default() }];
-            let of_answers = Results { verdict, workloads, ..Results::default() };
+            let doubts = vec![Doubt::new(DoubtKind::HardlyAnyWrite, "the anomaly has ended the run")];
+            let of_answers = Results { verdict, workloads, doubts, ..Results::default() };
             assert_eq!(variant.is_finding(&Space::default(), &of_answers), is_finding, "{variant:?} {kind}");
         }
     }
