@@ -224,7 +224,7 @@ fn templates(names: &[&str]) -> Vec<(&'static str, &'static str)> {
     program::TEMPLATE_PROGRAMS.into_iter().filter(|(name, _)| names.contains(name)).collect()
 }
 
-/// What a folder has in the place of a file.
+/// The existing content at the path of a file.
 #[derive(Clone, Copy, PartialEq)]
 enum Found {
     Nothing,

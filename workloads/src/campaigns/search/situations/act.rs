@@ -113,7 +113,7 @@ pub(super) enum Stop {
     /// When its requests have their answers, if they can get any.
     #[default]
     AtEnd,
-    /// When the actor has received so many messages.
+    /// When the actor has received this number of messages.
     AfterAnswers(u64),
     Before(Point),
     After(Point),
