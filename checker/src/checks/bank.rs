@@ -192,6 +192,16 @@ fn evidence(
             explain(context, bank, &wrong).sentence
         )));
     }
+    let last_answer = bank.reads.iter().filter_map(|read| read.returned).max();
+    let acknowledged =
+        || bank.transfers.iter().flatten().filter(|transfer| context.operation(transfer.id).is_ok());
+    if acknowledged().filter(|transfer| Some(transfer.invoked) > last_answer).count() * 2
+        > acknowledged().count()
+    {
+        return Ok(not_observed(
+            "whether transfers were kept: no read follows most of them; read the balances at the end",
+        ));
+    }
     let is_constant = bank.reads.windows(2).all(|pair| pair[0].op.balances == pair[1].op.balances);
     Ok(if is_constant && ledger.changes_a_balance() {
         not_observed(

@@ -8,8 +8,8 @@ use rustc_hash::FxHashMap;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed, wrong_value};
 use crate::decode::{repeats_steps, steps_of};
-use crate::history::OpId;
 use crate::history::lint::Problem;
+use crate::history::{OpId, Operation};
 use crate::render::who;
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
@@ -23,6 +23,8 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut groups: BTreeMap<Vec<String>, Vec<(OpId, Seen)>> = BTreeMap::new();
     // For each write that did not fail, when it began.
     let mut written: FxHashMap<(String, i64), u64> = FxHashMap::default();
+    let mut acknowledged = FxHashMap::default();
+    let mut missed = Vec::new();
     let mut has_writes = false;
     let mut found: Vec<(OpId, String, i64)> = Vec::new();
     let codes = context.history.codes();
@@ -53,9 +55,11 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
                     seen.insert(key.to_owned(), !value.is_null());
                     if !value.is_null() {
                         found.push((operation.id, key.to_owned(), codes.number(value)));
+                    } else if found.is_empty() || context.history.is_final(operation) {
+                        missed.push((operation, key.to_owned()));
                     }
                 }
-                "w" => {}
+                "w" => acknowledged.extend(operation.returned().map(|at| (key.to_owned(), at.i))),
                 name => {
                     return Err(wrong_value(operation, format!("no step is called `{name}`")));
                 }
@@ -66,6 +70,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         }
     }
     builder.count("groups", groups.len());
+    let evidence = evidence(context, &acknowledged, &missed, found.is_empty());
     found.retain(|(read, key, value)| {
         let ended = context.operation(*read).returned().map_or(u64::MAX, |at| at.i);
         written.get(&(key.clone(), *value)).is_none_or(|began| *began > ended)
@@ -94,7 +99,27 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     // Some published histories consist only of reads.
     let unwritten =
         if has_writes || found.is_empty() { phantoms(context, &found) } else { not_observed("the writes") };
-    Ok(builder.end("chains of reads", verdict.merge(unwritten)))
+    Ok(builder.end("chains of reads", verdict.merge(unwritten).merge(evidence)))
+}
+
+/// Reads may be old, so a store that keeps nothing has no fork. `acknowledged` has the end of each key's write, and `missed` the reads that
+/// found a key absent.
+fn evidence(
+    context: Context<'_>,
+    acknowledged: &FxHashMap<String, u64>,
+    missed: &[(&Operation, String)],
+    shows_no_write: bool,
+) -> Verdict {
+    let lost = missed.iter().rfind(|(read, key)| {
+        (shows_no_write || context.history.is_final(read))
+            && acknowledged.get(key).is_some_and(|end| *end < read.invoked.i)
+    });
+    lost.map_or(Verdict::Valid, |(read, key)| {
+        not_observed(format!(
+            "whether writes were kept: {} still lacks the acknowledged write of {key}",
+            read.id
+        ))
+    })
 }
 
 /// Reports values that were found, but that no operation wrote.

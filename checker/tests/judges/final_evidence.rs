@@ -82,3 +82,46 @@ fn marked_final_reads_allow_lag_also_with_keys() {
     ];
     assert_eq!([None, STRICT].map(|level| verdict(level, &calls)), ["valid", "anomaly"]);
 }
+
+#[test]
+fn bank_that_is_absent_or_unread_at_the_end_is_unknown() {
+    let transfer = ("ok", TRANSFER, "");
+    let start = [("ok", READ, UNCHANGED), transfer, ("ok", READ, ":value {0 7, 1 13}")];
+    for level in [None, SERIALIZABLE, STRICT] {
+        assert_eq!(verdict(level, &start), "valid");
+        for end in [&[("fail", FINAL, ":error :key_does_not_exist")][..], &[transfer, transfer]] {
+            assert_eq!(verdict(level, &[&start, end].concat()), "unknown", "{level:?} {end:?}");
+        }
+    }
+}
+
+#[test]
+fn each_set_and_counter_needs_its_final_read() {
+    for found in [":value [1]", ":value 1"] {
+        let calls = [
+            ("ok", r#":f :add :key "a" :value 1"#, ""),
+            ("ok", r#":f :add :key "b" :value 1"#, ""),
+            ("ok", r#":f :read :key "b" :final? true"#, found),
+        ];
+        assert_eq!([None, STRICT].map(|level| verdict(level, &calls)), ["unknown"; 2], "{found}");
+    }
+}
+
+#[test]
+fn final_transaction_needs_an_answer() {
+    let load = [
+        ("ok", ":f :txn :value [[:append 0 1]]", ""),
+        ("ok", ":f :txn :value [[:r 0 nil]]", ":value [[:r 0 [1]]]"),
+        ("ok", ":f :txn :value [[:append 0 2]]", ""),
+    ];
+    let unanswered = [("info", ":f :txn :final? true :value [[:r 0 nil]]", "")];
+    assert_eq!(verdict(None, &load), "valid");
+    assert_eq!(verdict(None, &[&load[..], &unanswered].concat()), "unknown");
+}
+
+#[test]
+fn store_without_writes_does_not_pass_for_one_without_forks() {
+    let calls =
+        [("ok", ":f :write :value [[:w 0 1]]", ""), ("ok", ":f :read :value [[:r 0 nil] [:r 1 nil]]", "")];
+    assert_eq!(verdict(None, &calls), "unknown");
+}

@@ -158,8 +158,16 @@ impl Survey {
         if self.functions.is_empty() {
             return guess("unknown", "");
         }
-        const LOGS: [&str; 7] =
-            ["send", "poll", "txn", "assign", "subscribe", "crash", "debug-topic-partitions"];
+        const LOGS: [&str; 8] = [
+            "send",
+            "poll",
+            "list_committed_offsets",
+            "txn",
+            "assign",
+            "subscribe",
+            "crash",
+            "debug-topic-partitions",
+        ];
         match () {
             () if (has("send") || has("poll") || self.uses_logs) && only(&LOGS) => guess("kafka", ""),
             () if only(&["add", "insert"]) && !self.added_plainly => {
