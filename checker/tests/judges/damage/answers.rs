@@ -102,7 +102,7 @@ fn changed_answer_passes_only_if_the_definition_allows_it() {
                     for outcome in outcomes.into_iter().skip(at % stride).step_by(stride) {
                         let mut ops = subject.ops.clone();
                         ops[at].outcome = outcome;
-                        let Judged { verdict, text } = subject.judge(&ops);
+                        let judged @ Judged { verdict, .. } = subject.judge(&ops);
                         changes += 1;
                         passed += u32::from(verdict == "valid");
                         if verdict == "unknown" {
@@ -114,7 +114,7 @@ fn changed_answer_passes_only_if_the_definition_allows_it() {
                         {
                             let outcome = &ops[at].outcome;
                             println!("{spec}, seed {seed}, {level:?}: {op:?} is {verdict} with {outcome:?}");
-                            println!("{text}");
+                            println!("{}", judged.text());
                             wrong.push((*spec, level));
                         }
                     }

@@ -38,12 +38,12 @@ fn assert_law(law: impl Fn(Case<'_>) -> Option<Judged>) {
                 let variant = Variant { is_broken: seed % 2 == 1, ..Variant::sound(level) };
                 let redraw = &|variant| (tests.subject)(spec, seed, variant);
                 let Some(subject) = redraw(variant) else { continue };
-                let Judged { verdict, text } = subject.judge(&subject.ops);
+                let judged @ Judged { verdict, .. } = subject.judge(&subject.ops);
                 *verdicts.entry(verdict).or_default() += 1;
                 if let Some(changed) = law(Case { spec, subject, verdict, variant, redraw }) {
                     if !violations.contains_key(spec) {
                         println!("{spec}, seed {seed}, {level:?}: {verdict} became {}", changed.verdict);
-                        println!("{text}\n{}", changed.text);
+                        println!("{}\n{}", judged.text(), changed.text());
                     }
                     *violations.entry(spec).or_default() += 1;
                 }
@@ -121,11 +121,15 @@ fn names_of_keys_and_types_of_values_change_no_verdict() {
         let of_values = [Values::Texts, Values::From(1 << 64)].map(|values| Variant { values, ..variant });
         // The order of keys or values decides some answers, and then the seed gives another history.
         let shape = |op: &Op| (op.request.f, op.invoked, op.ended, op.is_ok());
-        let others = of_keys.chain(of_values).filter_map(redraw).filter(|other| {
-            other.ops.iter().map(shape).eq(subject.ops.iter().map(shape))
-                && other.definition.accepts(&other.ops) == subject.definition.accepts(&subject.ops)
-        });
-        others.map(|other| other.judge(&other.ops)).find(|changed| changed.verdict != verdict)
+        let others = of_keys.chain(of_values).filter_map(redraw);
+        others.filter(|other| other.ops.iter().map(shape).eq(subject.ops.iter().map(shape))).find_map(
+            |other| {
+                Some(other.judge(&other.ops)).filter(|changed| {
+                    changed.verdict != verdict
+                        && other.definition.accepts(&other.ops) == subject.definition.accepts(&subject.ops)
+                })
+            },
+        )
     });
 }
 

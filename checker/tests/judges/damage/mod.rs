@@ -21,6 +21,7 @@ mod reference;
 mod specs;
 mod subject;
 mod trial;
+mod witnesses;
 
 use std::env;
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use checker::history::import::file::read_plain;
 use checker::isolation::levels::names;
-use checker::{Options, check, quorum_levels, render};
+use checker::{CheckReport, Options, check, quorum_levels, render};
 
 use super::draw::{Draw, KEYS, Values};
 use super::execution::{Mistake, execute};
@@ -70,8 +70,14 @@ pub struct Subject {
 
 pub struct Judged {
     pub verdict: &'static str,
-    /// The file and the checker's report.
-    pub text: String,
+    pub report: CheckReport,
+    file: String,
+}
+
+impl Judged {
+    pub fn text(&self) -> String {
+        self.file.clone() + &render::report(&self.report)
+    }
 }
 
 impl Subject {
@@ -100,7 +106,7 @@ impl Subject {
         let file = self.definition.file(self.spec, ops);
         let (_, history) = read_plain(file.as_bytes(), Path::new("changed")).expect("the history is read");
         let report = check(&history, &self.options);
-        Judged { verdict: report.verdict.name(), text: file + &render::report(&report) }
+        Judged { verdict: report.verdict.name(), report, file }
     }
 }
 
