@@ -18,7 +18,7 @@ STATEFUL = READABLE | WRITE_ONLY
 ALL = STATEFUL | {"echo"}
 WITH_VALUES = STATEFUL - {"unique-ids", "lock"}
 # Their answers have types of Maelstrom.
-WITH_SCHEMA = {"echo", "unique-ids", "lin-kv", "kafka", "bank"} | SETS | COUNTERS | TXNS
+WITH_SCHEMA = {"echo", "unique-ids", "lin-kv", "kafka"} | SETS | COUNTERS | TXNS
 # The store chooses ids, cursors or receipts, which may be any JSON.
 OPAQUE = {"unique-ids", "change-stream", "consumer-group"}
 
