@@ -167,8 +167,10 @@ impl Example<'_> {
             return (TESTED_SYSTEM_FILE.to_owned(), [vec![TESTED_SERVER], self.language.test().0].concat());
         }
         let mut programs = match self.store.to_ascii_lowercase().as_str() {
-            "etcd" => return (program::TEMPLATE_ETCD.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
-            "assay" => return (program::TEMPLATE_ASSAY.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
+            "etcd" => return (with_overlap(program::TEMPLATE_ETCD), templates(&["etcd.py", "maelstrom.py"])),
+            "assay" => {
+                return (with_overlap(program::TEMPLATE_ASSAY), templates(&["etcd.py", "maelstrom.py"]));
+            }
             _ if self.model => [MODEL_STORE.to_vec(), templates(&["maelstrom.py"])].concat(),
             _ => templates(&["server.py"]),
         };
@@ -183,13 +185,13 @@ impl Example<'_> {
             }
             Some(adapter) => {
                 programs.extend(adapter.files);
-                program::TEMPLATE.replace("python3 adapter.py", adapter.program)
+                with_overlap(program::TEMPLATE).replace("python3 adapter.py", adapter.program)
             }
             None => {
                 programs.extend(templates(&["adapter.py", "maelstrom.py"]));
                 // Scripts for compose files rely on it.
                 programs.extend(templates(&["etcd.py"]));
-                program::TEMPLATE.to_owned()
+                with_overlap(program::TEMPLATE)
             }
         };
         (text, programs)
@@ -218,6 +220,15 @@ impl Example<'_> {
             _ => "helps to build, start or query this store",
         }
     }
+}
+
+/// Adds the key after `faults`. The public templates must lack it, since the released type `System` reads them, and refuses it.
+fn with_overlap(template: &str) -> String {
+    const OVERLAP: &str = "\n# The most faults at a time in a search. Write 1 if the store must recover from each fault before the next one.\noverlap = 3\n";
+    template
+        .split_inclusive('\n')
+        .flat_map(|line| [line, if line.starts_with("faults = ") { OVERLAP } else { "" }])
+        .collect()
 }
 
 fn templates(names: &[&str]) -> Vec<(&'static str, &'static str)> {
