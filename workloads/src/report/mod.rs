@@ -50,7 +50,9 @@ pub use html::html;
 pub(crate) use inert::line as inert_line;
 pub use junit::{FILE as JUNIT, junit};
 pub use latency::Percentiles;
-pub(crate) use page::{Across, Head, badge, cut, document, log_excerpt, mark, shown_line};
+pub(crate) use page::{
+    Across, Head, badge, cut, document, log_excerpt, mark, message_text, shown_line, story,
+};
 pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
 pub use results::{

@@ -25,6 +25,8 @@ pub(crate) enum Priority {
     Always,
     High,
     Low,
+    /// The events before a wrong answer. The earliest are left out first.
+    Story,
     /// Is shown only with `--verbose`.
     Verbose,
     /// Stands for the lines that only `--verbose` shows.
@@ -54,6 +56,10 @@ impl Screen {
         self.add(Priority::Ellipsis, (rest > 0).then(|| format!("      ... and {rest} more in the report")));
     }
 
+    pub(crate) fn add_story(&mut self, story: &[String]) {
+        self.add(Priority::Story, story.iter().map(|line| format!("  {line}")));
+    }
+
     pub(crate) fn text(mut self, is_verbose: bool) -> String {
         let hidden = if is_verbose { Priority::Ellipsis } else { Priority::Verbose };
         self.0.retain(|(priority, _)| *priority != hidden);
@@ -64,11 +70,14 @@ impl Screen {
     }
 
     fn shorten(&mut self) {
-        for priority in [Priority::Low, Priority::High] {
-            while self.0.len() > LINES_MAX
-                && let Some(last) = self.0.iter().rposition(|(other, _)| *other == priority)
-            {
-                self.0.remove(last);
+        for priority in [Priority::Low, Priority::Story, Priority::High] {
+            while self.0.len() > LINES_MAX {
+                let mut places = (0..self.0.len()).filter(|at| self.0[*at].0 == priority);
+                let Some(at) = (if priority == Priority::Story { places.next() } else { places.next_back() })
+                else {
+                    break;
+                };
+                self.0.remove(at);
             }
         }
         for (_, line) in self.0.iter_mut().filter(|(priority, _)| *priority != Priority::Always) {
@@ -93,16 +102,22 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
     screen.always(verdict_line(results, colour));
     let indented = |line: String| format!("  {line}");
     let mut reasons = reasons(results).into_iter().map(indented);
+    let story = super::story(results, dir);
     match results.verdict {
         Conclusion::Valid => screen.add(Priority::High, untested(results).map(indented)),
         Conclusion::Unknown => {
             screen.add(Priority::Always, reasons.next());
             screen.add(Priority::Low, reasons.take(2));
         }
-        Conclusion::Anomaly => add_anomaly(&mut screen, results),
+        Conclusion::Anomaly => {
+            add_anomaly(&mut screen, results);
+            screen.add_story(&story);
+        }
     }
     screen.add(Priority::High, losses::all(results).take(2).map(indented));
-    screen.add(Priority::Low, figures::all(results).map(indented));
+    if story.is_empty() {
+        screen.add(Priority::Low, figures::all(results).map(indented));
+    }
     screen.always("");
     let coverage = [
         ("workloads", workloads(results, colour)),
@@ -122,9 +137,8 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
             Some(Fact::Similar { name }) => {
                 screen.always(format!("similar   to {name}, but it may be another bug; see docs/findings.md"))
             }
-            Some(Fact::Exactness { .. } | Fact::Level { .. } | Fact::MostlyLate { .. }) | None => {
-                notes.push(format!("note: {note}"))
-            }
+            Some(Fact::Exactness { .. }) => screen.add(Priority::High, [format!("note: {note}")]),
+            Some(Fact::Level { .. } | Fact::MostlyLate { .. }) | None => notes.push(format!("note: {note}")),
         }
     }
     screen.add(Priority::Low, notes);

@@ -1,31 +1,24 @@
 //! Selects what happened around the operations of a witness: faults, changes of the leader, log lines and messages.
 
-use super::super::progress::{describe, plain};
+use super::super::progress::describe;
 use super::super::results::{Anomaly, Results};
 use super::super::time;
-use super::budget::cut;
 use super::excerpt::{LogLine, lines_around};
-use super::focus::{Best, Focus, MARGIN_S, NEAR_S, Rank, Relevance, SPREAD_S};
+use super::focus::{Best, Focus, MARGIN_S};
 use super::logs::shown;
 use super::roles::{Roles, elections};
+use super::traffic::{Message, leading_to, message_text};
 use checker::sort::SharedSort;
 use checker::{History, render};
 use program::{Fate, Journaled};
-use serde_json::Value;
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Number of messages during the operations of a witness, and of later ones, for all of them together. Replies come on top.
-const MESSAGES_MAX: usize = 30;
-const LATER_MAX: usize = 12;
 /// Difference between the clocks of the history and of the journal, at most, in s.
 const SKEW_S: f64 = 0.000_02;
-/// Faults and elections are shown from this time before the witness on.
+/// Faults, elections and messages are shown from this time before the witness on.
 const BEFORE_S: f64 = 5.0;
 /// Number of faults and of elections.
 const EVENTS_MAX: usize = 8;
-const MESSAGE_CHARS: usize = 160;
 
 /// Something that happened, at a time in s from the start of the run.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +42,8 @@ pub(super) enum What {
         to: String,
         fate: Fate,
         took_s: f64,
+        is_late: bool,
+        is_folded: bool,
     },
 }
 
@@ -58,17 +53,8 @@ pub(super) struct Cause {
     pub events: Vec<Event>,
     /// Number of messages of the run that the journal lacks.
     pub unjournaled: u64,
-    /// Number of messages that the nodes of the operations sent or got meanwhile, and that are not among the events. `None`
-    /// without a journal.
+    /// Number of messages that could have led to the answers, and that are not among the events. `None` without a journal.
     pub hidden: Option<usize>,
-}
-
-/// The messages that are most relevant to an operation so far, as positions in the journal.
-struct Traffic<'a> {
-    focus: &'a Focus<'a>,
-    during: Best<Rank, usize>,
-    /// Those that mention its values.
-    later: Best<Rank, usize>,
 }
 
 /// Finds the events around each anomaly. The journal and each log are read once.
@@ -82,7 +68,10 @@ pub(super) fn causes(
     let (mut messages, mut unjournaled) = (Vec::new(), 0);
     let start = time::parse(&results.run.started);
     let since_start = |us: u64| us as f64 / 1e6 - start.unwrap_or_default();
-    let spans: Vec<_> = all.iter().flatten().map(|focus| focus.from - NEAR_S..focus.to + SPREAD_S).collect();
+    let span = |foci: &Vec<Focus<'_>>| {
+        Some(foci.first()?.from - BEFORE_S..foci.iter().map(|focus| focus.to).fold(0.0, f64::max) + MARGIN_S)
+    };
+    let spans: Vec<_> = all.iter().filter_map(span).collect();
     if start.is_some() && !spans.is_empty() {
         let is_near = |at: f64| spans.iter().any(|span| span.contains(&at));
         (messages, unjournaled) =
@@ -90,28 +79,9 @@ pub(super) fn causes(
     }
     let cause = |foci: &[Focus<'_>], lines: Vec<LogLine>, anomaly: &Anomaly| {
         let mut events = anomaly.span_s.map_or_else(Vec::new, |span| of_cluster(span, foci, results, roles));
-        let mut chosen = BTreeSet::new();
-        for focus in foci {
-            let [during, later] = [MESSAGES_MAX, LATER_MAX].map(|room| Best::new(room / foci.len()));
-            let mut traffic = Traffic { focus, during, later };
-            for (index, message) in messages.iter().enumerate() {
-                traffic.see(since_start(message.sent), index, message);
-            }
-            chosen.extend(traffic.during.events.iter().chain(&traffic.later.events).map(|(_, index)| *index));
-        }
-        chosen.extend(chosen.clone().into_iter().filter_map(|index| partner(&messages, index)));
-        let is_hidden = |(index, message): &(usize, &Journaled)| {
-            let at = since_start(message.sent);
-            let is_of = |focus: &Focus<'_>| {
-                (focus.from..=focus.to).contains(&at)
-                    && (focus.is_on(&message.from) || focus.is_on(&message.to))
-            };
-            !chosen.contains(index) && foci.iter().any(is_of)
-        };
-        let hidden = (!messages.is_empty()).then(|| messages.iter().enumerate().filter(is_hidden).count());
-        events.extend(
-            chosen.iter().map(|index| event_of(since_start(messages[*index].sent), &messages[*index])),
-        );
+        let (drawn, hidden) = leading_to(foci, &messages, start.unwrap_or_default());
+        let hidden = (!messages.is_empty()).then_some(hidden);
+        events.extend(drawn.iter().map(event_of));
         events.extend(foci.iter().flat_map(begin_and_end));
         let logged = |LogLine { at, node, text }| Event { at, what: What::Line { node }, text: shown(&text) };
         events.extend(lines.into_iter().map(logged));
@@ -122,26 +92,17 @@ pub(super) fn causes(
     each.map(|((foci, lines), (anomaly, _))| cause(foci, lines, anomaly)).collect()
 }
 
-fn body(message: &Value) -> &Value {
-    message.get("body").unwrap_or(message)
-}
-
-/// The position of the reply to a message, or of the request that it answers.
-fn partner(messages: &[Journaled], index: usize) -> Option<usize> {
-    let one = &messages[index];
-    let (own, of_other) = match body(&one.message).get("in_reply_to") {
-        Some(request) => (request, "msg_id"),
-        None => (body(&one.message).get("msg_id")?, "in_reply_to"),
+fn event_of(drawn: &Message<'_>) -> Event {
+    let Message { entry: Journaled { from, to, fate, message, .. }, at, is_late, is_folded, .. } = *drawn;
+    let what = What::Message {
+        from: from.clone(),
+        to: to.clone(),
+        fate: *fate,
+        took_s: drawn.took_s(),
+        is_late,
+        is_folded,
     };
-    messages.iter().position(|other| {
-        (&other.from, &other.to) == (&one.to, &one.from) && body(&other.message).get(of_other) == Some(own)
-    })
-}
-
-fn event_of(at: f64, Journaled { from, to, fate, message, sent, ended, .. }: &Journaled) -> Event {
-    let took_s = ended.saturating_sub(*sent) as f64 / 1e6;
-    let what = What::Message { from: from.clone(), to: to.clone(), fate: *fate, took_s };
-    Event { at, what, text: message_text(body(message)) }
+    Event { at, what, text: message_text(message) }
 }
 
 fn begin_and_end(&Focus { operation, from, to, .. }: &Focus<'_>) -> [Event; 2] {
@@ -186,50 +147,4 @@ fn of_cluster([from, to]: [f64; 2], foci: &[Focus<'_>], results: &Results, roles
     }
     events.extend(chosen.events.into_iter().map(|(_, event)| event));
     events
-}
-
-impl Traffic<'_> {
-    fn see(&mut self, at: f64, index: usize, Journaled { from, to, message, .. }: &Journaled) {
-        let focus = self.focus;
-        let Some((Reverse(relevance), distance)) =
-            focus.rank(at, focus.is_on(from) || focus.is_on(to), || self.is_in(body(message)))
-        else {
-            return;
-        };
-        let number = |name: &str| name.strip_prefix('c')?.parse::<u64>().ok();
-        // Client 0 is the harness.
-        let relevance = match number(from).or(number(to)) {
-            Some(client)
-                if client == focus.operation.process + 1
-                    && (focus.from - SKEW_S..focus.to + SKEW_S).contains(&at) =>
-            {
-                Relevance::Own
-            }
-            None if relevance >= Relevance::OnItsNode => relevance,
-            Some(_) | None => return,
-        };
-        let best = if at > focus.to + MARGIN_S { &mut self.later } else { &mut self.during };
-        best.offer((Reverse(relevance), distance), || index);
-    }
-
-    /// Whether a body holds a written value, apart from the numbers of messages.
-    fn is_in(&self, value: &Value) -> bool {
-        match value {
-            Value::Array(all) => all.iter().any(|one| self.is_in(one)),
-            Value::Object(all) => all.iter().any(|(name, one)| !is_bookkeeping(name) && self.is_in(one)),
-            value => self.focus.written.contains(&plain(value)),
-        }
-    }
-}
-
-fn is_bookkeeping(field: &str) -> bool {
-    matches!(field, "msg_id" | "in_reply_to")
-}
-
-fn message_text(body: &Value) -> String {
-    let Value::Object(fields) = body else { return cut(&plain(body), MESSAGE_CHARS) };
-    let others = fields.iter().filter(|(name, _)| *name != "type" && !is_bookkeeping(name));
-    let others = others.map(|(name, value)| format!("{name}={value}"));
-    let words = fields.get("type").map(plain).into_iter().chain(others);
-    cut(&words.collect::<Vec<_>>().join(" "), MESSAGE_CHARS)
 }

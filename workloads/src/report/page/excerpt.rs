@@ -13,6 +13,8 @@ use std::path::Path;
 
 /// Lines around the operations, for all of them together.
 const AROUND_MAX: usize = 18;
+/// Lines of trouble and changes of leader from the first operation to the last.
+const BETWEEN_MAX: usize = 12;
 /// Lines of each other topic.
 const TOPIC_MAX: usize = 3;
 /// Lines from the ends of the logs, of all nodes together.
@@ -63,6 +65,10 @@ impl Weight {
             Weight::Plain
         }
     }
+}
+
+pub(super) fn reports_new_leader(line: &str) -> bool {
+    Weight::of(line) == Weight::NewLeader
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -130,6 +136,12 @@ fn around<'a>(foci: &'a [Focus<'a>], roles: &Roles) -> Vec<Topic<'a>> {
         }));
     }
     // The first operation is often the write that was harmed, and the last one the read that shows it.
+    if let [first, .., last] = foci {
+        topics.push(Topic::new(BETWEEN_MAX, move |line| {
+            let counts = line.weight >= Weight::Trouble && (first.to..last.from).contains(&line.at);
+            counts.then_some((line.weight as u8, line.at - first.to))
+        }));
+    }
     for focus in foci.first().into_iter().chain(foci.last()) {
         let end = focus.to + NEAR_S;
         let distance = move |line: &Candidate<'_>| (line.at - focus.from).abs();

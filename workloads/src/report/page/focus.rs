@@ -36,8 +36,6 @@ pub(super) enum Relevance {
     /// During the operation, on its node.
     OnItsNode,
     MentionsValue,
-    /// The request or the answer.
-    Own,
 }
 
 impl<'a> Focus<'a> {

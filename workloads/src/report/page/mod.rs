@@ -19,7 +19,9 @@ mod operations;
 mod roles;
 mod sequence;
 mod stack;
+mod story;
 mod tables;
+mod traffic;
 
 pub(crate) use budget::cut;
 pub(crate) use excerpt::log_excerpt;
@@ -27,3 +29,5 @@ pub(crate) use figure::Across;
 pub(crate) use frame::{Head, badge, document, mark};
 pub(super) use layout::page;
 pub(crate) use logs::shown as shown_line;
+pub(crate) use story::story;
+pub(crate) use traffic::message_text;

@@ -1,41 +1,56 @@
 //! Draws the events around a witness as a sequence diagram: time runs down, and each node has a line. It is plain HTML, so its
 //! texts wrap on a phone and can be searched.
 
+use super::budget::cut;
 use super::cause::{Cause, Event, What};
+use super::traffic::client;
 use checker::render::visible;
 use checker::sort::SharedSort;
 use maud::{Markup, html};
 use program::Fate;
+use std::collections::BTreeSet;
 
 /// A pause between two events is named from this length on, in s.
 const PAUSE_MIN_S: f64 = 0.5;
+const FOLDED_CHARS: usize = 100;
 
 pub(super) fn sequence(Cause { events, unjournaled, hidden }: &Cause) -> Markup {
     let columns = columns(events);
+    let is_folded = |event: &Event| matches!(event.what, What::Message { is_folded: true, .. });
+    let groups: Vec<&[Event]> = events.chunk_by(|one, next| is_folded(one) && is_folded(next)).collect();
     html! { @if events.iter().any(|event| event.what != What::Operation) {
         h3 { "What happened around it" }
         div.sequence style=(format!("--columns:{}", columns.len().max(1))) {
             @if !columns.is_empty() {
                 div.step.heads { span {} div.track { @for name in &columns { b { (visible(name)) } } } span {} }
             }
-            @for (number, event) in events.iter().enumerate() {
-                @let pause = event.at - events[number.saturating_sub(1)].at;
+            @for (number, group) in groups.iter().enumerate() {
+                @let previous = groups[number.saturating_sub(1)];
+                @let pause = group[0].at - previous[previous.len() - 1].at;
                 @if pause >= PAUSE_MIN_S { div.pause { (format!("{pause:.1} s later")) } }
-                (step(event, &columns))
+                @let steps = html! { @for event in *group { (step(event, &columns)) } };
+                @if group.len() > 1 { details { summary { (folded(group)) } (steps) } } @else { (steps) }
             }
         }
         p.note {
-            "These are the events that are nearest to the operations, or that mention their values, and the "
-            "last change of leader before them. The folder "
-            code { "nodes" } " has all logs and messages."
             @match hidden {
-                Some(0) if *unjournaled == 0 => " During each operation, its node sent and got no other message.",
-                Some(0) | None => {}
-                Some(hidden) => { " Not shown: " (hidden) " more messages of the operations' nodes at that time." }
+                None => "These are the events that are nearest to the operations, or that mention their values, and the changes of leader. ",
+                Some(hidden) => {
+                    "These are the messages that could have led to the answers, from a few seconds before the first request, each at its arrival. "
+                    @if *hidden > 0 { "There is no room for " (hidden) " more. " }
+                }
             }
+            "The folder " code { "nodes" } " has all logs and messages."
             @if *unjournaled > 0 { " Its journal lacks " (unjournaled) " messages from the middle of the run." }
         }
     } }
+}
+
+/// The number of some messages, and their types.
+fn folded(messages: &[Event]) -> String {
+    let types: BTreeSet<&str> = messages.iter().filter_map(|event| event.text.split(' ').next()).collect();
+    visible(&cut(&format!("{} messages: {}", messages.len(), Vec::from_iter(types).join(", ")), FOLDED_CHARS))
+        .into_owned()
 }
 
 /// The senders and receivers of messages: clients, nodes, and then services.
@@ -52,9 +67,9 @@ fn columns(events: &[Event]) -> Vec<&str> {
 
 const CLIENTS: &str = "clients";
 
-/// The name of a sender or receiver in the history. Client 0 is the harness.
+/// The name of a sender or receiver in the history.
 fn party(name: &str) -> String {
-    match name.strip_prefix('c').and_then(|number| number.parse::<u64>().ok()) {
+    match client(name) {
         Some(0) => "Assay".to_owned(),
         Some(client) => format!("process {}", client - 1),
         None => name.to_owned(),
@@ -62,7 +77,26 @@ fn party(name: &str) -> String {
 }
 
 fn column(name: &str) -> &str {
-    if name.strip_prefix('c').is_some_and(|number| number.parse::<u64>().is_ok()) { CLIENTS } else { name }
+    if client(name).is_some() { CLIENTS } else { name }
+}
+
+/// The words before the text of an event.
+pub(super) fn label(what: &What) -> Option<String> {
+    match what {
+        What::Operation | What::Fault | What::Election => None,
+        What::Line { node } => Some(format!("{node} logs")),
+        What::Message { from, to, fate, took_s, .. } => {
+            let outcome = match fate {
+                Fate::Delivered if *took_s >= 0.001 => format!(", sent {:.0} ms earlier", took_s * 1e3),
+                Fate::Delivered => String::new(),
+                Fate::Cut => ", dropped by a partition".to_owned(),
+                Fate::Lost => ", lost".to_owned(),
+                Fate::Held => format!(", waits for {to} to start"),
+                _ => format!(", dropped: {to} is down"),
+            };
+            Some(format!("{} → {}{outcome}", party(from), party(to)))
+        }
+    }
 }
 
 fn step(Event { at, what, text }: &Event, columns: &[&str]) -> Markup {
@@ -71,34 +105,24 @@ fn step(Event { at, what, text }: &Event, columns: &[&str]) -> Markup {
         let at = columns.iter().position(|other| *other == column(name))?;
         Some((at as f64 + 0.5) * 100.0 / columns.len() as f64)
     };
-    let (class, mark, label) = match what {
-        What::Operation => ("operation", html! {}, String::new()),
-        What::Fault | What::Election => ("cluster", html! {}, String::new()),
-        What::Line { node } => (
-            "line",
-            html! { @if let Some(x) = x(node) { i.dot style=(format!("left:{x:.1}%")) {} } },
-            format!("{node} logs"),
-        ),
-        What::Message { from, to, fate, took_s } => {
+    let (class, mark) = match what {
+        What::Operation => ("operation", html! {}),
+        What::Fault | What::Election => ("cluster", html! {}),
+        What::Line { node } => {
+            ("line", html! { @if let Some(x) = x(node) { i.dot style=(format!("left:{x:.1}%")) {} } })
+        }
+        What::Message { from, to, fate, .. } => {
             let (start, end) = (x(from).unwrap_or_default(), x(to).unwrap_or_default());
             let style = format!("left:{:.1}%;width:{:.1}%", start.min(end), (end - start).abs());
-            let outcome = match fate {
-                Fate::Delivered if *took_s >= 0.001 => format!(", arrives after {:.0} ms", took_s * 1e3),
-                Fate::Delivered => String::new(),
-                Fate::Cut => ", dropped by a partition".to_owned(),
-                Fate::Lost => ", lost".to_owned(),
-                Fate::Held => format!(", waits for {to} to start"),
-                _ => format!(", dropped: {to} is down"),
-            };
             let class =
                 if matches!(fate, Fate::Delivered | Fate::Held) { "message" } else { "message dropped" };
             let arrow = html! { i.arrow.back[end < start] style=(style) {} };
-            (class, arrow, format!("{} → {}{outcome}", party(from), party(to)))
+            (class, arrow)
         }
     };
     html! { div class=(format!("step {class}")) {
         span.when { (format!("{at:.4} s")) }
         @if !columns.is_empty() { div.track { (mark) } }
-        span.what { @if !label.is_empty() { b { (visible(&label)) ": " } } (visible(text)) }
+        span.what { @if let Some(label) = label(what) { b { (visible(&label)) ": " } } (visible(text)) }
     } }
 }
