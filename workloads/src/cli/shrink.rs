@@ -1,13 +1,18 @@
 //! `assay shrink`: reduces a failing run to the parts that are needed for the failure.
 
 use super::{Failure, interrupt, print};
+use crate::campaigns::shrink::exact::{Shrunk, Task};
 use crate::campaigns::shrink::run::{self, Effort};
 use crate::cluster::faults::PlanFile;
-use crate::report::{self, Conclusion};
+use crate::report::{self, Conclusion, Results};
+use crate::request::Request;
+use crate::run::runner::{SCENARIO, Stop};
 use crate::run::{replay, trial};
+use crate::words::quote;
 use harness::duration;
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
 /// Arguments of `assay shrink`.
@@ -42,6 +47,21 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     interrupt::tell_how_far()?;
     interrupt::reached("no smaller run has failed yet");
     let mut file = replay::plan_file(&args.dir).map_err(Failure::Usage)?;
+    let end = Instant::now() + args.budget;
+    // Only a program is sure to be cheaper on virtual time.
+    let is_program = Request::of_command(&file.header.args)?.store.program.is_some();
+    if results.is_virtual() || is_program {
+        let task = Task { folder: &args.dir, end, stop: &Stop::default(), runs_on_three_nodes: false };
+        match task.run(&mut |_| None) {
+            Ok(shrunk) => {
+                print(&describe(&shrunk, &results, &args.dir))?;
+                return Ok(Conclusion::Anomaly.exit_code());
+            }
+            Err(why) => {
+                writeln!(io::stderr(), "{}; replaying the whole run", report::inert_line(&why.to_string()))?
+            }
+        }
+    }
     if file.lines.is_empty() && !results.faults.is_empty() {
         // An earlier version wrote no plan, so the run is repeated to get one.
         let again = folder.join("0");
@@ -52,9 +72,33 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     }
     let on_smaller =
         |run: &Path| interrupt::reached(format!("the smallest failing run so far is {}", run.display()));
-    let effort = Effort { tries: args.tries, budget: args.budget, width: trial::Width::ONE };
+    let budget = end.saturating_duration_since(Instant::now());
+    let effort = Effort { tries: args.tries, budget, width: trial::Width::ONE };
     print(&run::shrink(&results, &file, folder, effort, on_smaller)?)?;
     Ok(Conclusion::Anomaly.exit_code())
+}
+
+fn describe(
+    Shrunk { folder, results, steps, reliability, tries }: &Shrunk,
+    whole: &Results,
+    dir: &Path,
+) -> String {
+    let reasons = results.reasons.iter().take(3).map(|reason| format!("anomaly  {reason}"));
+    let rows = [
+        String::new(),
+        format!("faults      {} of {}", results.faults.len(), whole.faults.len()),
+        format!("steps       {steps}"),
+        format!("operations  {}", results.total().total()),
+        format!("tries       {tries}"),
+        format!("report      {}", folder.join(report::PAGE).display()),
+        format!("repeat      assay run --replay {}", quote(&folder.to_string_lossy())),
+        format!("scenario    {}, which {}", dir.join(SCENARIO).display(), reliability.sentence()),
+    ];
+    reasons
+        .chain(report::story(results, folder))
+        .chain(rows)
+        .map(|line| report::inert_line(&line) + "\n")
+        .collect()
 }
 
 /// Resolves the symbolic links in a path, and returns it relative to the current folder if it lies there.

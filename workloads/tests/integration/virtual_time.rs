@@ -114,6 +114,23 @@ os.fsync = lambda log: (os.rename(shutil.copy('log', 'new'), 'copy'), real(open(
 }
 
 #[test]
+fn failing_run_shrinks_to_a_scenario_that_the_mended_store_passes() {
+    let Some(folder) = Folder::new() else { return };
+    folder.expect(&format!("{POWER_LOSS} --out found"), "", 1, "s, fault begins");
+    let mut shrink = Command::new(env!("CARGO_BIN_EXE_assay"));
+    let output = shrink.current_dir(&folder.0).args(["shrink", "found"]).env("FIRST", "").output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("failed in 10 of 10 runs"), "{output:?}");
+    let scenario = folder.read("found/scenario.toml");
+    assert!(
+        ["rate =", "seed =", "sleep =", "optional ="].iter().all(|key| !scenario.contains(key)),
+        "{scenario}"
+    );
+    let run = "--virtual-time --program ./node.py --scenario found/scenario.toml --seed 77";
+    folder.expect(run, "", 1, "lost-element");
+    folder.expect(&format!("{run} --env SYNC=1"), "", 0, "valid");
+}
+
+#[test]
 fn anomaly_after_a_refusal_counts_only_if_real_time_shows_it() {
     let Some(folder) = Folder::new() else { return };
     let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 2s --rate 40 --seed 1";

@@ -209,6 +209,10 @@ impl Break {
         Break { label: Some(label.to_owned()), ..self }
     }
 
+    pub fn optional(self) -> Break {
+        Break { is_optional: true, ..self }
+    }
+
     pub fn for_ms(self, time: impl Into<Span>) -> Break {
         Break { lasts: Some(time.into()), ..self }
     }

@@ -3,6 +3,7 @@
 use super::nodes::{LEADER, Nodes, Roles};
 use super::outcome::Miss;
 use super::parse::WITHIN;
+use super::trail::STOPPED;
 use crate::ordered::{Call, Orders};
 use crate::{Completion, Flag, duration};
 use cluster::NodeIndex;
@@ -130,5 +131,5 @@ pub(super) async fn limited<T>(
     work: impl Future<Output = T>,
 ) -> Result<Option<T>, Miss> {
     let ended = stop.run_until_cancelled(timeout(limit, work)).await;
-    ended.map(Result::ok).ok_or_else(|| Miss::Unreached("the run was stopped".to_owned()))
+    ended.map(Result::ok).ok_or_else(|| Miss::Unreached(STOPPED.to_owned()))
 }

@@ -21,7 +21,9 @@ mod play;
 mod print;
 mod read_back;
 mod requests;
+pub mod shrink;
 mod step;
+mod trail;
 mod waits;
 
 pub use check::{Check, Vocabulary};
@@ -33,6 +35,7 @@ pub(crate) use play::Stage;
 pub use play::{Line, Scenario, Source};
 pub use print::toml_text;
 pub use step::{Await, Break, Request, Step};
+pub use trail::{Executed, Reach};
 
 /// Version of scenario files, and of the protocol of steps.
 pub const VERSION: u64 = 1;

@@ -1,6 +1,7 @@
 //! The results of steps.
 
 use super::fields::Mistake;
+use super::trail;
 use crate::Impossible;
 use cluster::ClusterError;
 use cluster::events::Kinds;
@@ -118,15 +119,13 @@ impl Played {
             let misses: Option<Vec<&str>> = step.faults.iter().map(|number| miss(*number)).collect();
             let Some(why) = misses.and_then(|mut all| all.pop()) else { continue };
             founded = founded.min(step.violations_before);
+            self.trail.push(trail::of_missed_fault(&place, matches!(step.need, Necessity::Required), why));
             match step.need {
                 Necessity::Required => self.doubts.push(format!(
                     "{place} was not reached: it missed the store: {why}. If that may happen, add `optional = true` to the step"
                 )),
                 Necessity::OptionalStep => _ = self.skipped.insert(format!("{place} which missed the store")),
-                Necessity::OptionalFile => {
-                    self.skipped.insert(SOME_SKIPPED.to_owned());
-                    self.trail.push(format!("{place} was skipped: it missed the store: {why}"));
-                }
+                Necessity::OptionalFile => _ = self.skipped.insert(SOME_SKIPPED.to_owned()),
             }
         }
         for violation in self.violations.split_off(founded) {

@@ -11,6 +11,7 @@ use super::own_client::{OwnClient, Promise};
 use super::parse::WITHIN;
 use super::requests::Recovery;
 use super::step::{Invocation, Step};
+use super::trail;
 use super::waits::SKIPPED;
 use crate::ordered::Orders;
 use crate::{Flag, duration};
@@ -27,14 +28,12 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
 /// Random stream of the steps.
 const STREAM: u64 = 0x0073_7465_7073;
 /// Time limit for the next line of a test.
 const IDLE_LIMIT: Duration = Duration::from_secs(600);
-/// Maximum length of a step's result in the trail, in characters, and maximum number of its lines.
-const TRAIL_CHARS: usize = 300;
+/// Maximum number of lines of the trail.
 const TRAIL_LINES: usize = 10_000;
 
 #[derive(Clone, Debug)]
@@ -94,7 +93,7 @@ struct Play<'a> {
     has_strayed: bool,
     /// Whether a required step of the current situation was skipped.
     has_skipped: bool,
-    start: Instant,
+    recorder: Arc<Recorder>,
 }
 
 impl Scenario {
@@ -133,11 +132,11 @@ impl Scenario {
             scenario: self,
             recovery,
             director,
-            own_client: Arc::new(Mutex::new(OwnClient::new(recorder, self.promise))),
+            own_client: Arc::new(Mutex::new(OwnClient::new(Arc::clone(&recorder), self.promise))),
             played: Played::default(),
             has_strayed: false,
             has_skipped: false,
-            start: Instant::now(),
+            recorder,
         };
         if !self.vocabulary.has_own_client {
             let limit = WITHIN.max(testbed.database().limits().start);
@@ -311,11 +310,7 @@ impl Play<'_> {
         };
         self.has_strayed |= answer.get(SKIPPED).is_some();
         if self.played.trail.len() < TRAIL_LINES {
-            let seconds = self.start.elapsed().as_secs_f64();
-            let shown = if answer == json!({}) { "done".to_owned() } else { answer.to_string() };
-            self.played
-                .trail
-                .push(format!("{seconds:8.3} s  {} -> {shown:.TRAIL_CHARS$}", place.trim_end_matches(',')));
+            self.played.trail.push(trail::of_step(self.recorder.now_ns() as f64 / 1e9, place, &answer));
         }
         answer
     }

@@ -70,6 +70,7 @@ impl Search {
         .run();
         self.space.demand_restart();
         outcome.named = Named::of(&self.space);
+        let habits = surveyed.as_ref().map(|(_, habits)| habits.clone()).unwrap_or_default();
         match surveyed {
             Ok((calm, habits)) if outcome.new_findings() == 0 || self.keeps_going => {
                 let Search { time_limit, keeps_going, tries_virtual_time, .. } = self;
@@ -94,7 +95,7 @@ impl Search {
         }
         let budget = self.shrink_time / outcome.new_findings().max(1) as u32;
         for finding in outcome.findings.iter_mut().filter(|finding| finding.is_new() && !budget.is_zero()) {
-            self.work_out(finding, budget);
+            self.work_out(finding, &habits, budget);
         }
         self.note_gaps(outcome);
         outcome.left_out = self.space.left_out;

@@ -87,6 +87,9 @@ pub(super) struct Finding {
     /// Set if the folder of the first run has a scenario that shows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) scenario: Option<Reliability>,
+    /// Otherwise the reason, if the search has tried.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) no_scenario: Option<String>,
     /// The faults of the smallest run, and their number in the first.
     pub(super) faults: Vec<String>,
     pub(super) faults_at_first: usize,
@@ -332,6 +335,19 @@ impl Finding {
         all
     }
 
+    /// Takes the evidence of a smaller run in this folder.
+    pub(super) fn shrink_to(&mut self, results: &RunResults, folder: PathBuf) {
+        let Some(small) = Finding::of(results, folder) else { return };
+        self.kind = small.kind;
+        self.sentence = small.sentence;
+        self.witness = small.witness;
+        self.check = small.check;
+        self.smallest = small.smallest;
+        self.faults = small.faults;
+        self.operations = small.operations;
+        self.exactness = small.exactness.or(self.exactness.take());
+    }
+
     pub(super) fn of(results: &RunResults, folder: PathBuf) -> Option<Finding> {
         let (workload, check, anomaly) = results.clearest_anomaly()?;
         let mut levels = Vec::new();
@@ -368,6 +384,7 @@ impl Finding {
             exactness: results.exactness().map(|(_, note)| note),
             exact: None,
             scenario: None,
+            no_scenario: None,
             faults_at_first: faults.len(),
             faults,
             operations: results.total().total(),

@@ -212,6 +212,7 @@ impl Finding {
                     tr { th { "replay" } td { (visible(note)) @if let Some(exact) = &self.exact { "; see " (link(out, exact)) } } }
                 }
                 tr { th { "repeat" } td { code { (visible(&replay)) } } }
+                @if let Some(why) = &self.no_scenario { tr { th { "scenario" } td { "none: " (visible(why)) } } }
                 @if let Some(tried) = self.scenario {
                     @let file = Path::new(".").join(&self.first).join(SCENARIO);
                     tr { th { "scenario" } td { a href=(file.display()) { (SCENARIO) } ", which " (tried.sentence()) } }

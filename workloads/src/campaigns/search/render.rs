@@ -60,6 +60,9 @@ impl Outcome {
         screen.always("");
         screen.always(visible(&finding.headline()));
         screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
+        let run = out.join(&finding.smallest);
+        screen
+            .add_story(&report::read(&run).map(|results| report::story(&results, &run)).unwrap_or_default());
         screen.always("");
         screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));
         screen.always(page);
@@ -224,12 +227,18 @@ impl Finding {
         rows.extend(self.assumptions().into_iter().map(|assumption| ("assumes", assumption)));
         rows.extend([("report", run.join(report::PAGE).display().to_string()), ("repeat", replay(&run))]);
         rows.extend(self.exactness.clone().map(|note| ("replay", note)));
-        rows.extend(self.exact.as_ref().map(|run| ("exactly", replay(&out.join(run)))));
+        rows.extend(
+            self.exact
+                .iter()
+                .filter(|run| **run != self.smallest)
+                .map(|run| ("exactly", replay(&out.join(run)))),
+        );
         let scenario = out.join(&self.first).join(SCENARIO);
         rows.extend(
             self.scenario
                 .map(|tried| ("scenario", format!("{}, which {}", scenario.display(), tried.sentence()))),
         );
+        rows.extend(self.no_scenario.iter().map(|why| ("scenario", format!("none: {why}"))));
         rows
     }
 }

@@ -226,7 +226,10 @@ impl Survey<'_> {
 /// Whether the store speaks the workload of this run, rightly or not.
 fn is_served(results: &Results, is_guess: bool) -> bool {
     // A program for another workload may answer the reads of this one.
-    let takes_writes = !has_doubt(results, DoubtKind::HardlyAnyWrite);
+    let mut counts = results.workloads.iter().flat_map(|workload| &workload.counts);
+    let takes_writes = !has_doubt(results, DoubtKind::HardlyAnyWrite)
+        // An anomaly may have ended the run after a few writes.
+        || counts.any(|(f, count)| f != "read" && count.ok == count.total());
     match results.verdict {
         Conclusion::Valid => true,
         Conclusion::Anomaly => {

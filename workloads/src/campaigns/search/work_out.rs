@@ -1,38 +1,86 @@
 //! Makes a finding easier to debug: smaller, as a scenario, and exactly repeatable.
 
+use super::kinds::{Habits, Planner};
 use super::outcome::Finding;
 use super::{Search, handover, say};
+use crate::campaigns::shrink::exact::{Shrunk, Task};
 use crate::campaigns::shrink::run::{Effort, Shrinker};
 use crate::campaigns::shrink::scenario;
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
 use crate::report::{self, StatusLine};
+use crate::request::Request;
 use crate::run::trial::Pool;
 use crate::run::virtual_time::plan_folder;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const REPLAYS: u32 = 8;
+/// The number of situations in each round that looks for a shorter way to a finding.
+const SITUATIONS: usize = 8;
 
 impl Search {
-    /// Shrinks a finding, writes its scenario, and looks for an exact run. Each part may use what the earlier ones have left.
-    pub(super) fn work_out(&self, finding: &mut Finding, budget: Duration) {
+    pub(super) fn work_out(&self, finding: &mut Finding, habits: &Habits, budget: Duration) {
         let end = Instant::now() + budget;
+        let first = self.out.join(&finding.first);
+        say(&format!("found {} in {}; shrinking it, which Ctrl-C cuts short", finding.kind, first.display()));
+        if self.tries_virtual_time || self.request.clock.virtual_time {
+            let mut planner = Planner::new(&self.request, habits.clone());
+            let mut seeds = 1..;
+            let task = Task {
+                folder: &first,
+                end,
+                stop: &self.stop,
+                runs_on_three_nodes: self.space.sizes.contains(&3),
+            };
+            let situations = &mut |found: &Request| {
+                let mut round = found.clone();
+                round.seed = found.seed.zip(seeds.next()).map(|(seed, offset)| seed.wrapping_add(offset));
+                round.series.is_of_search = true;
+                planner.set_situations(&self.space, &mut round, SITUATIONS).map(|_| round)
+            };
+            match task.run(situations) {
+                Ok(Shrunk { folder, results, reliability, .. }) => {
+                    finding.shrink_to(&results, self.name_of(&folder));
+                    finding.scenario = Some(reliability);
+                    finding.exact = results
+                        .exactness()
+                        .filter(|(is_exact, _)| *is_exact)
+                        .map(|_| finding.smallest.clone());
+                    return;
+                }
+                Err(why) => say(&format!(
+                    "{}; replaying the whole run",
+                    why.to_string().lines().next().unwrap_or_default()
+                )),
+            }
+        }
+        self.work_out_by_replays(finding, end);
+    }
+
+    fn name_of(&self, run: &Path) -> PathBuf {
+        run.strip_prefix(&self.out).unwrap_or(run).to_owned()
+    }
+
+    /// Shrinks the plan of a finding, writes its scenario, and looks for an exact run. Each part may use what the earlier ones have left.
+    fn work_out_by_replays(&self, finding: &mut Finding, end: Instant) {
         let left = || end.saturating_duration_since(Instant::now());
-        if let Err(failure) = self.shrink(finding, budget / 2) {
+        if let Err(failure) = self.shrink(finding, left() / 2) {
             say(&format!("{} is not shrunk: {failure}", finding.kind));
         }
         let hands_over = self.tries_virtual_time && finding.exactness.is_none();
-        if finding.came_again > 0 && !self.stop.is_stopped() {
+        if self.stop.is_stopped() {
+            finding.no_scenario = Some("the search was interrupted".to_owned());
+        } else if finding.came_again == 0 {
+            finding.no_scenario =
+                Some("no replay showed the finding again in time; raise --shrink-time".to_owned());
+        } else {
             say(&format!("writing {} as a scenario, and trying that", finding.kind));
             let [smallest, first] = [&finding.smallest, &finding.first].map(|run| self.out.join(run));
             let share = if hands_over { left() / 2 } else { left() };
             match scenario::write(&smallest, &first, Pool::new(self.width, &self.stop), share) {
-                Ok(None) => say(&format!(
-                    "{} has no scenario: no try of its steps failed in time; raise --shrink-time",
-                    finding.kind
-                )),
-                Ok(reliability) => finding.scenario = reliability,
-                Err(failure) => say(&format!("{} has no scenario: {failure}", finding.kind)),
+                Ok(reliability) => finding.scenario = Some(reliability),
+                Err(why) => finding.no_scenario = Some(why.to_string()),
             }
         }
         if hands_over && !self.stop.is_stopped() {
@@ -51,11 +99,6 @@ impl Search {
 
     fn shrink(&self, finding: &mut Finding, budget: Duration) -> Result<(), Failure> {
         let first = self.out.join(&finding.first);
-        say(&format!(
-            "found {} in {}; replaying and shrinking it, which Ctrl-C cuts short",
-            finding.kind,
-            first.display()
-        ));
         let results = report::RunResults::read(&first)?;
         let file = PlanFile::read(&plan_folder(&first)).map_err(Failure::Unknown)?;
         let effort = Effort { tries: 2, budget, width: self.width };
@@ -71,26 +114,8 @@ impl Search {
             shrinker.shrink()?;
         }
         StatusLine::clear();
-        if let Some((run, results)) = shrinker.smallest()
-            && let Some(small) = Finding::of(results, run.strip_prefix(&self.out).unwrap_or(run).to_owned())
-        {
-            let Finding { kind, sentence, witness, check, smallest, faults, operations, .. } = small;
-            *finding = Finding {
-                kind,
-                sentence,
-                witness,
-                check,
-                smallest,
-                faults,
-                operations,
-                first: finding.first.clone(),
-                level: finding.level.take(),
-                known: Vec::new(),
-                similar: std::mem::take(&mut finding.similar),
-                exactness: finding.exactness.take(),
-                exact: None,
-                ..*finding
-            };
+        if let Some((run, results)) = shrinker.smallest() {
+            finding.shrink_to(results, self.name_of(run));
         }
         Ok(())
     }

@@ -72,10 +72,13 @@ pub(crate) fn shrink(
     let mut text = shrinker.conclude()?;
     let run = shrinker.folder.parent().unwrap_or(&shrinker.folder);
     let pool = Pool::new(effort.width, &Stop::default());
-    if let Some((smallest, _)) = shrinker.smallest()
-        && let Some(reliability) = scenario::write(smallest, run, pool, effort.budget / 2)?
-    {
-        text += &format!("scenario    {}, which {}\n", run.join(SCENARIO).display(), reliability.sentence());
+    if let Some((smallest, _)) = shrinker.smallest() {
+        text += &match scenario::write(smallest, run, pool, effort.budget / 2) {
+            Ok(tried) => {
+                format!("scenario    {}, which {}\n", run.join(SCENARIO).display(), tried.sentence())
+            }
+            Err(why) => format!("scenario    none: {why}\n"),
+        };
     }
     Ok(text)
 }

@@ -60,6 +60,6 @@ pub use run::RunError;
 pub(crate) use run::{plan_file, plans, run_and_keep, run_store, write_results};
 pub(crate) use spec::{Recorded, RunSpec};
 pub(crate) use started::{Evidence, Started};
-pub(crate) use steps::{DISK_CALLS, SCENARIO, SITUATIONS, Steps};
+pub(crate) use steps::{DISK_CALLS, SCENARIO, SITUATIONS, Steps, TRAIL};
 pub use stop::Stop;
 pub(crate) use store::{Api, Store, weight};

@@ -11,7 +11,7 @@ pub(super) const CHECK: &str = "scenario";
 /// The name of the scenario in the folder of a run or a finding.
 pub(crate) const SCENARIO: &str = "scenario.toml";
 /// A line for each step, with its time and its result.
-const TRAIL: &str = "steps.txt";
+pub(crate) const TRAIL: &str = "steps.txt";
 /// A line for each kind of call that `watch` steps have seen.
 pub(crate) const DISK_CALLS: &str = "disk-calls.txt";
 /// The keys of [`Played::situations`] and [`Played::reached_situations`] in the counts of the check.

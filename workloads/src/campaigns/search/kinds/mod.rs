@@ -30,7 +30,7 @@ const STEPS_TIME: Duration = Duration::from_secs(20);
 const MIXED_FIRST: u64 = 3;
 /// One round of crash points in so many looks for further calls, under other settings.
 const TOUR_EVERY: u64 = 3;
-/// The workloads of servers need a light load beside the steps for their verdict.
+/// Most workloads of servers need a light load beside the steps for their verdict.
 const RATE_OF_SITUATIONS: u64 = 5;
 /// A textbook for more types of messages would take the whole search.
 const TYPES_MAX: usize = 16;
@@ -73,7 +73,7 @@ impl Kind {
 }
 
 /// The observations of the calm runs about the messages between the nodes of a program.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Habits {
     pub(super) election: Option<Election>,
     pub(super) message_types: BTreeSet<String>,
@@ -181,6 +181,10 @@ impl<'a> Planner<'a> {
             members: space.members_of(round),
             workload: round.workload().to_owned(),
         };
+        // Any other write changes a situation: a node that has missed it is no longer up to date.
+        let needs_load = stage.workload != "lin-kv" && !stage.workload.starts_with("txn-");
+        let has_load =
+            !space.shows_messages && (needs_load || !self.is_textbook_open(space) && dice.chance(0.5));
         let situations = self.situations.as_mut()?.next_round(&stage, most, &mut dice.rng);
         if situations.is_empty() {
             self.situations = None;
@@ -189,8 +193,7 @@ impl<'a> Planner<'a> {
         round.clock.virtual_time |= self.has_virtual_situations;
         // The steps decide the order of the messages.
         round.network.latency.clone_from(&self.user.network.latency);
-        round.load.rate =
-            self.user.load.rate.or(Rate::new(if space.shows_messages { 0 } else { RATE_OF_SITUATIONS }));
+        round.load.rate = self.user.load.rate.or(Rate::new(if has_load { RATE_OF_SITUATIONS } else { 0 }));
         round.set_turns(
             &[&[Turn::of(Step::recovery())], &situations[..], &[Turn::of(Step::abort("all"))]].concat(),
         );

@@ -167,7 +167,9 @@ impl Writer<'_> {
         self.script.admit("message-drop")?;
         for name in [&election.campaign, &election.heartbeat] {
             self.script.step(
-                Break::intercept(Handling::Drop, Some(name), &*format!("!{actor}"), "all").named(SILENCED),
+                Break::intercept(Handling::Drop, Some(name), &*format!("!{actor}"), "all")
+                    .named(SILENCED)
+                    .optional(),
             );
         }
         if act.is_campaign() {

@@ -1,0 +1,83 @@
+//! Tells from the words of steps which faults are in force, and removes steps accordingly.
+
+use crate::scenario::nodes::{ALL, Nodes};
+use crate::scenario::step::{Break, Damage, Ending, Step};
+use cluster::faults::Fault;
+
+#[derive(Default)]
+pub(super) struct InForce<'a>(pub(super) Vec<&'a Break>);
+
+impl<'a> InForce<'a> {
+    pub(super) fn after(steps: &'a [Step]) -> InForce<'a> {
+        let mut faults = InForce::default();
+        steps.iter().for_each(|step| _ = faults.apply(step));
+        faults
+    }
+
+    /// Returns false for a step that should end a fault, and finds none.
+    fn apply(&mut self, step: &'a Step) -> bool {
+        let is_isolation = |fault: &Break| matches!(fault.damage, Damage::Isolate(_));
+        match step {
+            Step::End(ending, names) => {
+                self.0.extract_if(.., |fault| is_ended(fault, *ending, names)).count() > 0
+            }
+            Step::Break(fault) => {
+                self.0.retain(|earlier| !(is_isolation(fault) && is_isolation(earlier)));
+                self.0.extend(fault.lasts.is_none().then_some(fault));
+                true
+            }
+            _ => true,
+        }
+    }
+}
+
+pub(super) fn victims(fault: &Break) -> &[String] {
+    match &fault.damage {
+        Damage::Fault { on: Some(nodes), .. } | Damage::Isolate(nodes) => &nodes.0,
+        Damage::Fault { on: None, .. } | Damage::Cut(..) | Damage::Intercept { .. } => &[],
+    }
+}
+
+fn is_ended(fault: &Break, ending: Ending, names: &Nodes) -> bool {
+    let own_ending = match fault.damage {
+        Damage::Fault { fault: Fault::Pause(_), .. } => Ending::Resume,
+        Damage::Fault { .. } => Ending::Start,
+        Damage::Intercept { .. } => Ending::Release,
+        Damage::Isolate(_) | Damage::Cut(..) => Ending::Heal,
+    };
+    let is_named =
+        |name: &String| name == ALL || fault.label.as_ref() == Some(name) || victims(fault).contains(name);
+    [own_ending, Ending::Heal].contains(&ending) && names.0.iter().any(is_named)
+}
+
+/// The most faults at a time, and the most between two recoveries.
+fn strain(steps: &[Step], is_repeated: bool) -> [usize; 2] {
+    let mut most = [0, 0];
+    let mut unrecovered = 0;
+    for _ in 0..=usize::from(is_repeated) {
+        let mut faults = InForce::default();
+        for step in steps {
+            faults.apply(step);
+            match step {
+                Step::Recovery(_) if faults.0.is_empty() => unrecovered = 0,
+                Step::Break(Break { lasts, .. }) => {
+                    unrecovered += 1;
+                    most[0] = most[0].max(faults.0.len() + usize::from(lasts.is_some()));
+                    most[1] = most[1].max(unrecovered);
+                }
+                _ => {}
+            }
+        }
+    }
+    most
+}
+
+/// Removes the steps at some positions, and those that would have ended their faults. Returns `None` if no step is left, or if the rest
+/// may exceed the store's promise.
+pub fn without(steps: &[Step], is_removed: &dyn Fn(usize) -> bool, is_repeated: bool) -> Option<Vec<Step>> {
+    let mut faults = InForce::default();
+    let kept = steps.iter().enumerate().filter(|(at, step)| !is_removed(*at) && faults.apply(step));
+    let rest: Vec<Step> = kept.map(|(_, step)| step.clone()).collect();
+    let [before, after] = [steps, &rest].map(|steps| strain(steps, is_repeated));
+    (!rest.is_empty() && after[0] <= before[0] && after[1] <= before[1]).then_some(rest)
+}

@@ -1,0 +1,214 @@
+//! Shrinks a finding on virtual time, where a try is cheap and the result repeats exactly.
+//!
+//! ```text
+//! the part of the run around its witness, as steps -> fewer and simpler steps -> new seeds confirm them -> a run to read
+//! ```
+
+mod contrast;
+mod reduce;
+mod starts;
+mod trials;
+
+use super::draft::{Draft, REPEATS};
+use super::scenario::{Reliability, obstacle};
+use crate::failure::Failure;
+use crate::report::{Conclusion, RunResults, StatusLine};
+use crate::request::Request;
+use crate::run::replay;
+use crate::run::runner::{SCENARIO, Stop};
+use crate::run::trial::{Pool, Width};
+use harness::scenario::{Step, shrink};
+use reduce::Reducer;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use trials::{Run, Trials};
+
+/// The most steps that a draft executes, with its repetitions.
+const EXECUTED_MAX: usize = 400;
+/// The number of seeds that confirm the result.
+const CONFIRMATIONS: u32 = 10;
+/// The last run is executed up to three times, and then compared with others.
+const LAST_EXECUTIONS: u32 = 7;
+/// The number of runs on real time that must fail, or else the scenario asks for virtual time.
+const REAL_RUNS: u64 = 2;
+/// For all of them. A run that outwaits the store's timers takes more than a minute.
+const REAL_TIME_MAX: Duration = Duration::from_secs(60);
+
+pub(crate) struct Shrunk {
+    /// A failing run of the scenario.
+    pub(crate) folder: PathBuf,
+    pub(crate) results: RunResults,
+    pub(crate) steps: usize,
+    pub(crate) reliability: Reliability,
+    pub(crate) tries: u64,
+}
+
+pub(crate) struct Task<'a> {
+    /// The failing run, into which the scenario is written.
+    pub(crate) folder: &'a Path,
+    pub(crate) end: Instant,
+    pub(crate) stop: &'a Stop,
+    pub(crate) runs_on_three_nodes: bool,
+}
+
+/// Returns a further round of situations for a store with these settings, if there is any.
+pub(crate) type Situations<'a> = &'a mut dyn FnMut(&Request) -> Option<Request>;
+
+impl Task<'_> {
+    /// The moment at which this share of the remaining time has passed.
+    fn after(&self, share: f64) -> Instant {
+        Instant::now() + self.end.saturating_duration_since(Instant::now()).mul_f64(share)
+    }
+
+    /// # Errors
+    /// The reason why there is no scenario.
+    pub(crate) fn run(&self, situations: Situations<'_>) -> Result<Shrunk, Failure> {
+        let finding = Run::new(self.folder, RunResults::read(self.folder)?, true);
+        let plan = replay::plan_file(self.folder).map_err(Failure::Unknown)?;
+        let request = Request::of_command(&plan.header.args)?.with(|run| {
+            run.forget_unused_rate();
+            run.clock.virtual_time = true;
+        });
+        if let Some(why) = obstacle(&request, &finding.results) {
+            return Err(Failure::Unknown(why.to_owned()));
+        }
+        let pool = Pool::new(Width::ONE, self.stop);
+        let trials = &mut Trials::new(&finding.results, &request, self.folder.join("shrink/steps"), pool)?;
+        let [without_load, with_load] = starts::of(&finding, &request, &plan);
+        trials.end_at(self.after(if with_load.is_empty() { 0.4 } else { 0.15 }));
+        let mut start = first_failing(trials, &without_load)?;
+        trials.end_at(self.after(0.4));
+        while start.is_none()
+            && !trials.is_over()
+            && let Some(round) = situations(&request)
+        {
+            if let Some(run) = trials.run_once(round.clone()).filter(|run| trials.shows_finding(run)) {
+                let [drafts, _] = starts::of(&run, &round.with(Request::forget_unused_rate), &plan);
+                start = first_failing(trials, &drafts)?;
+            }
+        }
+        trials.end_at(self.after(0.3));
+        if start.is_none() {
+            start = first_failing(trials, &with_load)?;
+        }
+        let shrunk = start.and_then(|(draft, runs)| {
+            let (draft, reliability) = self.reduce(Reducer { trials, drafts: vec![draft] }, &runs);
+            self.conclude(trials, draft, reliability).transpose()
+        });
+        StatusLine::clear();
+        shrunk.unwrap_or_else(|| {
+            Err(Failure::Unknown("no part of it failed reliably on virtual time".to_owned()))
+        })
+    }
+
+    fn reduce(&self, mut reducer: Reducer<'_, '_>, runs: &[Run]) -> (Draft, Reliability) {
+        let nodes = runs[0].results.nodes.iter().filter(|_| self.runs_on_three_nodes);
+        reducer.trials.end_at(self.after(0.6));
+        reducer.make_strict(runs);
+        reducer.fewer_settings(&Vec::from_iter(nodes.map(|node| node.name.clone())));
+        reducer.fewer_steps(reducer.best().steps.len().div_ceil(5));
+        reducer.trials.end_at(self.after(0.5));
+        reducer.fewer_repetitions();
+        reducer.simpler_steps();
+        reducer.fewer_steps(1);
+        reducer.trials.end_at(self.after(0.4));
+        if reducer.best().is_optional
+            && let Some(runs) = reducer.trials.failures(&reducer.best().clone())
+        {
+            reducer.make_strict(&runs);
+        }
+        reducer.more_patience();
+        let left = self.end.saturating_duration_since(Instant::now());
+        reducer.trials.end_at(self.end - (reducer.trials.pace * LAST_EXECUTIONS).min(left / 2));
+        let best = reducer.best().with_steps(shrink::with_plain_names(&reducer.best().steps));
+        confirm(reducer.trials, best)
+    }
+
+    /// Makes the run that the user reads, and writes the scenario.
+    fn conclude(
+        &self,
+        trials: &mut Trials<'_>,
+        mut draft: Draft,
+        reliability: Reliability,
+    ) -> Result<Option<Shrunk>, Failure> {
+        // All the work would be lost without this run.
+        trials.end_at(self.end + trials.pace * LAST_EXECUTIONS);
+        let failing = (1..=u64::from(CONFIRMATIONS)).find_map(|seed| {
+            Some((seed, trials.run(draft.run("", seed)).filter(|run| trials.shows_finding(run))?))
+        });
+        let Some((seed, mut run)) = failing else { return Ok(None) };
+        run.is_kept = true;
+        trials.end_at(self.end);
+        if let Some(note) = compare(trials, &draft, seed, &run) {
+            run.results.notes.push(note);
+            run.results.write_all(&run.folder)?;
+        }
+        let real_time = Duration::from_secs_f64(run.results.run.duration_s) * REAL_RUNS as u32;
+        let fails_on_real_time = |seed| {
+            let request = draft.run("", seed).with(|run| run.clock = Default::default());
+            trials.run_once(request).is_some_and(|run| trials.shows_finding(&run))
+        };
+        draft.needs_virtual_time = real_time > REAL_TIME_MAX
+            || Instant::now() + real_time > self.end
+            || !(1..=REAL_RUNS).all(fails_on_real_time);
+        let about = run.results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
+        fs::write(self.folder.join(SCENARIO), draft.text(about))?;
+        Ok(Some(Shrunk {
+            folder: run.folder.clone(),
+            results: run.results.clone(),
+            steps: draft.steps.len(),
+            reliability,
+            tries: trials.count,
+        }))
+    }
+}
+
+/// Returns the first of the drafts that fails, with as few repetitions as possible, and its runs.
+fn first_failing(trials: &mut Trials<'_>, drafts: &[Draft]) -> Result<Option<(Draft, Vec<Run>)>, Failure> {
+    for repeat in REPEATS {
+        for draft in drafts.iter().filter(|draft| draft.steps.len() * repeat as usize <= EXECUTED_MAX) {
+            let draft = Draft { repeat, ..draft.clone() };
+            if let Some(runs) = trials.failures(&draft) {
+                return Ok(Some((draft, runs)));
+            }
+        }
+        trials.obstacle.take().map_or(Ok(()), Err)?;
+    }
+    Ok(None)
+}
+
+/// Counts the failures under new seeds. A draft that passes under one of them has lost a step by luck, and makes up for it by repetitions.
+fn confirm(trials: &mut Trials<'_>, mut draft: Draft) -> (Draft, Reliability) {
+    let mut reliability = Reliability::default();
+    while reliability.runs < CONFIRMATIONS
+        && let Some(run) = trials.run_draft(&draft)
+    {
+        let fails = trials.shows_finding(&run);
+        reliability.runs += 1;
+        reliability.failures += u32::from(fails);
+        if !fails && let Some(repeat) = REPEATS.into_iter().find(|repeat| *repeat > draft.repeat) {
+            let mut longer = Draft { repeat, ..draft.clone() };
+            let has_faults = draft.steps.iter().any(|step| matches!(step, Step::Break(_)));
+            if has_faults && !matches!(draft.steps.last(), Some(Step::Recovery(_))) {
+                longer.steps.extend([Step::heal("all"), Step::recovery()]);
+            }
+            if let Some(runs) = trials.failures(&longer) {
+                draft = longer;
+                reliability = Reliability { failures: runs.len() as u32, runs: runs.len() as u32 };
+            }
+        }
+    }
+    (draft, reliability)
+}
+
+/// Runs the seed of a failing run without one fault, the last one first. Returns a note on the first such run that passes.
+fn compare(trials: &mut Trials<'_>, draft: &Draft, seed: u64, failing: &Run) -> Option<String> {
+    let mut faults = draft.steps.iter().enumerate().rev().filter(|(_, step)| matches!(step, Step::Break(_)));
+    faults.find_map(|(at, step)| {
+        let control = draft.with_steps(shrink::without(&draft.steps, &|other| other == at, false)?);
+        let passing = trials.run_once(control.run("", seed)).filter(|run| run.results.verdict == Conclusion::Valid)?;
+        let difference = contrast::first_difference(failing, &passing)?;
+        Some(format!("without step {}, {step}, the same seed is valid; this run first differs from that one {difference}", at + 1))
+    })
+}

@@ -1,0 +1,154 @@
+//! Runs drafts on virtual time. Each run has a new seed, so that no draft is fitted to one schedule.
+
+use crate::campaigns::shrink::draft::Draft;
+use crate::cluster::faults::PlanFile;
+use crate::failure::Failure;
+use crate::report::{DoubtKind, Results, RunResults, StatusLine};
+use crate::request::Request;
+use crate::run::runner::TRAIL;
+use crate::run::trial::{self, Order, Pool};
+use harness::scenario::{Executed, Reach};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+/// A draft counts as failing if it fails under so many seeds in a row.
+const SEEDS: u32 = 3;
+
+/// A run that has ended by itself. Its files go with it, unless it is kept.
+pub(super) struct Run {
+    pub(super) folder: PathBuf,
+    pub(super) results: RunResults,
+    pub(super) trail: Vec<Executed>,
+    pub(super) is_kept: bool,
+}
+
+impl Run {
+    pub(super) fn new(folder: &Path, results: RunResults, is_kept: bool) -> Run {
+        let trail = Executed::all_of(&fs::read_to_string(folder.join(TRAIL)).unwrap_or_default());
+        Run { folder: folder.to_owned(), results, trail, is_kept }
+    }
+
+    /// The line of the step during which the wrong answer came; beyond all lines if there is none.
+    pub(super) fn last_needed_line(&self) -> usize {
+        let span_s = self.results.clearest_anomaly().and_then(|(.., anomaly)| anomaly.span_s);
+        let step = span_s.and_then(|[_, end_s]| self.trail.iter().find(|step| step.ended_s > Some(end_s)));
+        step.map_or(usize::MAX, |step| step.line)
+    }
+
+    /// Whether it has reached each step at least once. Otherwise a sound store would most likely get `unknown`.
+    fn is_on_course(&self) -> bool {
+        let Some(lost) = self.trail.iter().position(|step| step.result == Reach::Unreached) else {
+            return true;
+        };
+        self.trail[..lost].iter().any(|earlier| earlier.line == self.trail[lost].line)
+            && self.trail[lost].ended_s.is_some()
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        if !self.is_kept {
+            trial::remove(&self.folder);
+        }
+    }
+}
+
+pub(super) struct Trials<'a> {
+    finding: &'a Results,
+    folder: PathBuf,
+    pool: Pool<()>,
+    status: StatusLine,
+    pub(super) count: u64,
+    /// The real time of the latest run that has shown the finding.
+    pub(super) pace: Duration,
+    /// The latest error, as long as no run has had any results.
+    pub(super) obstacle: Option<Failure>,
+    has_results: bool,
+    /// The texts of the drafts that have passed.
+    rejected: BTreeSet<String>,
+}
+
+impl<'a> Trials<'a> {
+    pub(super) fn new(
+        finding: &'a Results,
+        request: &Request,
+        folder: PathBuf,
+        pool: Pool<()>,
+    ) -> Result<Trials<'a>, Failure> {
+        fs::create_dir_all(&folder)?;
+        PlanFile::new(request.command()).write(&folder)?;
+        let (status, count, pace, obstacle, has_results, rejected) = Default::default();
+        Ok(Trials { finding, folder, pool, status, count, pace, obstacle, has_results, rejected })
+    }
+
+    /// No run goes on after this time. A later call may give more.
+    pub(super) fn end_at(&mut self, end: Instant) {
+        self.pool.end_at(end);
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.pool.is_stopped()
+    }
+
+    pub(super) fn shows_finding(&self, run: &Run) -> bool {
+        run.results.shares_anomaly(self.finding)
+    }
+
+    /// Returns `None` if the run was refused or interrupted.
+    pub(super) fn run(&mut self, request: Request) -> Option<Run> {
+        if self.is_over() {
+            return None;
+        }
+        self.count += 1;
+        let out = self.folder.join(self.count.to_string());
+        let mut order = Some(Order { request, out, limit: trial::OVERHEAD, tag: () });
+        let (Order { out, .. }, trial) = self.pool.next(|| order.take())?;
+        match trial {
+            Ok(trial) => {
+                (self.has_results, self.obstacle) = (true, None);
+                let run = Run::new(&out, trial.results, false);
+                if self.shows_finding(&run) {
+                    self.pace = trial.took;
+                    return Some(run);
+                }
+                run.results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::Interrupted).then_some(run)
+            }
+            Err(failure) => {
+                trial::remove(&out);
+                self.obstacle = (!self.has_results && !self.is_over()).then_some(failure);
+                None
+            }
+        }
+    }
+
+    /// The same without the further executions that examine an anomaly, which a round leaves out when it follows a plan.
+    pub(super) fn run_once(&mut self, request: Request) -> Option<Run> {
+        self.run(Request { replay: Some(self.folder.clone()), ..request })
+    }
+
+    pub(super) fn run_draft(&mut self, draft: &Draft) -> Option<Run> {
+        self.status.show(&format!("try {}: {} steps", self.count + 1, draft.steps.len()));
+        let run = self.run_once(draft.run("", self.count + 1));
+        tracing::debug!(self.count, fails = ?run.as_ref().map(|run| self.shows_finding(run)), "{}", draft.text(""));
+        run
+    }
+
+    /// Returns the runs of a draft, if all of them show the finding.
+    pub(super) fn failures(&mut self, draft: &Draft) -> Option<Vec<Run>> {
+        let text = draft.text("");
+        if self.rejected.contains(&text) {
+            return None;
+        }
+        let failure = |_| {
+            let run = self.run_draft(draft)?;
+            (self.shows_finding(&run) && (draft.is_optional || run.is_on_course())).then_some(run)
+        };
+        let runs: Option<Vec<Run>> = (0..SEEDS).map(failure).collect();
+        if runs.is_none() && !self.is_over() {
+            self.rejected.insert(text);
+        }
+        runs
+    }
+}
