@@ -70,6 +70,29 @@ def test_without_a_verdict(cluster):
     read(cluster, "n2", "x")
 
 
+def test_that_drops_the_verdict(cluster):
+    test_without_a_verdict(cluster)
+    cluster.verdict()
+
+
+def test_that_asserts_the_verdict(cluster):
+    test_without_a_verdict(cluster)
+    assert cluster.verdict()
+
+
+def test_that_expects_an_anomaly(cluster):
+    test_without_a_verdict(cluster)
+    verdict, _, _ = cluster.verdict()
+    assert verdict == "anomaly"
+
+
+def test_that_names_all_errors(start_cluster):
+    def call():
+        raise AssertionError("my own check")
+
+    start_cluster("--system-file", "store.toml", "--own-client", unknown=(Exception,)).record("read", "x", None, "n1", call)
+
+
 def test_with_a_mistake_in_a_thread(cluster):
     write(cluster, "n1", "x", 1)
     thread = threading.Thread(target=cluster.record, args=("read", "x", None, "n1", lambda: {}["typo"]))
@@ -116,7 +139,11 @@ class Python(Project):
         (self.folder / "test_more.py").write_text(PYTHON_TESTS)
         pytest = ["venv/bin/pytest", "--show-capture=no"]
         self.succeeds(*pytest, "test_store.py", "test_more.py::test_with_a_thread_during_a_step", "test_more.py::test_with_bytes")
+        self.succeeds(*pytest, "test_more.py::test_that_expects_an_anomaly")
         for name, words in [
+            ("test_that_drops_the_verdict", ["has not looked at this verdict", "stale read"]),
+            ("test_that_asserts_the_verdict", ["1 failed in", "anomaly"]),
+            ("test_that_names_all_errors", ["AssertionError: my own check"]),
             ("test_without_a_verdict", ["1 failed in", "stale read", "report.html"]),
             ("test_with_a_mistake_in_a_thread", ["1 failed", "KeyError('typo')"]),
             ("test_with_a_wrong_step_in_a_thread", ["1 failed", "leeder"]),

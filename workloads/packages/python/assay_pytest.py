@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Generator, Iterator
 
 import pytest
-from assay_cluster import Cluster, Errors, running
+from assay_cluster import Cluster, Errors, running, unread
 
 _CLUSTERS = pytest.StashKey[list[Cluster]]()
 
@@ -36,10 +36,13 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     def own() -> list[Cluster]:
         return [cluster for cluster in running if cluster not in of_fixtures]
 
+    unread.clear()
     try:
         result = yield
         for cluster in own():
             cluster.close()
+        if unread:
+            raise AssertionError(f"the test has not looked at this verdict; call `assert_valid`\n\n{unread.popitem()[1]}")
         return result
     finally:
         for cluster in own():
