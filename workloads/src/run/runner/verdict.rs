@@ -57,6 +57,10 @@ pub(super) fn judge_all(
                 Ok(history) => {
                     let seen = history.as_clients_saw_it();
                     report::measure(&seen, &mut workload);
+                    if spec.scenario.is_some() {
+                        // Response times count from a schedule, which the requests of steps and tests lack.
+                        workload.response = report::Percentiles::default();
+                    }
                     // Long operations are limited by the number of processes, so due operations that could not start
                     // are no outage.
                     service.add(&seen, if part.lasts { sent.map_or(0, per_s) } else { workload.rate_per_s });
