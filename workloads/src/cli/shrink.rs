@@ -5,7 +5,6 @@ use crate::campaigns::shrink::exact::{Shrunk, Task};
 use crate::campaigns::shrink::run::{self, Effort};
 use crate::cluster::faults::PlanFile;
 use crate::report::{self, Conclusion, Results};
-use crate::request::Request;
 use crate::run::runner::{SCENARIO, Stop};
 use crate::run::{replay, trial};
 use crate::words::quote;
@@ -48,18 +47,14 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     interrupt::reached("no smaller run has failed yet");
     let mut file = replay::plan_file(&args.dir).map_err(Failure::Usage)?;
     let end = Instant::now() + args.budget;
-    // Only a program is sure to be cheaper on virtual time.
-    let is_program = Request::of_command(&file.header.args)?.store.program.is_some();
-    if results.is_virtual() || is_program {
-        let task = Task { folder: &args.dir, end, stop: &Stop::default(), runs_on_three_nodes: false };
-        match task.run(&mut |_| None) {
-            Ok(shrunk) => {
-                print(&describe(&shrunk, &results, &args.dir))?;
-                return Ok(Conclusion::Anomaly.exit_code());
-            }
-            Err(why) => {
-                writeln!(io::stderr(), "{}; replaying the whole run", report::inert_line(&why.to_string()))?
-            }
+    let task = Task { folder: &args.dir, end, stop: &Stop::default(), runs_on_three_nodes: false };
+    match task.run(&mut |_| None) {
+        Ok(shrunk) => {
+            print(&describe(&shrunk, &results, &args.dir))?;
+            return Ok(Conclusion::Anomaly.exit_code());
+        }
+        Err(why) => {
+            writeln!(io::stderr(), "{}; replaying the whole run", report::inert_line(&why.to_string()))?
         }
     }
     if file.lines.is_empty() && !results.faults.is_empty() {
@@ -89,6 +84,10 @@ fn describe(
         format!("faults      {} of {}", results.faults.len(), whole.faults.len()),
         format!("steps       {steps}"),
         format!("operations  {}", results.total().total()),
+        format!(
+            "witness     {} operations",
+            results.clearest_anomaly().map_or(0, |(.., anomaly)| anomaly.operations.len())
+        ),
         format!("tries       {tries}"),
         format!("report      {}", folder.join(report::PAGE).display()),
         format!("repeat      assay run --replay {}", quote(&folder.to_string_lossy())),

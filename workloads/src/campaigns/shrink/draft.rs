@@ -59,7 +59,7 @@ impl Draft {
         let mut file = ScenarioDraft::default();
         file.set("version", VERSION);
         file.set("about", &*report::cut(about, ABOUT_CHARS));
-        let mut needs = Vec::from_iter(needs_virtual_time.then(|| "--virtual-time".to_owned()));
+        let mut needs = if *needs_virtual_time { vec!["--virtual-time".to_owned()] } else { Vec::new() };
         for Flag { name, value } in flags_of(request) {
             if name != "env" && SETTINGS.contains(&&*name) {
                 let typed = |text: String| text.parse::<u32>().map_or(Value::String(text), Value::from);

@@ -49,8 +49,11 @@ pub(super) fn sequence(Cause { events, unjournaled, hidden }: &Cause) -> Markup 
 /// The number of some messages, and their types.
 fn folded(messages: &[Event]) -> String {
     let types: BTreeSet<&str> = messages.iter().filter_map(|event| event.text.split(' ').next()).collect();
-    visible(&cut(&format!("{} messages: {}", messages.len(), Vec::from_iter(types).join(", ")), FOLDED_CHARS))
-        .into_owned()
+    visible(&cut(
+        &format!("{} messages: {}", messages.len(), types.into_iter().collect::<Vec<_>>().join(", ")),
+        FOLDED_CHARS,
+    ))
+    .into_owned()
 }
 
 /// The senders and receivers of messages: clients, nodes, and then services.

@@ -70,11 +70,8 @@ mod tests {
     #[test]
     fn order_and_repetitions_are_no_difference() {
         let run = |texts: &[&str]| {
-            Vec::from_iter(texts.iter().map(|text| Sent {
-                at_s: 1.0,
-                link: "n1 sends n2".into(),
-                text: (*text).into(),
-            }))
+            let sent = |text: &&str| Sent { at_s: 1.0, link: "n1 sends n2".into(), text: (*text).into() };
+            texts.iter().map(sent).collect::<Vec<_>>()
         };
         let passing = run(&["ping", "ask", "pong", "vote granted=false"]);
         assert_eq!(first_message(&run(&["ask", "ping", "ping"]), &passing), None);

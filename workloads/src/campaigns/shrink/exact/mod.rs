@@ -103,10 +103,10 @@ impl Task<'_> {
     }
 
     fn reduce(&self, mut reducer: Reducer<'_, '_>, runs: &[Run]) -> (Draft, Reliability) {
-        let nodes = runs[0].results.nodes.iter().filter(|_| self.runs_on_three_nodes);
+        let nodes = if self.runs_on_three_nodes { &runs[0].results.nodes[..] } else { &[] };
         reducer.trials.end_at(self.after(0.6));
         reducer.make_strict(runs);
-        reducer.fewer_settings(&Vec::from_iter(nodes.map(|node| node.name.clone())));
+        reducer.fewer_settings(&nodes.iter().map(|node| node.name.clone()).collect::<Vec<_>>());
         reducer.fewer_steps(reducer.best().steps.len().div_ceil(5));
         reducer.trials.end_at(self.after(0.5));
         reducer.fewer_repetitions();

@@ -63,9 +63,9 @@ pub(super) struct Trials<'a> {
     pub(super) count: u64,
     /// The real time of the latest run that has shown the finding.
     pub(super) pace: Duration,
-    /// The latest error, as long as no run has had any results.
+    /// The latest error, as long as the store has served no request.
     pub(super) obstacle: Option<Failure>,
-    has_results: bool,
+    has_served: bool,
     /// The texts of the drafts that have passed.
     rejected: BTreeSet<String>,
 }
@@ -79,8 +79,8 @@ impl<'a> Trials<'a> {
     ) -> Result<Trials<'a>, Failure> {
         fs::create_dir_all(&folder)?;
         PlanFile::new(request.command()).write(&folder)?;
-        let (status, count, pace, obstacle, has_results, rejected) = Default::default();
-        Ok(Trials { finding, folder, pool, status, count, pace, obstacle, has_results, rejected })
+        let (status, count, pace, obstacle, has_served, rejected) = Default::default();
+        Ok(Trials { finding, folder, pool, status, count, pace, obstacle, has_served, rejected })
     }
 
     /// No run goes on after this time. A later call may give more.
@@ -107,7 +107,10 @@ impl<'a> Trials<'a> {
         let (Order { out, .. }, trial) = self.pool.next(|| order.take())?;
         match trial {
             Ok(trial) => {
-                (self.has_results, self.obstacle) = (true, None);
+                self.has_served |= trial.results.total().ok > 0;
+                let unserved =
+                    || Failure::Unknown("the store has served no request on virtual time".to_owned());
+                self.obstacle = (!self.has_served).then(unserved);
                 let run = Run::new(&out, trial.results, false);
                 if self.shows_finding(&run) {
                     self.pace = trial.took;
@@ -117,7 +120,7 @@ impl<'a> Trials<'a> {
             }
             Err(failure) => {
                 trial::remove(&out);
-                self.obstacle = (!self.has_results && !self.is_over()).then_some(failure);
+                self.obstacle = (!self.has_served && !self.is_over()).then_some(failure);
                 None
             }
         }
