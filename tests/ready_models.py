@@ -128,6 +128,14 @@ class ReadyModels(unittest.TestCase):
             run.store.maps[0]["end"] = run.now + late_s
             self.assertRegex(run.finish(), verdict)
 
+    def test_lease_of_an_hour_need_not_end(self) -> None:
+        run = Run("fencing", faults=0).load()
+        grant = next(op for op in reversed(run.history) if op.f == "take_lease" and op.outcome == "ok" and op.input["key"] == 0)
+        grant.input["ttl_ms"] = 3_600_000
+        run.model.learn(grant)
+        run.store.maps[0]["end"] = run.now + 3600
+        self.assertRegex(run.finish(), "^valid")
+
     def test_old_messages_are_no_anomaly(self) -> None:
         run = Run("consumer-group", faults=0)
         for message in range(5000, 5020):

@@ -166,6 +166,8 @@ class Fencing(Model):
         self.grants: dict[int, list[Request]] = defaultdict(list)
         # The earliest time of its drop, for each holder that is late.
         self.late_ns: dict[int, float] = {}
+        # The keys whose latest lease a step of a scenario has taken for longer than the drain waits.
+        self.kept: set[int] = set()
 
     def take(self, key: int) -> Request:
         return {"type": "take_lease", "key": key, "holder": next(self.numbers), "ttl_ms": self.settings.get("ttl_ms", 300)}
@@ -189,6 +191,9 @@ class Fencing(Model):
             if op.input["holder"] % 4 == 3:
                 self.late_ns[op.input["holder"]] = monotonic_ns() + op.input["ttl_ms"] * 1e6 * self.random.uniform(0.9, 3)
             key = op.input["key"]
+            self.kept.discard(key)
+            if op.input["ttl_ms"] > self.settings.get("ttl_ms", 300) + EXPIRY_PATIENCE * 1000:
+                self.kept.add(key)
             self.grants[key].append({"key": key, "holder": op.input["holder"], "token": integer(op, "token")})
         if op.f == "fenced_write" and op.input["key"] in self.closing:
             self.closing[op.input["key"]] = op.outcome == "ok"
@@ -201,7 +206,9 @@ class Fencing(Model):
 
     def take_again(self) -> Iterator[list[Request]]:
         """Each lease of the load must become free, also one whose timer a fault has lost."""
-        grants = {key: len(self.grants[key]) for key in self.keys}
+        grants = {key: len(self.grants[key]) for key in self.keys if key not in self.kept}
+        if not grants:
+            return
         ttl_s = self.settings.get("ttl_ms", 300) / 1000
         for pause_s in [ttl_s, *[1] * self.settings.get("patience", EXPIRY_PATIENCE), 0]:
             yield [self.take(key) for key in grants]
