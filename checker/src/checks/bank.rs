@@ -1,6 +1,8 @@
 //! Transfers between accounts: every read of all accounts must find the same total, and the balances that the transfers
 //! leave. Only a bank with debt may have a negative balance.
 
+use std::collections::BTreeSet;
+
 use super::balances::{Found, Ledger, Unexplained};
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use super::losses::doubt;
@@ -49,10 +51,23 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     if !banks.iter().any(|bank| is_strict(context, bank)) {
         verdict = verdict.merge(agreement::of_final_reads(context, Clone::clone));
     }
+    verdict = verdict.merge(absence(context));
     builder.gap(Gap::TRANSFERS, uncompared);
     builder.gap(Gap::BOUNDED_READS, bounded);
     builder.gap(Gap::UNORDERED_READS, unordered);
     Ok(builder.end("totals and transfers", verdict))
+}
+
+/// A bank may be absent before it is opened, and so may an old state of it. But it must exist at the end.
+fn absence(context: Context<'_>) -> Verdict {
+    let history = context.history;
+    let mut keys = BTreeSet::new();
+    let answered =
+        history.operations().iter().rev().filter(|read| read.f == "read" && read.is_answered_read());
+    let mut last = answered.filter(|read| keys.insert(&read.key) || history.is_final(read));
+    last.find(|read| !read.is_ok()).map_or(Verdict::Valid, |read| {
+        not_observed(format!("whether transfers were kept: at the end, {} finds no bank", read.id))
+    })
 }
 
 fn allows_debt(context: Context<'_>) -> bool {

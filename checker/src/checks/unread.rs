@@ -28,8 +28,7 @@ pub(super) fn doubt(context: Context<'_>, results: &mut [CheckResult]) {
     let mut failed = BTreeMap::new();
     let mut answered = BTreeSet::new();
     for read in history.operations().iter().filter(|read| history.is_final(read)) {
-        // The check of a bank does not judge its absence.
-        if read.is_ok() || read.f == "read" && read.is_answered_read() && spec != Spec::Bank {
+        if read.is_ok() || read.f == "read" && read.is_answered_read() {
             answered.extend(keys(read, true));
         } else {
             failed.extend(keys(read, true).into_iter().map(|key| (key, read.id)));

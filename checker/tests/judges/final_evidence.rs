@@ -86,10 +86,11 @@ fn marked_final_reads_allow_lag_also_with_keys() {
 #[test]
 fn bank_that_is_absent_or_unread_at_the_end_is_unknown() {
     let transfer = ("ok", TRANSFER, "");
+    let absent = |read| ("fail", read, ":error :key_does_not_exist");
     let start = [("ok", READ, UNCHANGED), transfer, ("ok", READ, ":value {0 7, 1 13}")];
     for level in [None, SERIALIZABLE, STRICT] {
         assert_eq!(verdict(level, &start), "valid");
-        for end in [&[("fail", FINAL, ":error :key_does_not_exist")][..], &[transfer, transfer]] {
+        for end in [&[absent(FINAL)][..], &[absent(READ)], &[transfer, transfer]] {
             assert_eq!(verdict(level, &[&start, end].concat()), "unknown", "{level:?} {end:?}");
         }
     }
