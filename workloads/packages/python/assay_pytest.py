@@ -42,7 +42,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
         for cluster in own():
             cluster.close()
         if unread:
-            raise AssertionError(f"the test has not looked at this verdict; call `assert_valid`\n\n{unread.popitem()[1]}")
+            raise AssertionError(f"the test has not looked at this verdict; compare its field `verdict`\n\n{unread.popitem()[1]}")
         return result
     finally:
         for cluster in own():
