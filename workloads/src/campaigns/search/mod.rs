@@ -1,7 +1,7 @@
 //! A search for bugs: many short and rough runs, each drawn from its seed.
 //!
 //! ```text
-//! calm run -> probes and rounds side by side, until a finding or the time limit -> replay and shrink each finding -> its scenario
+//! calm run -> probes and rounds side by side, until a finding or the time limit -> shrink each finding to a scenario
 //! ```
 
 mod budget;
@@ -93,6 +93,7 @@ impl Search {
             Err(Failure::Unknown(why)) => outcome.doubt(why),
             Err(usage @ Failure::Usage(_)) => return Err(usage),
         }
+        self.tries_virtual_time &= !outcome.needs_real_time;
         let budget = self.shrink_time / outcome.new_findings().max(1) as u32;
         for finding in outcome.findings.iter_mut().filter(|finding| finding.is_new() && !budget.is_zero()) {
             self.work_out(finding, &habits, budget);

@@ -47,6 +47,9 @@ pub(crate) struct Outcome {
     /// Whether no node was at the centre of the calm run's messages. The leaders that faults record are then only the busiest nodes.
     #[serde(skip)]
     pub(super) lacks_leader: bool,
+    /// Whether the store has failed its probe of virtual time.
+    #[serde(skip)]
+    pub(super) needs_real_time: bool,
     /// The runs without a verdict, by the kind of their reason.
     pub(super) unknown: BTreeMap<String, Unknown>,
     /// The parts of a search that the store did not get, by the reason.

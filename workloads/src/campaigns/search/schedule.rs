@@ -221,6 +221,7 @@ impl<'a> Schedule<'a> {
             }
             Err(failure) => variant.leave_out(self.space, &failure.to_string(), None),
         }
+        self.outcome.needs_real_time |= variant == Variant::VirtualTime;
         variant != Variant::VirtualTime
     }
 

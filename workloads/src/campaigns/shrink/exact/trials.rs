@@ -63,9 +63,8 @@ pub(super) struct Trials<'a> {
     pub(super) count: u64,
     /// The real time of the latest run that has shown the finding.
     pub(super) pace: Duration,
-    /// The latest error, as long as the store has served no request.
+    /// Why the store seems to need real time; `None` once it has served a run.
     pub(super) obstacle: Option<Failure>,
-    has_served: bool,
     /// The texts of the drafts that have passed.
     rejected: BTreeSet<String>,
 }
@@ -79,8 +78,10 @@ impl<'a> Trials<'a> {
     ) -> Result<Trials<'a>, Failure> {
         fs::create_dir_all(&folder)?;
         PlanFile::new(request.command()).write(&folder)?;
-        let (status, count, pace, obstacle, has_served, rejected) = Default::default();
-        Ok(Trials { finding, folder, pool, status, count, pace, obstacle, has_served, rejected })
+        let obstacle =
+            Some(Failure::Unknown("the store has not served soon enough on virtual time".to_owned()));
+        let (status, count, pace, rejected) = Default::default();
+        Ok(Trials { finding, folder, pool, status, count, pace, obstacle, rejected })
     }
 
     /// No run goes on after this time. A later call may give more.
@@ -107,20 +108,22 @@ impl<'a> Trials<'a> {
         let (Order { out, .. }, trial) = self.pool.next(|| order.take())?;
         match trial {
             Ok(trial) => {
-                self.has_served |= trial.results.total().ok > 0;
-                let unserved =
-                    || Failure::Unknown("the store has served no request on virtual time".to_owned());
-                self.obstacle = (!self.has_served).then(unserved);
                 let run = Run::new(&out, trial.results, false);
                 if self.shows_finding(&run) {
                     self.pace = trial.took;
-                    return Some(run);
+                } else if run.results.doubts.iter().any(|doubt| doubt.kind == DoubtKind::Interrupted) {
+                    return None;
                 }
-                run.results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::Interrupted).then_some(run)
+                if run.results.total().ok > 0 {
+                    self.obstacle = None;
+                }
+                Some(run)
             }
             Err(failure) => {
                 trial::remove(&out);
-                self.obstacle = (!self.has_served && !self.is_over()).then_some(failure);
+                if self.obstacle.is_some() && !self.is_over() {
+                    self.obstacle = Some(failure);
+                }
                 None
             }
         }
