@@ -77,7 +77,7 @@ def check_drops(lease: list[Op]) -> Anomaly | None:
 
 def check_writes(lease: list[Op], seen: set[str]) -> Anomaly | None:
     writes = {op.input["value"]: op for op in lease if op.f == "fenced_write"}
-    events = [(at, op) for op in lease if op.f.startswith("fenced_") and op.completed for at in (op.invoked, op.completed)]
+    events = [(at, op) for op in lease if op.f.startswith("fenced_") for at in (op.invoked, op.completed) if at is not None]
     # The newest write that has taken effect, and the operation that proves it: now, and at each invocation.
     newest: tuple[Op, Op] | None = None
     fences: dict[Op, tuple[Op, Op] | None] = {}
@@ -99,6 +99,9 @@ def check_writes(lease: list[Op], seen: set[str]) -> Anomaly | None:
             write = writes[value]
             if write.outcome == "fail":
                 return Anomaly(f"Key {op.key} has the value {value}, whose write was refused.", write, op)
+            # A write that began during the read had to pass a later fence.
+            if write.invoked > op.invoked:
+                fence = fences[write]
         token = write.input["token"]
         if fence and write.precedes(fence[0]):
             text = f"Key {op.key} has its old value {write.input['value']} after the write of {fence[0].input['value']}."
