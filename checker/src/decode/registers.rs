@@ -120,7 +120,9 @@ fn step_on(
 fn found(operation: &Operation, answer: &Value, start: &Start) -> Result<(Option<i64>, i64), ProblemKind> {
     let Some(rev) = answer.get("mod_revision") else { return Ok((start.found(answer), 0)) };
     let rev = rev.as_i64().filter(|rev| REVISIONS.contains(rev));
-    let read = answer.get("value").zip(rev).map(|(value, rev)| (start.found(value), rev));
+    // An absent key has no revision.
+    let value = answer.get("value").filter(|value| !value.is_null() || rev == Some(0));
+    let read = value.zip(rev).map(|(value, rev)| (start.found(value), rev));
     read.ok_or_else(|| {
         wrong(operation, format!("a read finds a value, with its revision or not, not {answer}"))
     })

@@ -365,6 +365,8 @@ struct VersionCollector<'a> {
     aborted: FxHashMap<(Key, i64), OpId>,
     /// A version that a transaction read, and the version of the same register that it wrote.
     updates: Vec<(Version, Version)>,
+    /// For each transaction without a revision of its own, the first one that a read shows.
+    shown_revs: FxHashMap<Txn, i64>,
 }
 
 impl<'a> VersionCollector<'a> {
@@ -382,7 +384,14 @@ impl<'a> VersionCollector<'a> {
         let absent = (0..number(registers.txns.keys.len())).map(blank).collect();
         let versions = Versions { versions: absent, happened, ..Versions::default() };
         let aborted = registers.aborted.iter().map(|(key, value, id)| ((*key, *value), *id)).collect();
-        VersionCollector { registers, versions, by_value: FxHashMap::default(), aborted, updates: Vec::new() }
+        VersionCollector {
+            registers,
+            versions,
+            by_value: FxHashMap::default(),
+            aborted,
+            updates: Vec::new(),
+            shown_revs: FxHashMap::default(),
+        }
     }
 
     fn writes(&mut self, txn: Txn) {
@@ -470,8 +479,8 @@ impl<'a> VersionCollector<'a> {
         };
         let written = &mut self.versions.versions[version as usize];
         let writer = written.writer.expect("a value has a writer");
-        if written.rev == 0 {
-            written.rev = rev;
+        if written.rev == 0 && rev > 0 {
+            written.rev = *self.shown_revs.entry(writer).or_insert(rev);
         }
         let known = written.rev;
         let last = written.last;
@@ -502,14 +511,9 @@ impl<'a> VersionCollector<'a> {
 
     /// A transaction without a response wrote all its values at the same revision, so one read that shows it is enough.
     fn revisions_of_writers(&mut self) {
-        let mut revs: FxHashMap<Txn, i64> = FxHashMap::default();
-        for version in &self.versions.versions {
-            if let Some(writer) = version.writer.filter(|_| version.rev > 0) {
-                revs.insert(writer, version.rev);
-            }
-        }
         for version in self.versions.versions.iter_mut().filter(|version| version.rev == 0) {
-            version.rev = version.writer.and_then(|writer| revs.get(&writer).copied()).unwrap_or(0);
+            version.rev =
+                version.writer.and_then(|writer| self.shown_revs.get(&writer).copied()).unwrap_or(0);
         }
     }
 

@@ -22,6 +22,27 @@ impl Conditional {
         self.spec == "conditional-log"
     }
 
+    /// If no answer shows the opaque version of a write, it may be any that only requests name. Returns each such choice.
+    fn with_unseen_tags(&self, seen: Vec<[Value; 2]>, ops: &[Op]) -> Vec<Vec<[Value; 2]>> {
+        let mut expected: Vec<&Value> = Vec::new();
+        for version in ops.iter().filter(|op| !op.is_fail()).map(|op| &op.request.value["version"]) {
+            let is_unseen = version.is_string() && seen.iter().all(|[_, tag]| tag != version);
+            if self.spec == "etag-register" && is_unseen && !expected.contains(&version) {
+                expected.push(version);
+            }
+        }
+        let writes = ops.iter().filter(|op| !op.is_fail()).filter_map(|op| op.request.value.get("value"));
+        let mut choices = vec![seen.clone()];
+        for value in writes.filter(|value| seen.iter().all(|[other, _]| other != *value)) {
+            for tags in choices.clone() {
+                choices.extend(
+                    expected.iter().map(|tag| [&tags[..], &[[value.clone(), (*tag).clone()]]].concat()),
+                );
+            }
+        }
+        choices
+    }
+
     fn version(&self, written: &[Value]) -> Value {
         match written.last() {
             Some(last) if self.spec == "etag-register" => {
@@ -128,10 +149,9 @@ impl Guarantee for Conditional {
         };
         let allows = |first| {
             by_key(ops).iter().all(|ops| {
-                linearizable(
-                    &Conditional { spec: self.spec, first, tags: ops.iter().filter_map(tag).collect() },
-                    ops,
-                )
+                let mut choices =
+                    self.with_unseen_tags(ops.iter().filter_map(tag).collect(), ops).into_iter();
+                choices.any(|tags| linearizable(&Conditional { spec: self.spec, first, tags }, ops))
             })
         };
         let has_zero = ops.iter().filter_map(tag).any(|[_, version]| version == 0);
