@@ -98,6 +98,7 @@ impl Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::failure::Failure;
 
     #[test]
     fn file_names_the_settings_that_it_cannot_hold() {
