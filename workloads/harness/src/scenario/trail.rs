@@ -1,8 +1,9 @@
 //! The lines of `steps.txt`: when each step ended, by the clock of the history, and with which result.
 
-use super::waits::SKIPPED;
 use serde_json::{Value, json};
 
+/// The field of the answer to an optional step whose event did not come.
+pub(super) const SKIPPED: &str = "skipped";
 /// Why a step ends when an anomaly or an interruption has stopped the run.
 pub(super) const STOPPED: &str = "the run was stopped";
 /// Maximum length of a step's result, in characters.

@@ -4,6 +4,7 @@ use super::director::{Director, limited};
 use super::nodes::Nodes;
 use super::outcome::Miss;
 use super::step::Await;
+use super::trail::SKIPPED;
 use crate::duration;
 use cluster::Ability;
 use cluster::events::{Awaited, DiskCall, Event, Kinds, Watch};
@@ -13,8 +14,6 @@ use serde_json::{Value, json};
 use std::future::pending;
 use std::time::Duration;
 
-/// The field of the answer to an optional step whose event did not come.
-pub(super) const SKIPPED: &str = "skipped";
 /// Maximum number of other events in the sentence of a step that was not reached.
 const OTHERS_SHOWN: usize = 12;
 

@@ -183,7 +183,7 @@ impl Finding {
     fn section(&self, out: &Path, program: &str) -> Markup {
         let run = self.exact.as_ref().unwrap_or(&self.smallest);
         let replay = format!("{} run --replay {}", quote(program), quote(&out.join(run).to_string_lossy()));
-        let witness = Vec::from_iter(self.witness.lines().map(visible)).join("\n");
+        let witness = self.witness.lines().map(visible).collect::<Vec<_>>().join("\n");
         let mut faults = Counts::new();
         add(&mut faults, self.faults.iter().map(|name| (name.clone(), 1)));
         let faults = Vec::from_iter(faults.iter().map(|(name, count)| format!("{count} {name}"))).join(", ");
