@@ -52,7 +52,7 @@ impl From<io::Error> for Miss {
     }
 }
 
-/// What became of a scenario.
+/// The results of all steps of a scenario.
 #[derive(Clone, Debug, Default)]
 pub struct Played {
     /// Number of steps that were completed.

@@ -40,7 +40,7 @@ impl Draft {
         Draft { steps, ..self.clone() }
     }
 
-    /// The request of a run whose seed is so much higher than that of the finding.
+    /// The request of a run. Its seed is that of the finding plus `seed_offset`.
     pub(super) fn run(&self, about: &str, seed_offset: u64) -> Request {
         self.request.with(|run| {
             run.set_steps(SCENARIO, self.text(about));

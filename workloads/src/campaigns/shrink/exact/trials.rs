@@ -13,7 +13,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// A draft counts as failing if it fails under so many seeds in a row.
+/// The number of consecutive seeds under which a draft must fail.
 const SEEDS: u32 = 3;
 
 /// A run that has ended by itself. Its files go with it, unless it is kept.
