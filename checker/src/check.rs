@@ -10,8 +10,8 @@ use crate::history::lint::{self, Problem, ProblemKind};
 use crate::imported;
 use crate::isolation::levels;
 use crate::options::Options;
-use crate::verdict::{CheckReport, CheckResult, Verdict, Why};
-use crate::witness::{add_writes, fold_repeats};
+use crate::verdict::{Anomaly, CheckReport, CheckResult, Verdict, Why};
+use crate::witness::{PREMISES_TIME, add_premises, add_writes, fold_repeats};
 #[cfg(doc)]
 use crate::workloads;
 
@@ -45,16 +45,34 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
     }
     if problems.is_empty() {
         imported::review(context, &mut results);
-        for anomalies in results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()) {
-            fold_repeats(history, anomalies);
-            add_writes(history, anomalies, &budget);
-        }
+        explain(context, &mut results);
     }
     // An anomaly counts even in a small history; the absence of anomalies does not.
     if problems.is_empty() {
         problems = lint::too_few(history, options.ok_min);
     }
     conclude(history, problems, results, started)
+}
+
+/// Completes the witnesses. This changes no verdict.
+fn explain(Context { history, options, budget }: Context<'_>, results: &mut [CheckResult]) {
+    for anomalies in results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()) {
+        fold_repeats(history, anomalies);
+        add_writes(history, anomalies, budget);
+    }
+    let options = &Options { threads: 1, ..options.clone() };
+    let budget = &budget.part(PREMISES_TIME);
+    for anomaly in results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()).flatten() {
+        add_premises(history, anomaly, budget, |history| anomalies(Context { history, options, budget }));
+    }
+}
+
+fn anomalies(context: Context<'_>) -> Vec<Anomaly> {
+    if !lint::check(context.history, context.options.shared_store).is_empty() {
+        return Vec::new();
+    }
+    let results = checks::all(context).unwrap_or_default();
+    results.iter().flat_map(|result| result.verdict.anomalies()).cloned().collect()
 }
 
 /// Why the checks cannot read an operation of this history, whatever the other operations are.

@@ -209,6 +209,31 @@ impl History {
         history
     }
 
+    /// Returns the history with only these operations, numbered anew. `ids` must be sorted.
+    pub(crate) fn excerpt(&self, ids: &[OpId]) -> History {
+        let renumbered = || (0..).map(OpId).zip(ids);
+        History {
+            header: self.header.clone(),
+            operations: renumbered()
+                .map(|(id, old)| Operation { id, ..self.operation(*old).clone() })
+                .collect(),
+            faults: self.faults.clone(),
+            observations: self.observations.clone(),
+            phases: self.phases.clone(),
+            problems: Vec::new(),
+            torn: None,
+            events: self.events,
+            origin: self.origin.clone(),
+            conventions: self.conventions,
+            hints: None,
+            finals: renumbered().filter(|(_, old)| self.finals.contains(old)).map(|(id, _)| id).collect(),
+            timed_out: Vec::new(),
+            initial: self.initial.clone(),
+            level: self.level.clone(),
+            codes: self.codes.clone(),
+        }
+    }
+
     /// Returns the name or number of an operation's client in the file; `None` if the file names no client.
     pub fn client_of(&self, operation: &Operation) -> Option<String> {
         let number = client(operation.process)?;

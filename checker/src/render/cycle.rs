@@ -29,16 +29,20 @@ struct Node<'a> {
 
 /// `None` if there is no edge, or one that leaves the witness.
 pub(super) fn draw(witness: &Witness, edges: &[Edge<'_>]) -> Option<Canvas> {
+    let closing = label(edges.last()?);
     let mut nodes = Vec::new();
     let mut top = 10.0;
     let short = abridged(&witness.operations);
-    for edge in edges {
-        let at = witness.operations.iter().position(|operation| operation.id == edge.from)?;
+    // The premises of the edges come below the cycle, without arrows.
+    let ids = witness.operations.iter().map(|operation| operation.id);
+    let premises = ids.filter(|id| edges.iter().all(|edge| edge.from != *id));
+    for id in edges.iter().map(|edge| edge.from).chain(premises) {
+        let at = witness.operations.iter().position(|operation| operation.id == id)?;
         nodes.push(Node::new(&witness.operations[at], &short[at], edges, top));
         top += nodes[nodes.len() - 1].lines.len() as f64 * LINE + GAP;
     }
     let labels: Vec<String> = edges.iter().map(label).collect();
-    let left = BEND + 16.0 + width(labels.last()?);
+    let left = BEND + 16.0 + width(&closing);
     let right =
         left + 20.0 + nodes.iter().flat_map(|node| &node.lines).map(|line| width(line)).fold(0.0, f64::max);
     let widest = labels[..labels.len() - 1].iter().map(|label| width(label)).fold(0.0, f64::max);

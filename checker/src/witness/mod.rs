@@ -1,10 +1,12 @@
 //! Evidence for anomalies: a small set of operations that proves the anomaly, and the argument.
+mod premises;
 mod repeats;
 mod shrink;
 mod writes;
 
 use std::collections::BTreeSet;
 
+pub(crate) use premises::{PREMISES_TIME, add_premises};
 pub(crate) use repeats::fold_repeats;
 pub use shrink::{Shrunk, shrink};
 pub(crate) use shrink::{cut, cut_at};

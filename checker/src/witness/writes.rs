@@ -140,7 +140,9 @@ pub(crate) fn add_writes(history: &History, anomalies: &mut [Anomaly], budget: &
         completion.add_disputed(anomaly);
         // Without the time to look at all reads, nothing is known about the halves of a transaction.
         let half = completion.add_other_half(anomaly).unwrap_or_default();
-        if let Some(half) = half.filter(|_| anomaly.kind == AnomalyKind::LostAppend) {
+        if let Some(half) = half
+            && anomaly.kind == AnomalyKind::LostAppend
+        {
             anomaly.sentence += &format!(". The transaction took effect in part: {half}");
         }
         completion.apply(&mut anomaly.witness, since);
@@ -347,7 +349,7 @@ impl<'a> Completion<'a> {
 
     /// `source` is the write that a stale read saw.
     fn apply(self, old: &mut Witness, source: Option<&Operation>) {
-        // The drawing of a cycle has no place for other operations.
+        // Missed writes would distract from a cycle.
         let is_cycle = is_cycle(old);
         let mut because = std::mem::take(&mut old.because);
         let at = if is_cycle { because.len() } else { 0 };

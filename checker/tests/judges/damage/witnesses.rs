@@ -1,4 +1,4 @@
-//! A witness shows each operation and value that its sentence names, for every spec and level.
+//! For every spec and level, a witness gives its anomaly by itself, and shows each operation and value that its sentence names.
 //!
 //! `ASSAY_LAWS=N` sets the number of seeds for each spec and level.
 
@@ -26,10 +26,11 @@ fn names(text: &str) -> BTreeSet<&str> {
 }
 
 #[test]
-fn witness_shows_what_its_sentence_names() {
+fn witness_proves_its_sentence() {
     let first = variable("ASSAY_SEED").unwrap_or(0);
     let count = variable("ASSAY_LAWS").unwrap_or(SEEDS);
     let mut named = 0;
+    let mut unproved = Vec::new();
     for (spec, tests) in selected_specs() {
         for (level, first) in levels(spec).into_iter().zip((first..).step_by(count as usize)) {
             let variant =
@@ -43,10 +44,21 @@ fn witness_shows_what_its_sentence_names() {
                         names(sentence).is_subset(&names(evidence)),
                         "{spec}, seed {seed}, {level:?}:\n{text}"
                     );
+                    let own = anomaly.witness.operations.iter();
+                    let own: Vec<_> =
+                        own.map(|operation| subject.ops[operation.id.index()].clone()).collect();
+                    let alone = subject.judge(&own);
+                    if !alone.report.verdict.anomalies().iter().any(|again| again.kind == anomaly.kind) {
+                        unproved.push(format!(
+                            "{spec}, seed {seed}, {level:?}:\n{text}\nalone:\n{}",
+                            alone.text()
+                        ));
+                    }
                     named += names(sentence).len();
                 }
             }
         }
     }
+    assert!(unproved.is_empty(), "{}", unproved.join("\n"));
     assert!(named > 0 || selected_specs().count() == 1);
 }
