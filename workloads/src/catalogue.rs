@@ -1,5 +1,7 @@
 //! The ready stores: the folders of `examples/` that have a system file, built into the program.
 
+pub(crate) mod findings;
+
 use crate::words::quote;
 use program::SystemFile;
 

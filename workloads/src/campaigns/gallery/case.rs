@@ -1,9 +1,10 @@
 //! A known bug, and the anomalies that count as finding it.
 
-use super::sign::Sign;
-use crate::report::{Anomaly, Results};
+use crate::catalogue::findings::{Evidence, Kind, RareCrash};
+use crate::report::{Anomaly, Fact, Results};
 use crate::request::Request;
-use serde::{Deserialize, Serialize};
+use crate::run::runner::has_signs;
+use checker::History;
 use std::path::Path;
 
 /// A known bug, and the runs that show it.
@@ -21,7 +22,7 @@ pub(crate) struct Case {
     /// Kinds of anomaly that show this bug. If empty, any anomaly counts.
     pub(super) shown_by: Vec<String>,
     /// Tells this bug from others that cause the same kinds.
-    pub(super) sign: Option<Sign>,
+    pub(super) evidence: Evidence,
     pub(super) rare_crashes: Vec<RareCrash>,
 }
 
@@ -33,25 +34,6 @@ pub(crate) struct Variant {
     /// The arguments that a control adds.
     pub(super) change: String,
     pub(crate) request: Request,
-}
-
-/// How a finding relates to its source.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Kind {
-    #[default]
-    Bug,
-    Setting,
-    Similar,
-    /// No report of it was found; the source is the code at fault.
-    New,
-}
-
-/// A bug that the controls have too. It is neither a find nor a false alarm.
-#[derive(Clone, Debug, Deserialize)]
-pub(super) struct RareCrash {
-    issue: u32,
-    logged: String,
 }
 
 impl Case {
@@ -67,12 +49,23 @@ impl Case {
     /// How the results show the bug, in one sentence; `None` if they do not.
     pub(super) fn shown(&self, results: &Results, folder: &Path) -> Option<String> {
         let (anomaly, _) = anomalies(results).find(|(anomaly, history)| {
-            let history = history.map(|history| folder.join(history));
-            self.rare_crash(anomaly).is_none()
-                && (self.shown_by.is_empty() || self.shown_by.contains(&anomaly.kind))
-                && self.sign.as_ref().is_none_or(|sign| sign.is_in(anomaly, history.as_deref()))
+            if self.rare_crash(anomaly).is_some()
+                || !self.shown_by.is_empty() && !self.shown_by.contains(&anomaly.kind)
+            {
+                return false;
+            }
+            let history = history.and_then(|file| History::load(&folder.join(file)).ok());
+            has_signs(&self.evidence, anomaly, history.as_ref().map_or(&[], History::operations))
         })?;
         Some(format!("{}: {}", anomaly.kind, anomaly.sentence))
+    }
+
+    /// The other finding as which a run for this one was recognised. Either the run has met that bug, or its evidence is not specific.
+    pub(super) fn taken_for<'a>(&self, facts: &'a [Fact]) -> Option<&'a str> {
+        if facts.contains(&Fact::Known { name: self.name.clone() }) {
+            return None;
+        }
+        facts.iter().find_map(|fact| if let Fact::Known { name } = fact { Some(&**name) } else { None })
     }
 
     /// The issue of a rare crash, if the run found nothing else.
@@ -124,6 +117,16 @@ mod tests {
         assert_eq!(shown(&gap, &found("watch-gap")), None, "the witness has no deletion");
         let any = case("14685");
         assert!(shown(&any, &found("divergence")).is_some() && shown(&any, &Results::default()).is_none());
+    }
+
+    #[test]
+    fn run_that_only_another_finding_explains_is_no_find() {
+        let [own, other] = ["#14685", "other"].map(|name| Fact::Known { name: name.into() });
+        let facts = [Fact::Similar { name: "third".into() }, other, own];
+        assert_eq!(
+            [1, 2, 3].map(|count| case("14685").taken_for(&facts[..count])),
+            [None, Some("other"), None]
+        );
     }
 
     #[test]

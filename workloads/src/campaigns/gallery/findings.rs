@@ -1,48 +1,11 @@
-//! Reads the `findings.toml` of a store.
+//! Makes a case of each finding of a store.
 
-use super::case::{Case, Kind, RareCrash, Variant};
-use super::sign::Sign;
+use super::case::{Case, Variant};
 use crate::catalogue::Entry;
+use crate::catalogue::findings::{Findings, ListedFinding};
 use crate::request::Request;
 use crate::words::unquote;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 use std::path::Path;
-
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-struct Findings {
-    finding: Vec<ListedFinding>,
-    rare_crash: Vec<RareCrash>,
-    /// Runs read it to recognise a finding.
-    #[serde(rename = "rare")]
-    _rare: Option<IgnoredAny>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-struct ListedFinding {
-    name: String,
-    what: String,
-    source: String,
-    kind: Kind,
-    script: Option<String>,
-    /// Arguments of `assay run`.
-    run: String,
-    /// The affected releases, if the arguments do not choose one.
-    releases: Option<Vec<String>>,
-    /// Further arguments and a release, with which the run must be valid.
-    #[serde(default)]
-    control: String,
-    #[serde(default)]
-    control_release: String,
-    #[serde(default)]
-    shown_by: Vec<String>,
-    sign: Option<Sign>,
-    /// Runs read it to recognise the finding.
-    #[serde(rename = "evidence")]
-    _evidence: Option<IgnoredAny>,
-}
 
 pub(crate) fn of_store(store: &Entry) -> Vec<Case> {
     read(store.findings, &format!("{}/", store.name), &|_| vec!["--store".into(), store.name.into()])
@@ -61,7 +24,7 @@ pub(crate) fn of_etcd(root: &Path, all_releases: bool) -> Vec<Case> {
 
 /// `select` gives the arguments that choose the store in a release.
 fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> Vec<Case> {
-    let Findings { finding, rare_crash, .. } = toml::from_str(text).expect("a test reads all findings");
+    let Findings { finding, rare_crash, .. } = Findings::parse(text);
     let case = |finding: ListedFinding| {
         let variant = |release: String, change: String| Variant {
             // Of two equal flags, the later one takes precedence.
@@ -82,7 +45,7 @@ fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> 
             affected: releases.into_iter().map(|release| variant(release, String::new())).collect(),
             control: variant(finding.control_release, finding.control),
             shown_by: finding.shown_by,
-            sign: finding.sign,
+            evidence: finding.evidence.unwrap_or_default(),
             rare_crashes: rare_crash.clone(),
         }
     };
@@ -93,6 +56,7 @@ fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> 
 mod tests {
     use super::*;
     use crate::catalogue::STORES;
+    use crate::catalogue::findings::Kind;
 
     #[test]
     fn every_control_differs_from_the_affected_releases() {
@@ -140,6 +104,7 @@ mod tests {
                     case.name
                 );
                 assert!(!case.shown_by.is_empty() && case.source.starts_with("https://"), "{}", case.name);
+                assert!(!case.what.is_empty(), "{}", case.name);
                 for (name, value) in &case.control.request.store.env {
                     assert_eq!(file.set(name, value), Ok(()), "{}", case.name);
                 }

@@ -8,7 +8,6 @@ mod findings;
 mod installed;
 mod row;
 mod runs;
-mod sign;
 
 pub(crate) use case::Case;
 pub(crate) use findings::{of_etcd, of_store};

@@ -1,6 +1,6 @@
 //! The results of the gallery.
 
-use super::case::Kind;
+use crate::catalogue::findings::Kind;
 use crate::report::Conclusion;
 use checker::render::visible;
 use checker::sort::SharedSort;

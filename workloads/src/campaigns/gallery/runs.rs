@@ -85,7 +85,9 @@ impl Case {
             };
             since_find += took;
             row.unknown &= results.verdict == Conclusion::Unknown;
-            if let Some(sentence) = self.shown(&results, &folder) {
+            if let Some(other) = self.taken_for(&results.facts) {
+                row.said = format!("not found; the evidence of {other} fits the run");
+            } else if let Some(sentence) = self.shown(&results, &folder) {
                 row.found += 1;
                 row.time_to_find_s.push(since_find.as_secs_f64());
                 row.said = sentence;
@@ -122,7 +124,9 @@ impl Case {
                 Conclusion::Anomaly => row.found += 1,
                 Conclusion::Unknown => unknown += 1,
             }
-            if let Some(reason) = reason.filter(|_| verdict == Conclusion::Anomaly || row.found == 0) {
+            if let Some(reason) = reason
+                && (verdict == Conclusion::Anomaly || row.found == 0)
+            {
                 row.said = reason;
             }
         }

@@ -1,11 +1,12 @@
 //! Recognises the catalogued findings of a ready store by their evidence. The kind of an anomaly says little, since a broken adapter causes
 //! the same kinds.
 
+use super::sign::has_signs;
 use crate::catalogue::Entry;
+use crate::catalogue::findings::{Evidence, Findings, ListedFinding};
 use crate::report::{Anomaly, Check, Fact, FaultResult, RunResults};
 use checker::History;
 use checker::history::{Operation, Outcome};
-use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,49 +15,6 @@ use std::path::Path;
 /// The variables of a ready store that choose its server.
 const BUILD: [&str; 3] = ["VERSION", "SUITE", "PROGRAMS"];
 
-/// The parts of a `findings.toml` that tell a finding.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Catalogue {
-    finding: Vec<Known>,
-    /// These show too seldom for `assay gallery`.
-    rare: Vec<Known>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-struct Known {
-    name: String,
-    #[serde(default)]
-    shown_by: Vec<String>,
-    /// A finding without it is never recognised.
-    evidence: Option<Evidence>,
-}
-
-/// All conditions must hold.
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-struct Evidence {
-    /// The run has one of these settings, as `NAME=VALUE`.
-    settings: Vec<String>,
-    /// A fault whose name begins with one of these had begun by the end of the witness's last operation.
-    faults: Vec<String>,
-    /// The longest time from the end of that fault to this operation, in seconds.
-    within_s: Option<f64>,
-    /// The anomaly quotes this text.
-    logged: String,
-    /// The log of a node has this text.
-    in_logs: Option<String>,
-    /// An operation of the witness is this request.
-    request: Option<String>,
-    /// An operation of the witness failed with this error.
-    refused: Option<String>,
-    /// An operation of the witness found no such key.
-    absent: bool,
-    /// The same, after a write of that key with an unknown outcome.
-    vanished: bool,
-}
-
 /// An anomaly with its run.
 struct Case<'a> {
     anomaly: &'a Anomaly,
@@ -64,13 +22,6 @@ struct Case<'a> {
     operations: &'a [Operation],
     results: &'a RunResults,
     folder: &'a Path,
-}
-
-impl Evidence {
-    /// Whether it has a mark of the bug itself. Any bug of the store may need the same settings, faults and requests.
-    fn is_specific(&self) -> bool {
-        !self.logged.is_empty() || self.in_logs.is_some() || self.refused.is_some() || self.vanished
-    }
 }
 
 /// Names the findings, if they fit every anomaly of the run. They are only similar unless all the evidence is specific, and the run has
@@ -101,7 +52,7 @@ fn settings(results: &RunResults) -> impl Iterator<Item = &String> {
 
 /// Returns the name of each finding, and whether its evidence is specific.
 fn explain(store: &Entry, folder: &Path, results: &RunResults) -> Option<BTreeMap<String, bool>> {
-    let Catalogue { finding, rare } = toml::from_str(store.findings).expect("a test reads all findings");
+    let Findings { finding, rare, .. } = Findings::parse(store.findings);
     let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
     let mut names = BTreeMap::new();
     for (checks, history) in of_workloads.chain([(&results.checks, None)]) {
@@ -132,9 +83,9 @@ impl Case<'_> {
         self.anomaly.operations.iter().filter_map(|id| self.operations.get(*id as usize))
     }
 
-    fn shows(&self, known: &Known) -> bool {
+    fn shows(&self, known: &ListedFinding) -> bool {
         let Some(evidence) = &known.evidence else { return false };
-        let Evidence { settings, faults, within_s, logged, in_logs, request, refused, absent, vanished } =
+        let Evidence { settings, faults, within_s, in_logs, request, refused, absent, vanished, .. } =
             evidence;
         let is_cause = |fault: &FaultResult| {
             let name = fault.value["fault"].as_str().unwrap_or_default();
@@ -145,7 +96,7 @@ impl Case<'_> {
         known.shown_by.contains(&self.anomaly.kind)
             && (settings.is_empty() || settings.iter().any(|setting| self.has_setting(setting)))
             && (faults.is_empty() || self.results.faults.iter().any(is_cause))
-            && (self.anomaly.sentence.contains(logged) || self.anomaly.text.contains(logged))
+            && has_signs(evidence, self.anomaly, self.operations)
             && request.as_ref().is_none_or(|f| self.witness().any(|operation| operation.f == *f))
             && refused.as_ref().is_none_or(|kind| self.witness().any(|operation| is_refused(operation, kind)))
             && (!absent || self.witness().any(is_absent))
@@ -260,8 +211,8 @@ mod tests {
     #[test]
     fn lost_write_is_never_a_known_finding() {
         for store in STORES {
-            let Catalogue { finding, rare } = toml::from_str(store.findings).unwrap();
-            for Known { name, shown_by, evidence } in finding.iter().chain(&rare) {
+            let Findings { finding, rare, .. } = Findings::parse(store.findings);
+            for ListedFinding { name, shown_by, evidence, .. } in finding.iter().chain(&rare) {
                 let Some(Evidence { settings, faults, request, .. }) = evidence else { continue };
                 let witness = format!("{}:1 read:null", request.as_deref().unwrap_or("write"));
                 let fault = (faults.first().map_or("kill", String::as_str), 19.5);

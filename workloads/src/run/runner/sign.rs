@@ -1,37 +1,19 @@
 //! Tells apart bugs whose anomalies have the same kind. Only evidence counts, and never Assay's wording.
 
+use crate::catalogue::findings::Evidence;
 use crate::report::Anomaly;
-use checker::History;
 use checker::history::Operation;
 use checker::watch::{Change, EventKind, Watch, WatchOutcome, WatchRequest};
-use std::path::Path;
 
-/// A fact in the evidence of an anomaly.
-#[derive(Debug, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Sign {
-    /// The log of the crashed server has this message.
-    Logged(String),
-    /// A watch began at the revision of a compaction, and skipped a deletion of that revision.
-    SkippedCompactedDeletion,
-}
-
-impl Sign {
-    /// `history` is the file with the anomaly's operations, if it has any.
-    pub(super) fn is_in(&self, anomaly: &Anomaly, history: Option<&Path>) -> bool {
-        match self {
-            Sign::Logged(message) => anomaly.text.contains(message),
-            Sign::SkippedCompactedDeletion => {
-                let Some(Ok(history)) = history.map(History::load) else { return false };
-                let all = history.operations();
-                let witness = || anomaly.operations.iter().filter_map(|id| all.get(*id as usize));
-                witness().any(|watch| {
-                    let mut skipped = witness().filter_map(|write| skipped_first_deletion(watch, write));
-                    skipped.any(|revision| all.iter().any(|other| may_compact(other, revision, watch)))
-                })
-            }
-        }
-    }
+/// Checks the part of the evidence that does not depend on the run's settings and faults. `all` are the operations of the anomaly's workload.
+pub(crate) fn has_signs(evidence: &Evidence, anomaly: &Anomaly, all: &[Operation]) -> bool {
+    let witness = || anomaly.operations.iter().filter_map(|id| all.get(*id as usize));
+    let skips_compacted_deletion = |watch| {
+        let mut skipped = witness().filter_map(|write| skipped_first_deletion(watch, write));
+        skipped.any(|revision| all.iter().any(|other| may_compact(other, revision, watch)))
+    };
+    (anomaly.sentence.contains(&evidence.logged) || anomaly.text.contains(&evidence.logged))
+        && (!evidence.skipped_compacted_deletion || witness().any(skips_compacted_deletion))
 }
 
 /// The revision at which the watch began, if the write deleted a key there, and the watch received only other events.
@@ -92,11 +74,13 @@ mod tests {
         lines.extend((0..).zip(events).map(|(i, what)| json!(Event { i, t: i, what })));
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, lines.iter().map(|line| line.to_string() + "\n").collect::<String>()).unwrap();
-        let report = checker::check(&History::load(file.path()).unwrap(), &checker::Options::default());
+        let history = checker::History::load(file.path()).unwrap();
+        let report = checker::check(&history, &checker::Options::default());
         let gap =
             report.verdict.anomalies().iter().find(|found| found.kind == checker::AnomalyKind::WatchGap);
         let operations = gap.unwrap().witness.operations.iter().map(|operation| operation.id.0).collect();
-        Sign::SkippedCompactedDeletion.is_in(&Anomaly { operations, ..Anomaly::default() }, Some(file.path()))
+        let evidence = Evidence { skipped_compacted_deletion: true, ..Evidence::default() };
+        has_signs(&evidence, &Anomaly { operations, ..Anomaly::default() }, history.operations())
     }
 
     #[test]
