@@ -9,66 +9,27 @@
 //! The protocol is described in `doc/protocol.md`, `doc/workloads.md` and `doc/services.md` of
 //! <https://github.com/jepsen-io/maelstrom>.
 
-mod adapter;
 #[doc(hidden)]
 pub mod adapter_check;
-mod calls;
 mod compat;
-mod complaint;
-mod completion;
-mod compose_file;
 mod conditions;
-mod config_file;
-mod connections;
-mod console;
-mod containers;
-mod converge;
-mod crash_patterns;
-mod drain;
-mod endpoints;
 mod error;
-mod error_code;
 mod executable;
-mod exports;
-mod first_reads;
 mod form;
-mod generator;
 mod identity;
-mod input;
-mod journal;
-mod late;
-mod links;
-mod loan;
-mod message;
+mod load;
 mod model;
-mod named_files;
 mod namespace;
-mod network;
-mod output;
-mod placement;
-mod pods;
+mod nodes;
 mod program;
-mod programs;
-mod requests;
-mod requirements;
-mod router;
-mod schema;
-mod scripted;
-mod scripts;
-mod sdk_files;
-mod server_choice;
-mod services;
-mod shared;
+mod protocol;
 mod start;
 mod store;
 mod subject;
-mod support;
 mod system_file;
-mod system_keys;
-mod template;
 mod toml_file;
+mod transport;
 mod unused_keys;
-mod wide;
 mod workload;
 
 #[expect(deprecated, reason = "released names")]
@@ -81,18 +42,13 @@ pub use compat::Outcome;
 pub use compat::System;
 #[expect(deprecated, reason = "released names")]
 pub use compat::run;
-pub use complaint::{Complaint, ComplaintKind};
 pub use conditions::{Conditions, Latency};
-#[doc(hidden)]
-pub use endpoints::Endpoints;
 pub use error::RunError;
 #[doc(hidden)]
 pub use form::Channel;
-pub use generator::Generator;
 #[doc(hidden)]
 pub use identity::Identity;
-pub use journal::{Fate, Journaled, read_journal};
-pub use loan::Loan;
+pub use load::generator::Generator;
 #[doc(hidden)]
 pub use model::MODEL_LIBRARY;
 #[doc(hidden)]
@@ -100,18 +56,23 @@ pub use model::Model;
 #[doc(hidden)]
 pub use model::ready_models;
 #[doc(hidden)]
-pub use placement::Placement;
+pub use nodes::placement::Placement;
 pub use program::Program;
-#[doc(hidden)]
-pub use sdk_files::AssertionFile;
+pub use protocol::complaint::{Complaint, ComplaintKind};
 pub use store::{Remarks, Store};
 pub use subject::Subject;
 pub use system_file::SystemFile;
-pub use system_keys::Level;
-pub use template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
+#[doc(hidden)]
+pub use system_file::endpoints::Endpoints;
+pub use system_file::system_keys::Level;
+pub use system_file::template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
 pub use toml_file::SystemError;
 #[doc(hidden)]
 pub use toml_file::suggestion;
+pub use transport::journal::{Fate, Journaled, read_journal};
+pub use transport::loan::Loan;
+#[doc(hidden)]
+pub use transport::sdk_files::AssertionFile;
 #[doc(hidden)]
 pub use workload::Chosen;
 #[doc(hidden)]

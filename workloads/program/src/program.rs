@@ -1,7 +1,7 @@
 //! A program that every node runs, and how the run treats it.
 
-use crate::message::is_client;
-use crate::services::is_service;
+use crate::protocol::message::is_client;
+use crate::protocol::services::is_service;
 use crate::{Conditions, RunError};
 use std::path::{Path, PathBuf};
 

@@ -1,6 +1,6 @@
 //! Starts a store: `prepare`, the servers, `setup`, and then the adapters.
 
-use crate::adapter::Adapter;
+use crate::nodes::adapter::Adapter;
 use crate::store::crash_text;
 use crate::{ComplaintKind, RunError, Store};
 use cluster::testbed::{Port, last_lines};
@@ -26,7 +26,9 @@ impl Store {
             return Ok(self.wait_for_connections().await);
         }
         self.check_ports().await?;
-        if let Some(scripts) = self.scripts.as_ref().filter(|_| self.subject.is_remote()) {
+        if let Some(scripts) = self.scripts.as_ref()
+            && self.subject.is_remote()
+        {
             scripts.check_servers().await?;
         }
         // A requirement may be the adapter's alone, so it only explains a failure.

@@ -1,18 +1,20 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
-use crate::adapter::Adapter;
-use crate::connections::Connections;
 use crate::form::{Ground, Parts};
-use crate::journal::Journal;
-use crate::network::Network;
-use crate::requests::Requests;
-use crate::scripts::Scripts;
-use crate::sdk_files::{AssertionFile, SdkFiles};
-use crate::support::Support;
+use crate::load::first_reads;
+use crate::load::requests::Requests;
+use crate::load::support::Support;
+use crate::nodes::adapter::Adapter;
+use crate::nodes::crash_patterns;
+use crate::nodes::scripts::Scripts;
+use crate::transport::connections::Connections;
+use crate::transport::journal::Journal;
+use crate::transport::network::Network;
+use crate::transport::sdk_files::{AssertionFile, SdkFiles};
 use crate::workload::Sender;
 use crate::{
     Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Program, RunError, Subject, WorkloadName,
-    crash_patterns, first_reads, system_file,
+    system_file,
 };
 use async_trait::async_trait;
 use checker::isolation::levels::STRONGEST;
@@ -347,7 +349,7 @@ impl Store {
 
     /// Crashes as violations of the protocol, for stores whose crashes are no anomalies.
     pub fn complaints_of(&self, crashes: &[Crash]) -> Vec<Complaint> {
-        let complaints = crate::complaint::Complaints::default();
+        let complaints = crate::protocol::complaint::Complaints::default();
         for crash in crashes {
             let node = self.subject.form.process_name(&crash.node);
             complaints.add(&node, ComplaintKind::Ended, None, &crash_text(crash));

@@ -1,8 +1,8 @@
 //! The store under test: a program, the servers of a system file, or services of compose files.
 
 use crate::form::{Channel, Compose, Form, Pods, System};
-use crate::message::is_client;
-use crate::services::is_service;
+use crate::protocol::message::is_client;
+use crate::protocol::services::is_service;
 use crate::{Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable};
 use cluster::compose::{Containers, Replica};
 use cluster::faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault};

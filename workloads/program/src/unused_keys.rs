@@ -1,6 +1,6 @@
 //! The keys of a system file that have no effect on a run. One file serves many hosts and workloads, so they are no errors.
 
-use crate::exports::OWN_VARIABLES;
+use crate::nodes::exports::OWN_VARIABLES;
 use crate::{Subject, WorkloadName};
 use cluster::Kind;
 use nix::unistd::geteuid;

@@ -1,10 +1,10 @@
 //! Sends single requests to a process of the adapter.
 
 use super::outcome::CheckError;
-use crate::calls::{HARNESS, Response};
-use crate::connections::Connections;
-use crate::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
-use crate::message::body;
+use crate::protocol::calls::{HARNESS, Response};
+use crate::protocol::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
+use crate::protocol::message::body;
+use crate::transport::connections::Connections;
 use cluster::NodeIndex;
 use cluster::task::erased;
 use serde_json::Value;

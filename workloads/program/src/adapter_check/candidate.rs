@@ -2,11 +2,11 @@
 
 use super::caller::Caller;
 use super::outcome::CheckError;
-use crate::adapter::Adapter;
-use crate::connections::Connections;
-use crate::message::Body;
-use crate::network::Network;
+use crate::nodes::adapter::Adapter;
+use crate::protocol::message::Body;
 use crate::store::crash_text;
+use crate::transport::connections::Connections;
+use crate::transport::network::Network;
 use crate::{Program, Store};
 use cluster::Node;
 use cluster::relay::Relay;

@@ -9,7 +9,7 @@ use super::outcome::{CheckError, Mistake};
 use super::probe::Kind;
 use super::trial::Trials;
 use crate::Store;
-use crate::error_code::is_definite;
+use crate::protocol::error_code::is_definite;
 use cluster::testbed::Need;
 use cluster::{Ability, Block, Link, NodeIndex};
 use harness::Driver;

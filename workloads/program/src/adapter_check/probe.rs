@@ -2,7 +2,7 @@
 
 use super::caller::{Answer, Caller};
 use super::outcome::{CheckError, Mistake};
-use crate::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, is_definite};
+use crate::protocol::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, is_definite};
 use crate::{Mix, WorkloadName};
 use serde_json::{Value, json};
 

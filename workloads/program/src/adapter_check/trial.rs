@@ -4,7 +4,7 @@ use super::caller::{Answer, Call, Caller};
 use super::candidate::{Candidate, POLL};
 use super::outcome::{CheckError, Ending, Mistake, Situation};
 use super::probe::{Kind, Probe, VALUES};
-use crate::error_code::is_about_data;
+use crate::protocol::error_code::is_about_data;
 use crate::workload::Sender;
 use crate::{Mix, Store, WorkloadName};
 use cluster::NodeIndex;

@@ -1,9 +1,9 @@
 //! A run without a verdict, with four kinds of faults.
 
 use super::{Fault, System};
-use crate::drain::NOT_DRAINED;
-use crate::message::is_client;
-use crate::services::is_service;
+use crate::load::drain::NOT_DRAINED;
+use crate::protocol::message::is_client;
+use crate::protocol::services::is_service;
 use crate::{Complaint, Conditions, Mix, RunError, Store, Subject, WorkloadName, executable};
 use checker::history::event::{Header, VERSION, What};
 use checker::history::recorder::Recorder;

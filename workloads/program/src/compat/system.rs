@@ -1,8 +1,8 @@
 //! The keys of the first version of the system file.
 
 use super::Fault;
+use crate::system_file::system_keys::environment;
 use crate::system_file::{set, three};
-use crate::system_keys::environment;
 use crate::toml_file::{self, SystemError};
 use crate::workload::{WorkloadName, Workloads};
 use crate::{Level, SystemFile};

@@ -2,7 +2,7 @@
 
 use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
 use crate::RunError;
-use crate::containers::{self, Services};
+use crate::nodes::containers::{self, Services};
 use async_trait::async_trait;
 use cluster::compose::{Containers, Setup};
 use cluster::task::erased;

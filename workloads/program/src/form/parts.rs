@@ -1,10 +1,10 @@
 //! The properties of each form of a store, and the parts that it creates for a run.
 
 use super::channel::{ADAPTER, Channel};
-use crate::adapter::{Adapter, AdapterCommand};
-use crate::connections::Connections;
-use crate::scripts::Scripts;
-use crate::sdk_files::SdkFiles;
+use crate::nodes::adapter::{Adapter, AdapterCommand};
+use crate::nodes::scripts::Scripts;
+use crate::transport::connections::Connections;
+use crate::transport::sdk_files::SdkFiles;
 use crate::{Placement, Program, RunError, SystemFile};
 use async_trait::async_trait;
 use cluster::compose::Containers;

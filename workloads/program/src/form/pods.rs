@@ -1,7 +1,8 @@
 //! The pods of a StatefulSet, with adapters on this machine.
 
 use super::parts::{Form, Ground, Inputs, Parts, setting};
-use crate::{RunError, containers};
+use crate::RunError;
+use crate::nodes::containers;
 use async_trait::async_trait;
 use cluster::kubernetes::StatefulSet;
 use cluster::testbed::{Hosts, Need};

@@ -2,8 +2,9 @@
 
 use super::channel::{Channel, DIRECT};
 use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
-use crate::programs::{Programs, Routed};
-use crate::{Program, RunError, console};
+use crate::nodes::programs::{Programs, Routed};
+use crate::transport::console;
+use crate::{Program, RunError};
 use async_trait::async_trait;
 use cluster::task::erased;
 use cluster::testbed::Need;

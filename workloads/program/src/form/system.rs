@@ -1,9 +1,11 @@
 //! The servers of a system file.
 
 use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
-use crate::scripted::Scripted;
-use crate::scripts::Scripts;
-use crate::{Placement, RunError, SystemFile, containers, named_files};
+use crate::nodes::containers;
+use crate::nodes::scripted::Scripted;
+use crate::nodes::scripts::Scripts;
+use crate::system_file::named_files;
+use crate::{Placement, RunError, SystemFile};
 use async_trait::async_trait;
 use cluster::compose::Containers;
 use cluster::remote::{self, Order, Site};

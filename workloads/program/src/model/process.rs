@@ -1,6 +1,6 @@
 //! The process of a model. Reads and writes its pipes on the caller's thread, with limits on time and size.
 
-use crate::wide;
+use crate::protocol::wide;
 use checker::Cancel;
 use checker::user_model::{Channel, Failure};
 use cluster::testbed::last_lines;
@@ -122,7 +122,9 @@ impl Channel for Process {
                     self.failure(&format!("printed a line of more than {} MiB", ANSWER_BYTES_MAX >> 20))
                 );
             }
-            if let Some(status) = status.filter(|_| !has_more) {
+            if let Some(status) = status
+                && !has_more
+            {
                 let hint = if status.success() {
                     " (it must answer until its input ends; with a library, call `run`)"
                 } else {

@@ -1,7 +1,7 @@
 //! The faults that a system file chooses, defines or makes possible.
 
 use super::SystemFile;
-use crate::system_keys::{OwnFault, OwnTarget};
+use super::system_keys::{OwnFault, OwnTarget};
 use cluster::faults::{CustomName, Fault, Target};
 use cluster::testbed::Need;
 use cluster::{Ability, Lack};

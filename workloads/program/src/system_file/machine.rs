@@ -1,7 +1,7 @@
 //! Checks that this machine has the programs, libraries and memory for a system file, before anything starts.
 
 use super::SystemFile;
-use crate::requirements::{OWN_PROGRAMS, Requirement, expanded};
+use super::requirements::{OWN_PROGRAMS, Requirement, expanded};
 use crate::toml_file::SystemError;
 use cluster::testbed::{Script, last_lines};
 use std::process::Stdio;

@@ -1,9 +1,18 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
+pub(crate) mod compose_file;
+mod config_file;
+pub(crate) mod endpoints;
 mod faults;
 mod machine;
+pub(crate) mod named_files;
+mod pods;
 mod read;
+pub(crate) mod requirements;
 mod roles;
+pub(crate) mod server_choice;
+pub(crate) mod system_keys;
+pub(crate) mod template;
 #[cfg(test)]
 mod tests;
 mod variables;
@@ -12,21 +21,21 @@ pub(crate) use faults::OwnScripts;
 pub(crate) use roles::Role;
 pub(crate) use variables::set;
 
-use crate::endpoints::{EndpointScripts, Endpoints};
-use crate::requirements::Requirement;
-use crate::server_choice::ServerChoice;
-use crate::system_keys::{
-    FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, list, vary,
-};
 use crate::toml_file::SystemError;
 use crate::workload::{Tables, WorkloadName, Workloads};
+use endpoints::{EndpointScripts, Endpoints};
 use faults::Upgrade;
+use requirements::Requirement;
 use roles::Group;
 use serde::Deserialize;
+use server_choice::ServerChoice;
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use system_keys::{
+    FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, list, vary,
+};
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the file.
 /// `docs/system-file.md` explains the keys.

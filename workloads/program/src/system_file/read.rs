@@ -1,7 +1,7 @@
 //! Reads a system file, from disk or built in, and checks that its keys agree.
 
 use super::SystemFile;
-use crate::server_choice::{CONFIG, PROGRAMS, VERSION};
+use super::server_choice::{CONFIG, PROGRAMS, VERSION};
 use crate::toml_file::{self, SystemError, suggestion, unknown};
 use crate::workload::Tables;
 use serde::Deserialize;

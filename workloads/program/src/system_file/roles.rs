@@ -1,7 +1,7 @@
 //! Which server each node runs.
 
 use super::SystemFile;
-use crate::system_keys::GroupName;
+use super::system_keys::GroupName;
 use cluster::NodeIndex;
 use serde::Deserialize;
 

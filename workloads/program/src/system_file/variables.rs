@@ -1,9 +1,9 @@
 //! The environment of a system file's scripts.
 
+use super::requirements::packages;
+use super::server_choice::{CONFIG, OWN_PATH, PROGRAMS};
+use super::system_keys::GroupName;
 use super::{Role, SystemFile};
-use crate::requirements::packages;
-use crate::server_choice::{CONFIG, OWN_PATH, PROGRAMS};
-use crate::system_keys::GroupName;
 use crate::toml_file::{SystemError, suggestion, unknown};
 use cluster::NodeIndex;
 use std::collections::BTreeMap;
@@ -35,7 +35,9 @@ impl SystemFile {
 
     /// Whether a variable describes the store under test.
     pub(crate) fn is_in_force(&self, name: &str) -> bool {
-        if let Some(scripts) = self.endpoint_scripts.as_ref().filter(|_| self.running.is_some()) {
+        if let Some(scripts) = self.endpoint_scripts.as_ref()
+            && self.running.is_some()
+        {
             return scripts.variables.iter().any(|variable| variable == name);
         }
         self.server

@@ -2,8 +2,8 @@
 //! the requests name, so the store needs no preparation.
 
 use super::{ProtocolWorkload, Request, Sender};
-use crate::error_code::{PRECONDITION_FAILED, name};
-use crate::message::Body;
+use crate::protocol::error_code::{PRECONDITION_FAILED, name};
+use crate::protocol::message::Body;
 use checker::history::event::OpError;
 use harness::Completion;
 use rand_chacha::ChaCha8Rng;

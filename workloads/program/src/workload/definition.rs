@@ -1,8 +1,8 @@
 //! The parts of a workload: its definition, its generator, and its requests.
 
 use super::mix::Mix;
-use crate::message::{Body, body};
-use crate::wide;
+use crate::protocol::message::{Body, body};
+use crate::protocol::wide;
 use checker::history::event::OpError;
 use harness::{Completion, Impossible, Wanted};
 use rand_chacha::ChaCha8Rng;

@@ -1,8 +1,8 @@
 //! A workload whose requests come from a model.
 
 use super::{Request, Sender};
-use crate::message::Body;
 use crate::model::Model;
+use crate::protocol::message::Body;
 use checker::Options;
 use checker::history::event::OpError;
 use checker::user_model::{Failure, GENERATOR_FAILED, Session};

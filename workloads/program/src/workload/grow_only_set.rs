@@ -1,7 +1,7 @@
 //! `broadcast` and `g-set`: elements that all nodes have in the end. Before that, a read may lack elements.
 
 use super::{Mix, ProtocolWorkload, Request, Sender, Topology, field_or};
-use crate::message::{Body, body};
+use crate::protocol::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 //! got. Nodes may return messages late, but not behind later ones.
 
 use super::{ProtocolWorkload, Request, Sender, as_written};
-use crate::message::{Body, body};
+use crate::protocol::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};

@@ -1,7 +1,7 @@
 //! `lock`: locks that have one holder at a time, and never expire. Each attempt to acquire one has a new holder.
 
 use super::{ProtocolWorkload, Request, Sender};
-use crate::error_code::refuses_release;
+use crate::protocol::error_code::refuses_release;
 use checker::history::event::OpError;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! `txn-list-append` and `txn-rw-register`: transactions of a few reads and writes.
 
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
-use crate::message::{Body, body};
+use crate::protocol::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

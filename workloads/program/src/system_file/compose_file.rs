@@ -1,7 +1,7 @@
 //! Translates a system file with an image into a compose file.
 
+use super::Role;
 use crate::SystemFile;
-use crate::system_file::Role;
 use cluster::NodeIndex;
 use serde_json::{Map, Value, json};
 

@@ -1,10 +1,10 @@
 //! Decides what the response to a request proves.
 
-use crate::calls::Response;
-use crate::complaint::ComplaintKind;
-use crate::error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name};
-use crate::message::Body;
-use crate::network::Network;
+use crate::protocol::calls::Response;
+use crate::protocol::complaint::ComplaintKind;
+use crate::protocol::error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name};
+use crate::protocol::message::Body;
+use crate::transport::network::Network;
 use crate::workload::Request;
 use checker::history::event::OpError;
 use harness::Completion;
@@ -85,7 +85,7 @@ fn refused(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::body;
+    use crate::protocol::message::body;
     use crate::workload::WorkloadName;
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;

@@ -1,6 +1,6 @@
 //! Finds crashes that only a log shows, such as those of a worker that its server replaces.
 
-use crate::system_keys::Pattern;
+use crate::system_file::system_keys::Pattern;
 use cluster::{Crash, Node, without_colours};
 use std::fs::File;
 use std::io::{BufRead, BufReader};

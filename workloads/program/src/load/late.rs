@@ -1,9 +1,9 @@
 //! Answers that come after the deadline of their request. The client has recorded a timeout and gone on, but the answer is
 //! evidence like any other: a request that a pause has held up is the likeliest one to get a wrong answer.
 
-use crate::calls::Response;
-use crate::completion::judge_and_complain;
-use crate::shared::{Shared, State};
+use super::completion::judge_and_complain;
+use super::shared::{Shared, State};
+use crate::protocol::calls::Response;
 use crate::workload::{Request, Sender, abridge};
 use checker::history::late;
 use checker::history::recorder::Recorder;

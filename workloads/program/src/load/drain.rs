@@ -1,7 +1,7 @@
 //! Empties queues at the end of a run. An acknowledged element that has not come out then is lost.
 
-use crate::error_code::refuses_release;
-use crate::requests::Requests;
+use super::requests::Requests;
+use crate::protocol::error_code::refuses_release;
 use harness::{Clients, Completion, Load, is_answer};
 use serde_json::Value;
 use std::collections::BTreeSet;

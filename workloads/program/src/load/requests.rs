@@ -1,16 +1,16 @@
 //! A workload of the protocol as the load of the run loop: sends its requests, and records their answers.
 
-use crate::calls::{HARNESS, Response};
-use crate::complaint::ComplaintKind;
-use crate::completion::{REFUSED, judge, judge_and_complain};
-use crate::connections::Connections;
-use crate::converge::{SETTLE_LIMIT, converge, read_back};
-use crate::drain::{close, drain};
-use crate::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, name};
-use crate::late::{LateAnswers, Overdue};
-use crate::network::Network;
-use crate::shared::{Shared, State};
-use crate::support::Support;
+use super::completion::{REFUSED, judge, judge_and_complain};
+use super::converge::{SETTLE_LIMIT, converge, read_back};
+use super::drain::{close, drain};
+use super::late::{LateAnswers, Overdue};
+use super::shared::{Shared, State};
+use super::support::Support;
+use crate::protocol::calls::{HARNESS, Response};
+use crate::protocol::complaint::ComplaintKind;
+use crate::protocol::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, name};
+use crate::transport::connections::Connections;
+use crate::transport::network::Network;
 use crate::workload::{Request, Sender, abridge, failure_of};
 use checker::history::event::{OpError, ProcessId};
 use harness::{Clients, Completion, Impossible, Invocation, Load, Settings, Wanted, is_answer};

@@ -1,6 +1,6 @@
 //! The table `[server]`: the user chooses a store's programs, version and configuration file with three variables.
 
-use crate::config_file::{ConfigFile, is_listed};
+use super::config_file::{ConfigFile, is_listed};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io;

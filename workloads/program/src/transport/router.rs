@@ -1,13 +1,14 @@
 //! Takes each message to its receiver, with the latency, loss and partitions of the run.
 
-use crate::complaint::ComplaintKind;
+use super::console;
+use super::input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX};
+use super::journal::{Fate, Journal};
+use super::links::Links;
+use crate::Program;
 use crate::conditions::{Conditions, Latency};
-use crate::input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX};
-use crate::journal::{Fate, Journal};
-use crate::links::Links;
-use crate::message::{Message, line, parse};
-use crate::services::{Services, is_service};
-use crate::{Program, console};
+use crate::protocol::complaint::ComplaintKind;
+use crate::protocol::message::{Message, line, parse};
+use crate::protocol::services::{Services, is_service};
 use cluster::testbed::gate::{Carried, Gate, Passage};
 use cluster::testbed::{Traffic, Treatment};
 use cluster::{Link, NodeIndex};

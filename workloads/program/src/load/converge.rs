@@ -1,9 +1,9 @@
 //! Waits for objects whose nodes may differ for a while, before their final reads are recorded.
 
-use crate::completion::REFUSED;
-use crate::error_code::{NOT_SUPPORTED, name};
-use crate::first_reads::holds_data;
-use crate::requests::Requests;
+use super::completion::REFUSED;
+use super::first_reads::holds_data;
+use super::requests::Requests;
+use crate::protocol::error_code::{NOT_SUPPORTED, name};
 use crate::workload::Request;
 use futures_util::future::join_all;
 use harness::{Clients, Completion, Load};

@@ -1,7 +1,7 @@
 //! The schemas that Maelstrom applies to answers. It treats an answer that violates one like a missing answer. Source:
 //! `defrpc` in its `client.clj` and its workloads.
 
-use crate::message::Body;
+use super::message::Body;
 use serde_json::Value;
 
 /// Returns why Maelstrom would refuse an answer, or misread it.
@@ -45,7 +45,7 @@ fn altered_integer(value: &Value) -> Option<&Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::body;
+    use crate::protocol::message::body;
     use serde_json::json;
 
     #[test]

@@ -1,7 +1,7 @@
 //! Requests of clients, and the answers that belong to them.
 
-use crate::complaint::ComplaintKind;
-use crate::message::{Body, Message, body, line, parse};
+use super::complaint::ComplaintKind;
+use super::message::{Body, Message, body, line, parse};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -167,7 +167,9 @@ impl Calls {
             return if is_harmless { Ok(()) } else { Err(ComplaintKind::AnsweredTwice) };
         }
         let before = mem::replace(&mut call.progress, Progress::Answered(hash));
-        if let Some(served) = state.served.get_mut(&call.node).filter(|_| call.client != HARNESS) {
+        if let Some(served) = state.served.get_mut(&call.node)
+            && call.client != HARNESS
+        {
             served.open = 0;
             served.answered += u64::from(matches!(before, Progress::Open(_)));
             served.late += u64::from(matches!(before, Progress::GivenUp(_)));

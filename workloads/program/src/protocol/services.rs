@@ -1,10 +1,10 @@
 //! The services that nodes can use: `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso`. They answer as those in Maelstrom's
 //! `service.clj`, also in the texts of errors, which some programs read.
 
-use crate::calls::{error, reply};
-use crate::error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED};
-use crate::message::{Body, body};
-use crate::wide;
+use super::calls::{error, reply};
+use super::error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION_FAILED};
+use super::message::{Body, body};
+use super::wide;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};

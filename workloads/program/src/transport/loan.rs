@@ -1,7 +1,7 @@
 //! Lends the pipes of a process to a benchmark. Its own thread reads and writes them, so no other thread adds to its times.
 
-use crate::input::Input;
-use crate::output::Output;
+use super::input::Input;
+use super::output::Output;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 

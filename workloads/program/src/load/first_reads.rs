@@ -1,11 +1,11 @@
 //! Reads before the load, which show whether the store is empty. Values of an earlier run would look like anomalies, and
 //! may still be needed.
 
-use crate::calls::{HARNESS, Response};
-use crate::complaint::ComplaintKind;
-use crate::completion::judge;
+use super::completion::judge;
 use crate::model::Model;
-use crate::network::Network;
+use crate::protocol::calls::{HARNESS, Response};
+use crate::protocol::complaint::ComplaintKind;
+use crate::transport::network::Network;
 use crate::workload::Request;
 use checker::history::event::{Event, Header, What};
 use checker::{History, Options};
@@ -29,7 +29,9 @@ pub(crate) async fn find_nothing(
     let responses =
         join_all(reads.iter().take(READS_MAX).map(|read| network.ask(HARNESS, node, &read.body, limit)))
             .await;
-    if let Some(model) = model.filter(|_| reads.iter().any(|read| read.is_verbatim)) {
+    if let Some(model) = model
+        && reads.iter().any(|read| read.is_verbatim)
+    {
         let Some(sentence) = refusal(model, reads, responses) else { return true };
         let text = format!(
             "the model refuses its first answers; begin with an empty store, or correct the model or the adapter: {sentence}"

@@ -1,13 +1,14 @@
 //! The network of a run, as clients, the processes of nodes and faults use it.
 
-use crate::calls::{Calls, HARNESS, Response};
-use crate::complaint::{ComplaintKind, Complaints};
-use crate::input::Input;
-use crate::journal::Journal;
-use crate::links::Links;
-use crate::message::{Body, Message, is_client};
-use crate::router::{Cost, Router};
-use crate::{Program, schema};
+use super::input::Input;
+use super::journal::Journal;
+use super::links::Links;
+use super::router::{Cost, Router};
+use crate::Program;
+use crate::protocol::calls::{Calls, HARNESS, Response};
+use crate::protocol::complaint::{ComplaintKind, Complaints};
+use crate::protocol::message::{Body, Message, is_client};
+use crate::protocol::schema;
 use cluster::testbed::Traffic;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -171,7 +172,7 @@ impl Network {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::input::WAITING_MAX;
+    use crate::transport::input::WAITING_MAX;
 
     #[test]
     fn unread_messages_beyond_the_limit_are_a_flood() {

@@ -1,12 +1,12 @@
 //! The connections to the processes that speak the protocol: the nodes themselves, or the adapters of a store.
 
-use crate::calls::{HARNESS, Response};
-use crate::input::Input;
-use crate::loan::Loan;
-use crate::message::{Body, body};
-use crate::network::Network;
-use crate::output::Output;
-use crate::sdk_files::SdkFiles;
+use super::input::Input;
+use super::loan::Loan;
+use super::network::Network;
+use super::output::Output;
+use super::sdk_files::SdkFiles;
+use crate::protocol::calls::{HARNESS, Response};
+use crate::protocol::message::{Body, body};
 use cluster::NodeIndex;
 use cluster::testbed::Launch;
 use serde_json::{Value, json};

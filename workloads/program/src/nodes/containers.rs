@@ -1,8 +1,9 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
-use crate::adapter::Adapter;
-use crate::connections::Connections;
-use crate::{ComplaintKind, SystemFile, compose_file};
+use super::adapter::Adapter;
+use crate::system_file::compose_file;
+use crate::transport::connections::Connections;
+use crate::{ComplaintKind, SystemFile};
 use async_trait::async_trait;
 use cluster::compose::{Containers, Setup, free_subnet};
 use cluster::testbed::{Database, Hosts, Launch, Layout, Limits};

@@ -1,6 +1,6 @@
 //! Notices a store that lacks the workload, so that its run ends at once.
 
-use crate::error_code::{NOT_SUPPORTED, name};
+use crate::protocol::error_code::{NOT_SUPPORTED, name};
 use crate::workload::{Request, failure_of};
 use harness::{Completion, Flag};
 

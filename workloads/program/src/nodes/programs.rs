@@ -1,8 +1,8 @@
 //! Nodes that speak the protocol themselves: the program is the store, and the network in this process has the links.
 
 use crate::Program;
-use crate::connections::Connections;
-use crate::network::Network;
+use crate::transport::connections::Connections;
+use crate::transport::network::Network;
 use async_trait::async_trait;
 use cluster::testbed::{Database, Disk, Hosts, Launch, Limits, Port, Traffic, View, Work};
 use cluster::{ClusterError, Hindrance, Link, Node, NodeIndex, Probe};

@@ -1,7 +1,7 @@
 //! The state of a load, which its requests and their late answers share.
 
-use crate::connections::Connections;
-use crate::support::Support;
+use super::support::Support;
+use crate::transport::connections::Connections;
 use crate::workload::Sender;
 use checker::history::event::ProcessId;
 use parking_lot::Mutex;

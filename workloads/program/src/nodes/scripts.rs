@@ -1,9 +1,10 @@
 //! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
 
-use crate::exports::Exports;
-use crate::requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts};
-use crate::server_choice::PROGRAMS;
-use crate::{Placement, RunError, SystemFile, compose_file};
+use super::exports::Exports;
+use crate::system_file::compose_file;
+use crate::system_file::requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts};
+use crate::system_file::server_choice::PROGRAMS;
+use crate::{Placement, RunError, SystemFile};
 use cluster::testbed::{Hosts, Layout, RunAs, Script};
 use cluster::{Kind, Node, NodeIndex};
 use nix::unistd::{User, chown, geteuid};
@@ -281,12 +282,15 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
     /// A sentence for each requirement that a node's host lacks. On this machine they are checked before the start.
     pub(crate) async fn missing(&self, node: NodeIndex) -> Vec<String> {
         let mut missing = Vec::new();
-        for requirement in self.file.requires.iter().filter(|_| self.placement.site().is_some()) {
-            let check = self.of_fault(node, &requirement.check);
-            if self.hosts.run(node, &check).await.is_err() {
-                missing.push(
-                    requirement.remedy(&format!("the host of {}", self.nodes[node.0].name), &check.variables),
-                );
+        if self.placement.site().is_some() {
+            for requirement in self.file.requires.iter() {
+                let check = self.of_fault(node, &requirement.check);
+                if self.hosts.run(node, &check).await.is_err() {
+                    missing.push(
+                        requirement
+                            .remedy(&format!("the host of {}", self.nodes[node.0].name), &check.variables),
+                    );
+                }
             }
         }
         missing

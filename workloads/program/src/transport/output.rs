@@ -1,7 +1,7 @@
 //! Reads the messages that a node prints on standard output.
 
-use crate::complaint::ComplaintKind;
-use crate::network::Network;
+use super::network::Network;
+use crate::protocol::complaint::ComplaintKind;
 use cluster::virtual_time::{self, Untrapped};
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc::PIPE_BUF;

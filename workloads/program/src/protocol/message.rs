@@ -1,6 +1,6 @@
 //! Messages as they travel between nodes, clients and services.
 
-use crate::wide;
+use super::wide;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};

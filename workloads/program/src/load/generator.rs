@@ -1,10 +1,10 @@
 //! The requests of a workload for a benchmark, which sends them itself.
 
-use crate::calls::Response;
-use crate::completion::judge;
-use crate::late::Overdue;
-use crate::message::parse;
-use crate::requests::STREAM;
+use super::completion::judge;
+use super::late::Overdue;
+use super::requests::STREAM;
+use crate::protocol::calls::Response;
+use crate::protocol::message::parse;
 use crate::workload::{Request, Sender, failure_of};
 use crate::{Chosen, Mix, WorkloadName};
 use checker::history::event::What;

@@ -1,9 +1,9 @@
 //! The servers of a system file as a store. Each call of the nemesis runs one of the file's scripts.
 
+use super::scripts::Scripts;
 use crate::SystemFile;
-use crate::scripts::Scripts;
-use crate::sdk_files::SdkFiles;
 use crate::system_file::OwnScripts;
+use crate::transport::sdk_files::SdkFiles;
 use async_trait::async_trait;
 use cluster::compose::Containers;
 use cluster::faults::CustomName;
@@ -31,7 +31,7 @@ impl Scripted {
         containers: Option<Arc<Containers>>,
         sdk_files: Option<Arc<SdkFiles>>,
     ) -> Scripted {
-        let own = |(name, texts): (&crate::system_keys::OwnFault, &OwnScripts)| Own {
+        let own = |(name, texts): (&crate::system_file::system_keys::OwnFault, &OwnScripts)| Own {
             name: name.0,
             texts: texts.clone(),
             scripts: Arc::clone(&scripts),

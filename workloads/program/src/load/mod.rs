@@ -1,0 +1,11 @@
+//! Sends the requests of a workload, from the first reads to the final ones, and records their answers.
+
+mod completion;
+mod converge;
+pub(crate) mod drain;
+pub(crate) mod first_reads;
+pub(crate) mod generator;
+mod late;
+pub(crate) mod requests;
+mod shared;
+pub(crate) mod support;
