@@ -18,6 +18,8 @@ pub(super) struct Moment<Window> {
     pub(super) done: u64,
     pub(super) window: Window,
     pub(super) frontier: Frontier,
+    /// Whether no configuration had been dropped before it.
+    pub(super) is_complete: bool,
 }
 
 /// The saved moments, and the width of the frontier that follows from the failures so far.

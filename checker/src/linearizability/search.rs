@@ -275,6 +275,7 @@ impl<'a> Search<'a> {
         let mut spare = Frontier::new(self.layout);
         let mut window = OpenCalls::default();
         let (mut event, mut done) = (0, 0);
+        let mut is_complete = true;
         while event < self.events.len() {
             let returns = match self.events[event] {
                 Boundary::Invoke(call) => {
@@ -287,24 +288,27 @@ impl<'a> Search<'a> {
             self.forget_states(&mut frontier);
             self.announce(&window, event, done);
             self.width = self.backtrack.width_at(done);
-            open.clear();
-            if self.width > WIDTH_FIRST && self.width < usize::MAX && self.transitions.problem().is_opaque() {
-                self.add_eager(&window, &frontier, event, &mut open);
-            }
             let is_guided = self.backtrack.is_narrow() && self.guide.is_trusted(done);
             if is_guided {
                 self.follow_guess(&window, &frontier, (event, returns), &mut spare);
             }
-            let complete = if is_guided && !spare.is_empty() {
+            let kept_all = if is_guided && !spare.is_empty() {
                 false
             } else {
+                self.seed_guesses(&window, &frontier, event, &mut open);
                 self.advance(&window, &frontier, returns, &mut open, &mut spare)
                     .map_err(|stop| End::Stopped { stop, done })?
             };
-            if !complete && self.backtrack.wants(done) {
-                let (window, frontier) = (window.clone(), frontier.clone());
-                self.backtrack.save(Moment { event, done, window, frontier });
+            if !kept_all && self.backtrack.wants(done) {
+                self.backtrack.save(Moment {
+                    event,
+                    done,
+                    window: window.clone(),
+                    frontier: frontier.clone(),
+                    is_complete,
+                });
             }
+            is_complete &= kept_all;
             if !spare.is_empty() {
                 std::mem::swap(&mut frontier, &mut spare);
                 window.close(returns);
@@ -318,9 +322,10 @@ impl<'a> Search<'a> {
             }
             // The frontier died. If nothing was dropped, there is no order.
             let Some(back) = self.backtrack.back_from(done) else {
+                assert!(is_complete, "only a frontier that has dropped nothing proves a dead end");
                 return Err(End::DeadEnd { call: returns, states: states_of(&frontier) });
             };
-            (event, done, window, frontier) = (back.event, back.done, back.window, back.frontier);
+            Moment { event, done, window, frontier, is_complete } = back;
         }
         Ok(frontier)
     }
@@ -353,10 +358,14 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Puts a guess before all other configurations: each open, idempotent write whose result no later read fits takes effect
+    /// Begins `open` anew. After a failure, a model gets a guess first: each open, idempotent write whose result no later read fits takes effect
     /// now. Among dozens of open writes, the search would try too many subsets before this one.
-    fn add_eager(&mut self, window: &OpenCalls, before: &Frontier, event: usize, open: &mut Frontier) {
+    fn seed_guesses(&mut self, window: &OpenCalls, before: &Frontier, event: usize, open: &mut Frontier) {
+        open.clear();
         let problem = self.transitions.problem();
+        if self.width <= WIDTH_FIRST || self.width == usize::MAX || !problem.is_opaque() {
+            return;
+        }
         let later = invoked(&self.events[event..]).take(2 * (window.writes.len() + window.reads.len()));
         let reads: Vec<Class> =
             later.map(|call| problem.class(call)).filter(|class| problem.is_read_only(*class)).collect();

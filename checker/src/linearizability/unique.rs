@@ -210,7 +210,8 @@ impl Writers {
             if twice.contains(&value) {
                 return Ok(None);
             }
-            if let Some(&writer) = of.get(&value).filter(|_| found)
+            if let Some(&writer) = of.get(&value)
+                && found
                 && !effective[writer]
             {
                 effective[writer] = true;

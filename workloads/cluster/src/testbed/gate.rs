@@ -306,12 +306,22 @@ impl Gate {
         let state = &mut *self.state.lock();
         let Some(Rule { hits, kept, .. }) = state.rules.remove(&fault) else { return Counts::new() };
         kept.into_iter().rev().for_each(|message| state.queue.push_front(message));
+        assert_eq!(
+            state.waiting_bytes,
+            state.count_bytes(),
+            "a wrong count would lose messages, or exceed the limit"
+        );
         self.signals.changed.notify_one();
         hits
     }
 }
 
 impl State {
+    fn count_bytes(&self) -> usize {
+        let kept = self.rules.values().flat_map(|rule| &rule.kept);
+        self.queue.iter().chain(kept).map(|message| message.line.len()).sum()
+    }
+
     /// Shows a message to the watchers of a point, unless it has been there. Returns whether one has waited for it.
     fn show(&mut self, message: &mut Carried, point: Point, signals: &Arc<Signals>) -> bool {
         if message.passed >= Some(point) {
