@@ -19,6 +19,7 @@ mod render;
 mod schedule;
 mod situations;
 mod survey;
+mod untested;
 mod variants;
 mod work_out;
 

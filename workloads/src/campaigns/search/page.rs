@@ -3,6 +3,7 @@
 use super::growth::{FirstTimes, Step};
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
+use super::untested::{self, Untested};
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};
 use crate::run::runner::SCENARIO;
 use crate::words::counted;
@@ -88,7 +89,7 @@ impl Outcome {
                 @if never_held > 0 {
                     li { a href="#assertions" { (counted(never_held, "assertion")) } " never held, so no round reached that state." }
                 }
-                @for (why, parts) in self.left_out.iter().filter(|_| covered.rounds > 0) {
+                @for Untested { parts, why } in untested::in_order(&self.left_out).into_iter().filter(|_| covered.rounds > 0) {
                     li { @for part in parts { code { (visible(part)) } " " } p.note { (in_one_line(why)) } }
                 }
                 @for (kind, unknown) in &self.unknown {

@@ -2,11 +2,11 @@
 
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
+use super::untested::{self, Untested};
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut};
 use crate::run::runner::SCENARIO;
 use crate::words::quote;
 use checker::render::visible;
-use checker::sort::SharedSort;
 use harness::duration;
 use std::path::Path;
 use std::time::Duration;
@@ -15,6 +15,8 @@ use std::{fs, io};
 /// `results.json` has the rest.
 const LINE_CHARS_MAX: usize = 600;
 const NAMES_MAX: usize = 8;
+/// Further lines of `not tested` are left to the report, unless they name a basic family of faults or come from the rounds.
+const UNTESTED_LINES: usize = 3;
 const NOT_TESTED: &str = "not tested";
 
 type Row = (&'static str, String);
@@ -49,8 +51,7 @@ impl Outcome {
             screen.add(Priority::High, reasons);
             let (untested, covered): (Vec<Row>, _) =
                 self.rows(out).into_iter().partition(|(label, _)| *label == NOT_TESTED);
-            let untested = untested.iter().map(|(_, what)| format!("  {UNTESTED}{}", visible(what)));
-            screen.add(Priority::Low, untested);
+            self.add_untested(&mut screen, &untested);
             screen.always("");
             screen.add(Priority::High, covered.into_iter().map(row));
             screen.always(row(("report", out.join(report::PAGE).display().to_string())));
@@ -68,6 +69,16 @@ impl Outcome {
         screen.always(page);
         screen.add(Priority::Always, finding.rows(out, program).into_iter().map(row));
         screen
+    }
+
+    fn add_untested(&self, screen: &mut Screen, rows: &[Row]) {
+        let basic = untested::in_order(&self.left_out).iter().filter(|gap| gap.has_basic_family()).count();
+        let shown = UNTESTED_LINES.max(basic + self.coverage.left_out.len());
+        let mut lines = rows.iter().map(|(_, what)| format!("  {UNTESTED}{}", visible(what)));
+        screen.add(Priority::Low, lines.by_ref().take(shown));
+        let more = lines.len();
+        screen.add(Priority::Ellipsis, (more > 0).then(|| format!("  ... and {more} more in the report")));
+        screen.add(Priority::Verbose, lines);
     }
 
     pub(crate) fn summary(&self, out: &Path, program: &str) -> String {
@@ -161,10 +172,13 @@ impl Outcome {
                 ),
             ));
         }
+        let gaps = untested::in_order(&self.left_out);
+        let (basic, others) = gaps.split_at(gaps.partition_point(Untested::has_basic_family));
+        let row =
+            |Untested { parts, why }: &Untested<'_>| (NOT_TESTED, format!("{}: {why}", first_of(parts)));
+        rows.extend(basic.iter().map(row));
         rows.extend(covered.left_out.keys().map(|part| (NOT_TESTED, part.clone())));
-        rows.extend(
-            self.left_out.iter().map(|(why, parts)| (NOT_TESTED, format!("{}: {why}", first_of(parts)))),
-        );
+        rows.extend(others.iter().map(row));
         rows.retain(|(label, text)| !text.is_empty() && (covered.rounds > 0 || *label == "unknown"));
         rows
     }
@@ -243,11 +257,8 @@ impl Finding {
     }
 }
 
-/// Whole families come first.
-fn first_of(names: &[String]) -> String {
-    let mut shown = names.to_vec();
-    shown.shared_sort_by_key(|name| name.contains('-'));
-    shown.truncate(NAMES_MAX);
+fn first_of(names: &[&str]) -> String {
+    let shown = &names[..names.len().min(NAMES_MAX)];
     match names.len() - shown.len() {
         0 => shown.join(", "),
         more => format!("{} and {more} more", shown.join(", ")),

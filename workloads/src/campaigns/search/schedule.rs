@@ -32,6 +32,8 @@ const ROUNDS_PER_RARE_PROBE: u64 = 12;
 const VIRTUAL_TIME_MIN: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(100)];
 /// A round under load begins at least so often, however slow the store is on virtual time.
 const LOAD_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// With less time left, several rounds at once may get the missing faults.
+const LAST_CHANCE: Duration = Duration::from_secs(60);
 /// Rounds of situations have consecutive seeds of their own, so that they too get each workload in turn.
 const SEEDS_OF_SITUATIONS: u64 = 500_000;
 
@@ -85,6 +87,8 @@ struct Round {
     kind: Kind,
     situations: usize,
     is_textbook: bool,
+    /// Whether it has the named faults that were still missing at its start.
+    has_due_faults: bool,
 }
 
 impl<'a> Schedule<'a> {
@@ -283,6 +287,7 @@ impl<'a> Schedule<'a> {
             kind: Kind::Mixed,
             situations: 0,
             is_textbook: false,
+            has_due_faults: false,
         }
     }
 
@@ -302,11 +307,14 @@ impl<'a> Schedule<'a> {
         let space = narrowed.as_ref().unwrap_or(self.space);
         let Round { seed, ease, .. } = round;
         let ordinal = seed.wrapping_sub(self.outcome.seed);
-        let due = if round.met_no_fault {
+        let are_under_way =
+            self.running.iter().any(|job| matches!(job, Job::Round(other) if other.has_due_faults));
+        let due = if round.met_no_fault || are_under_way && self.budget.left() > LAST_CHANCE {
             Vec::new()
         } else {
             self.outcome.named.due(ordinal, &self.outcome.coverage.faults)
         };
+        round.has_due_faults = !due.is_empty();
         let draw =
             |candidate| space.draw(self.setting.user, Draw { candidate, ease, longest, due: &due, seed });
         if ease == 0 {

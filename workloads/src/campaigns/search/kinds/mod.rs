@@ -26,8 +26,8 @@ use std::time::Duration;
 const STREAM: u64 = 0x6b69_6e64;
 /// Steps take as long as the store needs, so they are drawn only if this much time is left.
 const STEPS_TIME: Duration = Duration::from_secs(20);
-/// Number of mixed rounds that come early, since most bugs need no special order of events.
-const MIXED_FIRST: u64 = 3;
+/// Number of mixed or rapid rounds that come early, since most bugs need no special order of events.
+const EARLY_ROUNDS: u64 = 3;
 /// One round of crash points in so many looks for further calls, under other settings.
 const TOUR_EVERY: u64 = 3;
 /// Most workloads of servers need a light load beside the steps for their verdict.
@@ -223,13 +223,16 @@ impl<'a> Planner<'a> {
     /// A kind that has had no round comes soon.
     fn weight(&self, kind: Kind, space: &Space) -> u32 {
         let knows_leader = self.habits.election.is_some() || space.tells_leader;
+        // Little happens during a fault unless another node takes over, so the number of faults counts.
+        let needs_many_faults = !space.has_failover || !knows_leader;
+        let is_early = self.rounds.get(&kind).is_none_or(|rounds| *rounds < EARLY_ROUNDS);
         match kind {
             Kind::Situations => 0,
-            Kind::Mixed if self.rounds.get(&kind).is_none_or(|rounds| *rounds < MIXED_FIRST) => 50,
+            Kind::Rapid if needs_many_faults && is_early => 50,
+            Kind::Rapid if needs_many_faults => 24,
+            Kind::Mixed if !needs_many_faults && is_early => 50,
             Kind::CrashPoints if !self.rounds.contains_key(&kind) => 50,
             Kind::Rude if !space.faults.families().contains(&Family::Client) => 1,
-            // Little happens during a fault unless another node takes over, so the number of faults counts.
-            Kind::Rapid if !space.has_failover || !knows_leader => 16,
             _ if !self.rounds.contains_key(&kind) => 8,
             Kind::Mixed => 12,
             Kind::CrashPoints => 10,
@@ -297,7 +300,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Gives the round one fault: of a drawn family, the one that has had the fewest rounds.
+    /// Gives the round one fault. The families alternate, and so do the faults of each.
     fn one_fault(
         &mut self,
         round: &mut Request,
@@ -305,9 +308,15 @@ impl<'a> Planner<'a> {
         faults: &FaultSet,
         [gap, time]: [Duration; 2],
     ) {
-        let families: Vec<Family> = faults.families().into_iter().collect();
-        let weight = |family: &Family| if matches!(family, Family::Kill | Family::Partition) { 2 } else { 1 };
-        let family = *families.choose_weighted(&mut dice.rng, weight).expect("the kind has a fault");
+        let share = |family: Family| {
+            let rounds =
+                self.alone.iter().filter(|(fault, _)| fault.family() == family).map(|(_, rounds)| rounds);
+            // A partition of one node has most effects of its pause.
+            (rounds.sum::<u64>() + 1) * if family == Family::Pause { 3 } else { 1 }
+        };
+        let family =
+            faults.families().into_iter().min_by_key(|family| (share(*family), dice.rng.random::<u32>()));
+        let family = family.expect("the kind has a fault");
         let candidates = faults.iter().filter(|fault| fault.family() == family);
         let fault = candidates.min_by_key(|fault| (self.alone.get(fault).copied(), dice.rng.random::<u32>()));
         *self.alone.entry(fault.expect("a family has a fault")).or_default() += 1;

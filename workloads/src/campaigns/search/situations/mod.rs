@@ -61,8 +61,12 @@ impl Situations {
         let mut unplayed = interleaved(&chapters);
         unplayed.retain(|situation| !progress.begun.contains(situation));
         // Drawn situations would delay the textbook for another number of nodes.
-        let count =
-            if progress.is_complete || unplayed.is_empty() { count } else { count.min(unplayed.len()) };
+        let has_one_size = stage.space.sizes.is_empty();
+        let count = if has_one_size || progress.is_complete || unplayed.is_empty() {
+            count
+        } else {
+            count.min(unplayed.len())
+        };
         let mut round: Vec<Turn> = Vec::new();
         let mut bytes = 0;
         while round.len() < count && bytes < ROUND_BYTES {

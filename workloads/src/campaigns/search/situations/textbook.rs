@@ -34,6 +34,7 @@ pub(super) fn chapters(stage: &Stage<'_>) -> Vec<Chapter> {
         chapters
             .push([Takeover::CaughtUp, Takeover::Forced].map(|takeover| comeback(stage, takeover)).into());
         chapters.push(far_behind(stage));
+        chapters.push(relayed.into_iter().map(repeated_after_snapshot).collect());
     } else {
         chapters.push(own.into_iter().map(switch).collect());
         chapters.push(vec![late_repair()]);
@@ -105,6 +106,17 @@ fn repeated_request(stop: Stop) -> Situation {
         Act::new(First, All, Work::Read),
         Act::new(First, All, Work::Write),
         Act::new(First, All, Work::Read).after(Mishap::Silence).releasing(Late::BeforeWork),
+    ]
+}
+
+/// The same for a leader that knows of the write only from its snapshot.
+fn repeated_after_snapshot(messages: Messages) -> Situation {
+    vec![
+        opening().leading(Takeover::CaughtUp),
+        Act::new(First, All, Work::Relayed).until(Stop::Copy(messages)),
+        Act::new(First, All, Work::ManyWrites),
+        opening().after(Mishap::Restart(Victim::Actor)).leading(Takeover::CaughtUp),
+        Act::new(First, All, Work::Read).releasing(Late::BeforeWork),
     ]
 }
 

@@ -165,9 +165,14 @@ impl Writer<'_> {
             self.intercept(act)?;
         }
         self.script.admit("message-drop")?;
+        let mut rivals = vec![format!("!{actor}")];
+        // The majority keeps its leader. Its rising terms would depose an actor that has wrongly won in a minority.
+        if act.is_campaign() && is_minority(act.company) && self.stage.minority() > 1 {
+            rivals = self.cast.company(act.side, act.company).split_off(1);
+        }
         for name in [&election.campaign, &election.heartbeat] {
             self.script.step(
-                Break::intercept(Handling::Drop, Some(name), &*format!("!{actor}"), "all")
+                Break::intercept(Handling::Drop, Some(name), rivals.clone(), "all")
                     .named(SILENCED)
                     .optional(),
             );
