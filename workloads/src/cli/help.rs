@@ -46,7 +46,7 @@ const SUMMARIES: &[(&str, &str, &str)] = &[
     ("manual", "", "| man -l -"),
 ];
 
-/// Headings with their flags, in the order of the help.
+/// Headings with their flags or commands, in the order of the help.
 type Groups = &'static [(&'static str, &'static str)];
 
 const RUN: Groups = &[
@@ -92,9 +92,37 @@ const BENCH: Groups = &[
     ),
 ];
 
-/// Groups the flags of the long commands, and hides those of `run` at the top.
+const COMMANDS: Groups = &[
+    (
+        "Commands",
+        "search run init check-adapter events test check bench compare shrink share report serve list requirements clean completions manual",
+    ),
+    ("For Assay's own server and findings", "gallery model sim merge mutants"),
+];
+
+/// clap has only one heading for all commands.
+fn list_of_commands(root: &Command) -> String {
+    let heading_style = root.get_styles().get_header();
+    let name_style = root.get_styles().get_literal();
+    let mut text = String::new();
+    for (heading, names) in COMMANDS {
+        text += &format!("{heading_style}{heading}:{heading_style:#}\n");
+        for command in names.split(' ').filter_map(|name| root.find_subcommand(name)) {
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            text += &format!("  {name_style}{:15}{name_style:#}{about}\n", command.get_name());
+        }
+        text += "\n";
+    }
+    text + &format!("{heading_style}Options:{heading_style:#}")
+}
+
+/// Groups the commands and the flags of the long ones, and hides the flags of `run` at the top.
 pub(super) fn laid_out(command: Command) -> Command {
+    let commands = list_of_commands(&command);
     command
+        .help_template(format!(
+            "{{about}}\n{{usage-heading}} {{usage}}\n\n{commands}\n{{options}}{{after-help}}"
+        ))
         .mut_args(|arg| arg.hide(true))
         .override_usage("assay [COMMAND] [OPTIONS]")
         .after_help(EXAMPLES)
@@ -184,6 +212,7 @@ mod tests {
         for command in root.get_subcommands().filter(|command| !command.is_hide_set()) {
             let (name, flags, examples) =
                 SUMMARIES.iter().find(|(name, ..)| *name == command.get_name()).unwrap();
+            assert!(list_of_commands(&root).contains(&format!("{name:15}")), "{name} is in no group");
             let shown =
                 command.get_arguments().filter(|arg| !arg.is_hide_set() && !arg.is_hide_short_help_set());
             assert!(flags.is_empty() || shown.count() == flags.split(' ').count(), "{name}");

@@ -90,7 +90,7 @@ fn everything(format: Format) -> Vec<(&'static str, Vec<Item>)> {
     all.extend([
         ("faults", faults()),
         ("clusters", clusters()),
-        ("scenarios", scenarios()),
+        (if format == Format::Text { "presets" } else { "scenarios" }, scenarios()),
         ("profiles", profiles()),
         ("stores", STORES.iter().map(|store| Item::new(store.name, store.system_file().about)).collect()),
     ]);
@@ -151,6 +151,7 @@ fn section(title: &str, items: &[Item]) -> String {
 fn workloads() -> Vec<Item> {
     let row = |name: &str, stores: &str, about: &str| Item::new(format!("{name:<16} {stores}"), about);
     let mut others = program_workloads();
+    others.push(Item::new(checker::workloads::BANK_WITH_DEBT, "as bank, but a balance may be negative"));
     let mut common = Vec::new();
     let mut of_etcd = Vec::new();
     for name in WorkloadName::every() {

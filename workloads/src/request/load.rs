@@ -24,7 +24,7 @@ pub struct Load {
     #[serde(with = "text")]
     pub workload_file: Option<PathBuf>,
     /// A file of steps to execute, a folder of such files, or `-` for steps of a test on standard input. Or the name of a
-    /// combination of workloads and faults; `assay list` shows which bugs each one catches, and --workload replaces its workloads.
+    /// preset of workloads and faults; `assay list` shows which bugs each one catches, and --workload replaces its workloads.
     #[arg(long, value_name = "FILE|NAME", allow_hyphen_values = true)]
     #[serde(with = "text")]
     pub scenario: Option<ScenarioName>,

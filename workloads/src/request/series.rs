@@ -77,7 +77,7 @@ pub(crate) enum Format {
 pub(crate) enum Profile {
     /// One short run of everything, under a minute in total.
     Smoke,
-    /// Every scenario once, each with its own fixed seed. A build with planted bugs must also find these.
+    /// Every preset once, each with its own fixed seed. A build with planted bugs must also find these.
     Regression,
     /// Consecutive runs for hours, each with a new seed and load, until the first anomaly.
     Soak,
@@ -89,7 +89,7 @@ impl Profile {
         match self {
             Profile::Smoke => "one short run of everything, under a minute in all",
             Profile::Regression => {
-                "every scenario once, with seeds that stay the same: all must be valid, and planted bugs must be found \
+                "every preset once, with seeds that stay the same: all must be valid, and planted bugs must be found \
                  by a build that carries them; about five minutes"
             }
             Profile::Soak => {

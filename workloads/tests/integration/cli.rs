@@ -90,8 +90,8 @@ fn every_short_help_fits_one_screen() {
         let help = String::from_utf8(output.stdout).unwrap();
         assert!(help.lines().count() <= 40 && help.contains("Examples:"), "{line}:\n{help}");
         assert!(help.lines().all(|row| row.chars().count() <= 100), "{line}:\n{help}");
-        let rows = help.lines().skip_while(|row| *row != "Commands:").skip(1);
-        let names = rows.map_while(|row| row.strip_prefix("  ")?.split(' ').next());
+        let rows = help.lines().skip_while(|row| *row != "Commands:").take_while(|row| *row != "Options:");
+        let names = rows.filter_map(|row| row.strip_prefix("  ")?.split(' ').next());
         pending
             .extend(names.filter(|name| !["", "help"].contains(name)).map(|name| format!("{line} {name}")));
         count += 1;
