@@ -33,7 +33,9 @@ pub(super) fn register(context: Context<'_>, counts: bool) -> Result<CheckResult
     let has_zero = counts
         || calls.iter().any(|call| call.op.answered == Some(0) && call.op.action != Action::Read(None));
     let mut result = any_of(context, &specs[..1 + usize::from(has_zero)], calls);
-    if let Some(version) = untold.filter(|_| result.verdict.is_valid()) {
+    if let Some(version) = untold
+        && result.verdict.is_valid()
+    {
         result.verdict = not_observed(format!(
             "an answer with the version {version}, at which a write succeeded; record the versions in answers"
         ));

@@ -50,7 +50,9 @@ impl AnomalyNames<Log> for ElementNames<LogOp> {
                 .calls
                 .iter()
                 .find(|other| read(other).is_some_and(|(at, found)| at != offset && found == Some(element)));
-            if let Some(again) = again.filter(|_| writers.len() == 1) {
+            if let Some(again) = again
+                && writers.len() == 1
+            {
                 let sentence = format!(
                     "duplicate element: {} and {}, and only {} appended {element}",
                     describe_takes(context, call.id),

@@ -175,7 +175,9 @@ fn cannot(context: Context<'_>) -> Option<String> {
             "the history knows no real time, only what each session did; that suits append and rw-register, not {scenario}"
         ));
     }
-    if let Some(level) = context.history.level().filter(|_| context.options.model.is_none()) {
+    if let Some(level) = context.history.level()
+        && context.options.model.is_none()
+    {
         return Some(format!(
             "the header names the level {level}, which this build does not know; choose one with --level"
         ));

@@ -151,7 +151,9 @@ pub(super) fn queue(context: Context<'_>, discipline: Discipline) -> Result<Chec
     } else {
         named(context, &spec, decoded, &names)?
     };
-    if let Some(why) = unexplained.filter(|_| result.verdict.is_valid()) {
+    if let Some(why) = unexplained
+        && result.verdict.is_valid()
+    {
         result.verdict = Verdict::unknown(why);
     }
     Ok(result)

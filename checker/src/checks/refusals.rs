@@ -80,7 +80,9 @@ pub(super) fn check(context: Context<'_>, failed: &[(OpId, Request)]) -> Option<
             continue;
         };
         judged += 1;
-        if let Some(objection) = objection.filter(|_| anomalies.len() < REPORTED_MAX) {
+        if let Some(objection) = objection
+            && anomalies.len() < REPORTED_MAX
+        {
             let sentence = format!(
                 "{} was refused with {:?}, but {objection} ({})",
                 call_of(operation),

@@ -19,7 +19,9 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         let session: Session = answer.parse().map_err(|error| wrong_value(operation, error))?;
         requests += session.exchanges.len();
         events += session.watches.iter().flat_map(|log| &log.batches).map(Vec::len).sum::<usize>();
-        if let Some((kind, text)) = judge(&session).filter(|_| anomalies.len() < REPORTED_MAX) {
+        if let Some((kind, text)) = judge(&session)
+            && anomalies.len() < REPORTED_MAX
+        {
             let sentence = format!("{text}: {}", context.cite(id));
             anomalies.push(context.anomaly(kind, sentence, &[id]));
         }

@@ -339,7 +339,9 @@ fn name_first_reader(
         }
         _ => return,
     };
-    if let Some(read) = place.and_then(first_with).filter(|_| *reader == lists.txns.id(longest)) {
+    if let Some(read) = place.and_then(first_with)
+        && *reader == lists.txns.id(longest)
+    {
         *reader = lists.txns.id(read.txn);
     }
 }

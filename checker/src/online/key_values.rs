@@ -132,7 +132,9 @@ impl KeyValues {
         }
         let place = (rev, !write);
         let first = self.waiting.range((place, OpId(0))..=(place, OpId(u32::MAX))).next();
-        if let Some((_, (first, _))) = first.filter(|_| write) {
+        if let Some((_, (first, _))) = first
+            && write
+        {
             return Some(format!(
                 "unexplained revision: `{}` of {} and `{}` of {} were both answered with revision {rev}",
                 invocation(first),

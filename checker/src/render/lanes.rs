@@ -97,12 +97,14 @@ fn axis(canvas: &mut Canvas, scale: &Scale, y: f64) {
     }
     let mut free = 0.0;
     // Some histories have no times.
-    for at in scale.moments.iter().filter(|_| scale.moments.iter().any(|at| at.t > 0)) {
-        let x = scale.x(at.i);
-        if x >= free {
-            canvas.path("soft line thin", &format!("M{x:.1} {y}v6"));
-            canvas.text("soft middle", [x, y + 16.0], &format!("{:.4} s", at.t as f64 / 1e9));
-            free = x + TICKS_APART;
+    if scale.moments.iter().any(|at| at.t > 0) {
+        for at in scale.moments.iter() {
+            let x = scale.x(at.i);
+            if x >= free {
+                canvas.path("soft line thin", &format!("M{x:.1} {y}v6"));
+                canvas.text("soft middle", [x, y + 16.0], &format!("{:.4} s", at.t as f64 / 1e9));
+                free = x + TICKS_APART;
+            }
         }
     }
 }

@@ -410,7 +410,9 @@ impl Candidates<'_> {
         }
         // A step that put an observed value is in the list of its key, so the list of ranges is not needed for it.
         let wide = self.range_writers.partition_point(|index| self.invoked(*index) <= until);
-        if let Some(last) = wide.checked_sub(1).filter(|_| self.evidence.of(revision).is_empty()) {
+        if let Some(last) = wide.checked_sub(1)
+            && self.evidence.of(revision).is_empty()
+        {
             self.enter(&mut places, (Reverse((0, 0)), WriteKind::Either), WIDE, last);
         }
         places

@@ -308,7 +308,9 @@ impl<'a> Replay<'a> {
     fn change(&mut self, rev: i64, key: &'a str, value: Option<i64>) {
         let KeyState { pair: mut before, mut is_unknown, .. } = self.state(key, rev.saturating_sub(1));
         let received = self.log.find(rev, key).and_then(|at| self.received[at]);
-        if let Some((_, event)) = received.filter(|_| is_unknown) {
+        if let Some((_, event)) = received
+            && is_unknown
+        {
             self.result.uncompared += 1;
             (before, is_unknown) = (event.prev.clone(), event.prev.is_none());
         }

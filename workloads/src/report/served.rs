@@ -72,7 +72,9 @@ pub(crate) fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<Do
         // Faults that overlap must not excuse the same load twice.
         let mut excused_until = 0.0;
         for fault in results.faults.iter().filter(is_outage) {
-            if let Some(impact) = fault.impact.filter(|_| fault.start_s >= excused_until) {
+            if let Some(impact) = fault.impact
+                && fault.start_s >= excused_until
+            {
                 let missed = impact.during.due.saturating_sub(impact.during.served);
                 whole.due = whole.due.saturating_sub(missed).max(whole.served);
                 excused_until = fault.end_s.unwrap_or_default();

@@ -289,7 +289,9 @@ impl KvGenerator {
             };
             branch.push(part);
             // A read of the written keys shows the order of the operations within the revision.
-            if let Some(keys) = keys.filter(|_| self.rng.random_bool(0.3)) {
+            if let Some(keys) = keys
+                && self.rng.random_bool(0.3)
+            {
                 branch.push(Request::Range(RangeRequest { keys, ..RangeRequest::default() }));
             }
         }

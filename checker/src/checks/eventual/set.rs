@@ -93,9 +93,11 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
     builder.count("reads", sets.values().map(|set| set.reads.len()).sum());
     latencies.shared_sort();
     let is_timed = context.history.header().clock == "monotonic_ns";
-    for (name, percent) in QUANTILES.into_iter().filter(|_| is_timed && !latencies.is_empty()) {
-        let at = (latencies.len() * percent / 100).min(latencies.len() - 1);
-        builder.count(name, (latencies[at] / 1_000_000) as usize);
+    if is_timed && !latencies.is_empty() {
+        for (name, percent) in QUANTILES {
+            let at = (latencies.len() * percent / 100).min(latencies.len() - 1);
+            builder.count(name, (latencies[at] / 1_000_000) as usize);
+        }
     }
     is_unread &= due == Due::Shown || !finals.is_empty();
     let verdict = if is_unread { not_observed("a final read of each set") } else { Verdict::Valid };

@@ -439,7 +439,9 @@ fn shortened(cycle: &Cycle, explain: &Explainer<'_>) -> (Vec<(Txn, Mask)>, Vec<O
         let mut before = steps[(at + steps.len() - 1) % steps.len()];
         !join(&mut before, &steps[*at])
     });
-    if let Some(start) = start.filter(|_| steps.len() > SHORT_CYCLE) {
+    if let Some(start) = start
+        && steps.len() > SHORT_CYCLE
+    {
         steps.rotate_left(start);
         steps.dedup_by(|next, first| join(first, next));
     }

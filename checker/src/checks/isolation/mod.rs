@@ -56,7 +56,8 @@ fn check(context: Context<'_>, transactions: &impl Transactions) -> CheckResult 
     let options = &Options { model: None, ..context.options.clone() };
     let context = Context { options, ..context };
     let examined = transactions.examine(context, &mut findings).and_then(|unordered| {
-        if let Some(unordered) = unordered.filter(|_| findings.leave_open(asked))
+        if let Some(unordered) = unordered
+            && findings.leave_open(asked)
             && holds_in_guessed_order(context, transactions, &unordered, asked)?
         {
             findings.complete.push(asked);

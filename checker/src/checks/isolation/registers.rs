@@ -26,7 +26,9 @@ pub(in crate::checks) fn registers(context: Context<'_>, mut registers: Register
     let open = !history.is_start_known() && !is_omitted;
     let first = if open { registers.assume_first(|id| context.operation(id).invoked.i) } else { Vec::new() };
     let mut result = super::check(context, &registers);
-    if let Some((key, value)) = first.first().filter(|_| result.verdict.is_valid()) {
+    if let Some((key, value)) = first.first()
+        && result.verdict.is_valid()
+    {
         let key = &registers.txns.keys[*key as usize];
         result.verdict = not_observed(format!(
             "the initial value of {key}: {value} was read, and no transaction had written it; if {key} held it at the beginning, set \
@@ -90,7 +92,9 @@ impl Transactions for Registers {
             findings.add_key_order(&explain, &graph, || KeyOrder::of_registers(self, &versions))?;
             return Ok(None);
         }
-        if let Some(sessions) = sessions.filter(|_| findings.prove("causal-cerone")) {
+        if let Some(sessions) = sessions
+            && findings.prove("causal-cerone")
+        {
             let mut learnt = versions.clone();
             let alone = demands_without_sessions(&explain, sessions)?;
             for (demands, order) in [(Some(alone), Order::Data), (in_sessions, Order::Process)] {

@@ -75,7 +75,9 @@ pub(super) fn check(context: Context<'_>, level: &QuorumLevel) -> Result<CheckRe
     }
     // A node that was stale earlier explains why it does not converge.
     let node = |anomaly: &Anomaly| wrong_answer(&anomaly.witness).map(|read| read.node.clone());
-    if let Some(at_the_end) = verdict.anomalies_mut().filter(|_| !anomalies.is_empty()) {
+    if let Some(at_the_end) = verdict.anomalies_mut()
+        && !anomalies.is_empty()
+    {
         at_the_end.retain(|last| {
             last.kind != AnomalyKind::StaleElement || anomalies.iter().all(|first| node(first) != node(last))
         });

@@ -350,7 +350,9 @@ impl Fields<'_> {
                 None => {}
             }
         }
-        if let Some(word) = self.get(Field::Status).filter(|_| kind != Kind::Invoke && self.stated.is_none())
+        if let Some(word) = self.get(Field::Status)
+            && kind != Kind::Invoke
+            && self.stated.is_none()
         {
             notes.word(&plain(word), "outcome", outcome(kind));
         }

@@ -75,7 +75,9 @@ fn event(line: &str, mapping: &Mapping) -> Option<Map<String, Value>> {
 fn add_head(event: &mut Map<String, Value>, head: &str) {
     let mut add = |wanted: Field, name: &str, value: Option<&str>| {
         let is_told = event.keys().any(|name| field(name).is_some_and(|(field, _)| field == wanted));
-        if let Some(value) = value.filter(|_| !is_told) {
+        if let Some(value) = value
+            && !is_told
+        {
             event.insert(name.to_owned(), value.into());
         }
     };

@@ -228,7 +228,8 @@ impl<'a> Parser<'a> {
                 self.text.truncate(before);
                 continue;
             }
-            if let Some(namespace) = namespace.filter(|_| !matches!(first, b'"' | b'\\' | b'#' | b'0'..=b'9'))
+            if let Some(namespace) = namespace
+                && !matches!(first, b'"' | b'\\' | b'#' | b'0'..=b'9')
             {
                 // The fields of an event are known by their plain names.
                 self.qualify(name, if event.is_some() { &[] } else { namespace })?;

@@ -25,7 +25,9 @@ pub(super) struct Column {
 /// Returns the fields of the first events. Nested fields have paths.
 pub(super) fn columns(input: impl Read, notation: Notation) -> Vec<Column> {
     fn add(columns: &mut Vec<Column>, path: String, value: &str, is_outer: bool) {
-        if let Some(inner) = fields(value).filter(|_| is_outer) {
+        if let Some(inner) = fields(value)
+            && is_outer
+        {
             return inner
                 .for_each(|(name, value)| add(columns, format!("{path}.{}", plain(name)), value, false));
         }

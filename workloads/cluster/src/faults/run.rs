@@ -221,7 +221,9 @@ impl Shared {
         let lane =
             Arc::clone(lanes).acquire_many_owned(wanted as u32).await.expect("nobody closes the lanes");
         let last_end = *lock(&self.last_end);
-        if let Some(last_end) = last_end.filter(|_| waited || self.active.load(Ordering::SeqCst) == 0) {
+        if let Some(last_end) = last_end
+            && (waited || self.active.load(Ordering::SeqCst) == 0)
+        {
             sleep_until(last_end + Duration::from_millis(plan.gap_min_ms)).await;
         }
         let needed_ms = if plan.is_rough { 0 } else { planned.duration_ms };

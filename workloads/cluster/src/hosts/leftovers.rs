@@ -20,8 +20,10 @@ pub async fn sweep_this_machine(removes: bool) -> Vec<Leftover> {
     let groups = Throttle::abandoned(&orphans)
         .map(|(group, command)| Leftover::new(format!("control group {group}"), command));
     let mut all: Vec<Leftover> = processes.chain(groups).collect();
-    for leftover in all.iter_mut().filter(|_| removes) {
-        leftover.remove().await;
+    if removes {
+        for leftover in all.iter_mut() {
+            leftover.remove().await;
+        }
     }
     let of_agents = sweep_here(removes).await;
     all.retain(|one| of_agents.iter().all(|other| other.what != one.what));

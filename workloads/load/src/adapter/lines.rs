@@ -72,7 +72,9 @@ impl Transport for Lines<'_> {
             self.fail(ledger, &call, now, Failure::Deadline);
         }
         for link in &mut self.links {
-            if let Some(pipes) = link.pipes.as_ref().filter(|_| link.buffered_bytes > 0) {
+            if let Some(pipes) = link.pipes.as_ref()
+                && link.buffered_bytes > 0
+            {
                 link.buffered_bytes = pipes.buffered_bytes();
             }
         }

@@ -242,15 +242,17 @@ impl Team {
     /// Has the first worker that can do it remove the keys below `prefix`.
     pub(crate) fn remove_keys(&mut self, store: &StoreAccess, prefix: &str) -> Result<(), Failure> {
         let mut removed = Ok(());
-        for chosen in (0..self.crew.len()).filter(|_| self.may_have_written) {
-            let order = |worker| {
-                (worker == chosen)
-                    .then(|| Order::RemoveKeys { store: store.clone(), prefix: prefix.to_owned() })
-            };
-            removed = first(self.crew.exchange(order, &AtomicBool::new(false), |_, _, _| {}));
-            // A usage error means that this worker cannot reach the store.
-            if !self.crew.is_lost(chosen) && !matches!(removed, Err(Failure::Usage(_))) {
-                break;
+        if self.may_have_written {
+            for chosen in 0..self.crew.len() {
+                let order = |worker| {
+                    (worker == chosen)
+                        .then(|| Order::RemoveKeys { store: store.clone(), prefix: prefix.to_owned() })
+                };
+                removed = first(self.crew.exchange(order, &AtomicBool::new(false), |_, _, _| {}));
+                // A usage error means that this worker cannot reach the store.
+                if !self.crew.is_lost(chosen) && !matches!(removed, Err(Failure::Usage(_))) {
+                    break;
+                }
             }
         }
         removed

@@ -75,7 +75,9 @@ impl BenchArgs {
             .into_iter()
             .filter_map(|(name, value)| Some((name, value?)))
             .for_each(|(name, value)| set(name, value));
-        if let Some(cluster) = self.cluster.to_possible_value().filter(|_| self.cluster != Cluster::Auto) {
+        if let Some(cluster) = self.cluster.to_possible_value()
+            && self.cluster != Cluster::Auto
+        {
             set("cluster", cluster.get_name().to_owned());
         }
         for Flag { name, value } in

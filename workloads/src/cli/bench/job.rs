@@ -247,7 +247,9 @@ impl BenchJob {
             (Route::Adapters(..) | Route::Direct, None) => None,
         };
         let mut gaps = Vec::from_iter(failure.map(|why| Gap::new(GapKind::NotSettled, why)));
-        if let Some(adapters) = self.generator.adapters().filter(|_| self.has_faults && self.traced.is_none())
+        if let Some(adapters) = self.generator.adapters()
+            && self.has_faults
+            && self.traced.is_none()
         {
             for node in adapters.silent_nodes(plan, limit, stop) {
                 let sentence = format!(

@@ -59,7 +59,9 @@ impl Session<'_> {
             job.measured.get().cloned().ok_or_else(|| Failure::Unknown("the load failed".into()))?;
         let file = job.recorder.path();
         let bench = &job.generator.bench;
-        if let Some(began) = bench.plan.began.get().filter(|_| !started.spec.faults.is_empty()) {
+        if let Some(began) = bench.plan.began.get()
+            && !started.spec.faults.is_empty()
+        {
             let history = History::load(file)
                 .map_err(|error| Failure::Unknown(format!("{}: {error}", file.display())))?;
             let began_s = began.duration_since(job.origin).as_secs_f64();

@@ -18,7 +18,9 @@ impl Session<'_> {
         if let Some(share) = self.args.fail_on_regression {
             config.insert("fail-on-regression".to_owned(), share.to_string());
         }
-        if let Some(path) = self.args.etcd_bin.as_ref().filter(|_| other == "etcd") {
+        if let Some(path) = self.args.etcd_bin.as_ref()
+            && other == "etcd"
+        {
             config.insert("etcd-bin".to_owned(), path.display().to_string());
         }
         let undecided = if self.args.fail_on_undecided { " --fail-on-undecided" } else { "" };

@@ -22,7 +22,9 @@ pub(super) async fn state(identity: Identity, testbed: Option<&Testbed>, collect
     // By name, with the path to read. The link of a process still leads to a program that was replaced.
     let mut files: BTreeMap<PathBuf, PathBuf> =
         identity.files.iter().map(|path| (path.clone(), path.clone())).collect();
-    if let Some(testbed) = testbed.filter(|_| identity.images.is_empty()) {
+    if let Some(testbed) = testbed
+        && identity.images.is_empty()
+    {
         for node in testbed.indexes() {
             let links =
                 testbed.pids(node).await.into_iter().map(|pid| PathBuf::from(format!("/proc/{pid}/exe")));

@@ -161,7 +161,9 @@ impl Store for ProtocolStore {
             results.note_untested(&note);
         }
         let has_writes = results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::HardlyAnyWrite);
-        if let Some(missing) = never_succeeded(workload, spec).filter(|_| has_writes) {
+        if let Some(missing) = never_succeeded(workload, spec)
+            && has_writes
+        {
             results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));
         }
         let at = position(&self.workloads, &workload.name);

@@ -229,7 +229,8 @@ pub(super) async fn start_store(
 ) -> Option<Box<dyn Running>> {
     let running = store.start(spec, collected, progress, stop.flag()).await?;
     let cuts = spec.faults_to_prepare().iter().any(|fault| fault.needs().contains(&Need::Links));
-    if let Some(testbed) = running.testbed().filter(|_| cuts)
+    if let Some(testbed) = running.testbed()
+        && cuts
         && let Err(error) = testbed.check_links().await
     {
         lock(collected).usage = Some(error.to_string());

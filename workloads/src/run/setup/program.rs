@@ -77,16 +77,18 @@ impl Request {
     /// See [`Chosen::levels`].
     fn levels(&self, subject: &Subject, workload: WorkloadName) -> Result<Vec<&'static str>, Failure> {
         let mut levels: Vec<&str> = Vec::new();
-        for level in self.maelstrom.consistency_models.iter().filter(|_| workload.has_levels()) {
-            if let Some(level) = QuorumLevel::named(level) {
-                return Err(Failure::Usage(format!(
-                    "--consistency-models: {}",
-                    level.refusal(workload.name())
-                )));
-            }
-            if !levels.iter().any(|other| implies(other, level)) {
-                levels.retain(|other| !implies(level, other));
-                levels.push(level);
+        if workload.has_levels() {
+            for level in self.maelstrom.consistency_models.iter() {
+                if let Some(level) = QuorumLevel::named(level) {
+                    return Err(Failure::Usage(format!(
+                        "--consistency-models: {}",
+                        level.refusal(workload.name())
+                    )));
+                }
+                if !levels.iter().any(|other| implies(other, level)) {
+                    levels.retain(|other| !implies(level, other));
+                    levels.push(level);
+                }
             }
         }
         if !levels.is_empty() {

@@ -188,7 +188,7 @@ fn read(path: &Path, store: Option<&Entry>) -> Result<String, Failure> {
             own.map(|(_, text)| (*text).to_owned()).ok_or_else(|| {
                 let names: String = built_in.iter().map(|(name, _)| format!(", `{name}`")).collect();
                 Failure::Usage(format!(
-                    "--scenario: there is no scenario `{}`: {error}; name a file of steps{names}, or a scenario of `assay list`",
+                    "--scenario: there is no scenario `{}`: {error}; name a file of steps{names}, or a preset of `assay list`",
                     path.display()
                 ))
             })

@@ -48,7 +48,9 @@ impl Execution<'_> {
         let record = Record::read(self.folder).map_err(|_| self.failure(status))?;
         let results = if status.success() { self.results() } else { Err(self.failure(status)) };
         let is_valid = results.as_ref().is_ok_and(|results| results.verdict == Conclusion::Valid);
-        if let Some(feature) = record.outcome.fatal_refusal.as_ref().filter(|_| !is_valid) {
+        if let Some(feature) = record.outcome.fatal_refusal.as_ref()
+            && !is_valid
+        {
             // They may blame the store.
             let _ = fs::remove_file(self.folder.join(report::RESULTS));
             return Err(Failure::Unknown(format!(

@@ -180,14 +180,16 @@ fn as_decoded(history: &History) -> impl Iterator<Item = Reading> {
         || history.operations().iter().flat_map(|operation| [Some(&operation.value), operation.answer()]);
     let is_fraction = |value: &Json| value.kind() == JsonKind::Number && value.as_i64().is_none();
     let has_fractions = is_affected && values().flatten().any(is_fraction);
-    for operation in other.operations_mut().iter_mut().filter(|_| is_affected) {
-        let value = match &mut operation.outcome {
-            Outcome::Ok { value, .. } if matches!(operation.f.as_str(), "read" | "get") => value,
-            _ => &mut operation.value,
-        };
-        if let Some(decoded) = decoded(value, has_fractions) {
-            *value = decoded;
-            is_encoded = true;
+    if is_affected {
+        for operation in other.operations_mut().iter_mut() {
+            let value = match &mut operation.outcome {
+                Outcome::Ok { value, .. } if matches!(operation.f.as_str(), "read" | "get") => value,
+                _ => &mut operation.value,
+            };
+            if let Some(decoded) = decoded(value, has_fractions) {
+                *value = decoded;
+                is_encoded = true;
+            }
         }
     }
     let reading = is_encoded.then(|| Reading {

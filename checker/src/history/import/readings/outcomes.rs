@@ -117,7 +117,9 @@ pub(super) fn as_success(history: &History) -> Option<Reading> {
     let mut other = history.clone();
     for operation in other.operations_mut() {
         let answers = matches!(operation.f.as_str(), "read" | "get" | "dequeue" | "pop" | "contains");
-        if let Some((at, _)) = status(operation).filter(|_| !answers) {
+        if let Some((at, _)) = status(operation)
+            && !answers
+        {
             operation.outcome = Outcome::Ok { at, value: Json::default(), rev: None };
         }
     }

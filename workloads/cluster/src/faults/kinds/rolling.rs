@@ -72,8 +72,10 @@ impl<const UPGRADES: bool> Definition for Rolling<UPGRADES> {
         nodes.shuffle(&mut scene.rng);
         let detail = json!({"nodes": names(&nodes)});
         let mut before = Vec::new();
-        for &node in nodes.iter().filter(|_| UPGRADES) {
-            before.push(version(&scene.testbed, node).await);
+        if UPGRADES {
+            for &node in nodes.iter() {
+                before.push(version(&scene.testbed, node).await);
+            }
         }
         let act_at = Instant::now();
         let first = stop(&scene.testbed, nodes[0]).await;

@@ -43,7 +43,9 @@ impl Output {
                     Some(_) | None => dropped += read,
                 }
             }
-            if let Some(log) = log.as_mut().filter(|_| dropped > 0) {
+            if let Some(log) = log.as_mut()
+                && dropped > 0
+            {
                 let kept = &tail[tail.len().saturating_sub(dropped)..];
                 let note = format!("\n--- the log is full; {} bytes were dropped\n", dropped - kept.len());
                 drop(log.append(&[note.as_bytes(), kept].concat()));

@@ -79,7 +79,9 @@ fn scan<'a>(
         }
         line.clear();
     }
-    if let Some(place) = full_at.filter(|_| has_reports) {
+    if let Some(place) = full_at
+        && has_reports
+    {
         ledger.skip(place, "the log was full; print less");
     }
     Ok(())

@@ -103,7 +103,9 @@ impl Store for EtcdStore {
         let (cluster, members) = stop.run_until_cancelled(self.reach(spec, collected, progress)).await??;
         super::identity::state(cluster.as_deref(), &members, spec.model.as_ref(), collected).await;
         let mut users = None;
-        if let Some(started) = cluster.as_ref().filter(|_| self.auth) {
+        if let Some(started) = cluster.as_ref()
+            && self.auth
+        {
             match Users::create(started, &members, &self.workloads).await {
                 Ok(created) => users = Some(created),
                 Err(error) => {

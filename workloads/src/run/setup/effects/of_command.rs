@@ -27,11 +27,11 @@ pub(crate) fn check_command(request: &Request, given: &Given) -> Result<Vec<Stri
     .concat())
 }
 
-/// Names the user's own file or folder, if it has the name of the built-in scenario.
+/// Names the user's own file or folder, if it has the name of the preset.
 fn shadowed_scenario(request: &Request) -> Option<String> {
     let name = request.built_in_scenario()?.name;
     Path::new(name).exists().then(|| {
-        format!("{UNTESTED}./{name}, since `{name}` names a built-in scenario; run your own with --scenario ./{name}")
+        format!("{UNTESTED}./{name}, since `{name}` names a preset; run your own with --scenario ./{name}")
     })
 }
 

@@ -132,7 +132,9 @@ impl JepsenReader {
         let repeats_argument = || open.is_some_and(|open| open.value == value);
         let is_repeated = || repeats_argument() || matches!(f, "add" | "cas");
         let writes = || matches!(f, "write" | "put" | "insert" | "add" | "append" | "enqueue" | "push");
-        if let Some(open) = open.filter(|_| kind == Kind::Ok) {
+        if let Some(open) = open
+            && kind == Kind::Ok
+        {
             self.offsets.note(open, &value, answer.as_deref());
         }
         let mut value = match answer {

@@ -101,7 +101,9 @@ impl Config {
         {
             let mut mounts: Vec<Value> =
                 service["volumes"].as_array().into_iter().flatten().map(mount).collect();
-            if let Some(image) = service["image"].as_str().filter(|_| services.contains(name)) {
+            if let Some(image) = service["image"].as_str()
+                && services.contains(name)
+            {
                 let format = "{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}";
                 let declared =
                     docker(["image", "inspect", "--format", format, image]).await.unwrap_or_default();

@@ -26,8 +26,10 @@ pub async fn sweep(removes: bool) -> Result<Vec<Leftover>, ClusterError> {
             dead.push(project);
         }
     }
-    for project in dead.iter().filter(|_| removes) {
-        project.stop_compose();
+    if removes {
+        for project in dead.iter() {
+            project.stop_compose();
+        }
     }
     // The owners on another machine's daemon would all look dead from here.
     let images = async {
@@ -66,8 +68,10 @@ pub async fn sweep(removes: bool) -> Result<Vec<Leftover>, ClusterError> {
             add(Some(project), "image", image, "rm --force");
         }
     }
-    for (_, leftover) in found.iter_mut().filter(|_| removes) {
-        leftover.remove().await;
+    if removes {
+        for (_, leftover) in found.iter_mut() {
+            leftover.remove().await;
+        }
     }
     for project in &dead {
         let mut folder = Leftover::folder(&project.folder());

@@ -143,12 +143,14 @@ impl Follower {
         if lasting_uid(object) != Some(&self.uid) && is_news(&self.uid) {
             note_crash("its pod was evicted or deleted, but not by Assay".to_owned());
         }
-        for end in ends(object, &pod.set.container).filter(|_| lasting_uid(object).is_some()) {
-            if !is_news(text(&end["containerID"])) {
-                continue;
-            }
-            if !self.note_probe_restart(object, end).await {
-                note_crash(describe_end(end));
+        if lasting_uid(object).is_some() {
+            for end in ends(object, &pod.set.container) {
+                if !is_news(text(&end["containerID"])) {
+                    continue;
+                }
+                if !self.note_probe_restart(object, end).await {
+                    note_crash(describe_end(end));
+                }
             }
         }
     }
