@@ -63,6 +63,7 @@ MISBEHAVIOURS = [
     Row("node-forgets", STATEFUL - QUEUES, "anomaly", kills=True),
     # The drain gets each element from the node that has it, as from a consumer that prefetches.
     Row("node-forgets", QUEUES, EITHER, SPLIT, kills=True),
+    Row("split-after-timeouts", QUEUES, EITHER, SPLIT, kills=True, flags="--load keys=1"),
     Row("all-forget", STATEFUL, "anomaly", kills=True),
     # A register, a lock or a counter that goes both ways may hide the loss.
     Row("recent-writes-lost", LAGGING - {"pn-counter"} | {"unique-ids", "txn-list-append", "consumer-group"}, "anomaly", kills=True),

@@ -79,6 +79,14 @@ def node_forgets(server: Server, request: Json) -> Reply | Json:
     return nothing_shared(server, request) if server.is_victim() else server.serve(request)
 
 
+def split_after_timeouts(server: Server, request: Json) -> Reply | Json:
+    """The same after so many unanswered dequeues that they would excuse the elements on the split node."""
+    if not server.replica.restarts and request["type"] == "dequeue" and server.counts["unanswered"] < 20:
+        server.counts["unanswered"] += 1
+        return Reply({}, copies=0)
+    return node_forgets(server, request)
+
+
 def lose_writes(server: Server, request: Json, seconds: float) -> Reply | Json:
     if not server.is_victim() or any("since" in entry for entry in server.replica.entries):
         return server.serve(request)

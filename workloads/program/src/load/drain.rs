@@ -58,7 +58,7 @@ pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::R
 }
 
 /// Takes elements until all have come out, or the patience for `limit` is over. The requests go to one node, and to the next
-/// one after an error. Before an element counts as lost, they also go through every node and client. `sent` is the number of
+/// one after an error. If an element is still missing, they also go through every node and client. `sent` is the number of
 /// requests of the load. Returns why a queue ended neither complete nor empty.
 pub(crate) async fn drain(
     clients: &Clients<Requests>,
@@ -99,11 +99,11 @@ pub(crate) async fn drain(
                 }
             }
         }
-        if would_accuse(clients) && swept.is_none_or(|at| at.elapsed() >= SWEEP_EVERY) {
+        let is_accusing = would_accuse(clients);
+        // Unanswered dequeues excuse missing elements, but these may lie at a node that has left the cluster.
+        if swept.map_or(lacks_elements(clients), |at| is_accusing && at.elapsed() >= SWEEP_EVERY) {
             // An unanswered request would excuse the loss that it was meant to rule out.
-            if !sweep(clients, sent, &mut taken).await?
-                && !clients.load.with_workload(|workload| workload.drains()).is_empty()
-            {
+            if !sweep(clients, sent, &mut taken).await? && is_accusing && lacks_elements(clients) {
                 return Ok(Some(CONSUMER_IS_SILENT));
             }
             swept = Some(Instant::now());
@@ -120,6 +120,10 @@ pub(crate) async fn drain(
         }
         progress = Instant::now();
     }
+}
+
+fn lacks_elements(clients: &Clients<Requests>) -> bool {
+    clients.load.with_workload(|workload| workload.drains()).iter().any(|request| request.f == "dequeue")
 }
 
 fn would_accuse(clients: &Clients<Requests>) -> bool {
