@@ -81,8 +81,7 @@ def node_forgets(server: Server, request: Json) -> Reply | Json:
 
 def split_after_timeouts(server: Server, request: Json) -> Reply | Json:
     """The same after so many unanswered dequeues that they would excuse the elements on the split node."""
-    if not server.replica.restarts and request["type"] == "dequeue" and server.counts["unanswered"] < 20:
-        server.counts["unanswered"] += 1
+    if not server.replica.restarts and request["type"] == "dequeue" and server.every(2):
         return Reply({}, copies=0)
     return node_forgets(server, request)
 
@@ -90,6 +89,8 @@ def split_after_timeouts(server: Server, request: Json) -> Reply | Json:
 def lose_writes(server: Server, request: Json, seconds: float) -> Reply | Json:
     if not server.is_victim() or any("since" in entry for entry in server.replica.entries):
         return server.serve(request)
+    # The next kill may come before the answer.
+    server.trace("shown")
     server.replica.append(since=server.replica.restarts[0]["time"] - seconds)
     server.replica.catch_up()
     return Reply(server.serve(request))
