@@ -34,6 +34,7 @@ pub(super) fn chapters(stage: &Stage<'_>) -> Vec<Chapter> {
         chapters
             .push([Takeover::CaughtUp, Takeover::Forced].map(|takeover| comeback(stage, takeover)).into());
         chapters.push(far_behind(stage));
+        chapters.extend(stage.space.shows_calls.then(|| vec![torn_catch_up(stage)]));
         chapters.push(relayed.into_iter().map(repeated_after_snapshot).collect());
     } else {
         chapters.push(own.into_iter().map(switch).collect());
@@ -191,6 +192,17 @@ fn crash_points(stage: &Stage<'_>) -> Chapter {
         ])
     };
     DiskCall::ALL.into_iter().filter_map(situation).collect()
+}
+
+/// A node that catches up writes many sectors at once. Only some power losses tear them, so this has several.
+fn torn_catch_up(stage: &Stage<'_>) -> Situation {
+    let call = DiskCall::ALL.into_iter().find(|call| call.name == "sync").expect("it is a call to the disk");
+    let acts = [
+        Act::new(First, OtherMajority, Work::Burst),
+        Act::new(First, All, Work::None).until(Stop::Before(Point::Disk { call, file: "*".to_owned() })),
+        opening().after(stage.crash(Victim::Stopped)),
+    ];
+    std::iter::repeat_n(acts, 3).flatten().collect()
 }
 
 /// A node lacks so many writes that it needs a snapshot. It leads before or after it has one, and older messages come again.
