@@ -7,6 +7,9 @@ use std::fmt;
 /// Begins a note about something that a reader could take for tested.
 pub(crate) const UNTESTED: &str = "not tested: ";
 
+/// Begins the note that compares a shrunk run with a passing one.
+pub(crate) const CONTRAST: &str = "without step ";
+
 /// A fact about a run, for programs. Most are also stated in a note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "fact", rename_all = "kebab-case")]

@@ -50,7 +50,10 @@ impl Screen {
         let first = (culprit + 1).saturating_sub(WITNESS_LINES_MAX);
         for (at, line) in witness.lines().enumerate() {
             let is_near = (first..first + WITNESS_LINES_MAX).contains(&at);
-            self.0.push((if is_near { Priority::High } else { Priority::Verbose }, format!("  {line}")));
+            // The story has the faults too, in their order with the other events.
+            let priority =
+                if line.trim_start().starts_with("under fault ") { Priority::Low } else { Priority::High };
+            self.0.push((if is_near { priority } else { Priority::Verbose }, format!("  {line}")));
         }
         let rest = witness.lines().skip(first + WITNESS_LINES_MAX).count();
         self.add(Priority::Ellipsis, (rest > 0).then(|| format!("      ... and {rest} more in the report")));

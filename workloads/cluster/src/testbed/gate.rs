@@ -353,7 +353,13 @@ impl State {
         count(&mut rule.hits, message);
         if rule.interception.handling != Handling::Drop {
             self.waiting_bytes += message.line.len();
-            rule.kept.push(Carried { passed: Some(Point::BeforeSend), is_released: true, ..message.clone() });
+            let sent = message.sent.or_else(|| Some(Instant::now()));
+            rule.kept.push(Carried {
+                sent,
+                passed: Some(Point::BeforeSend),
+                is_released: true,
+                ..message.clone()
+            });
         }
     }
 }
@@ -392,6 +398,20 @@ mod tests {
         drop(caught.try_recv().unwrap());
         assert_eq!(passages(&gate, true), ["vote", "append"].map(|name| (name.to_owned(), Passage::Cut)));
         assert!(gate.is_idle());
+    }
+
+    #[test]
+    fn copy_keeps_the_time_at_which_it_was_sent() {
+        let gate = Gate::default();
+        gate.add_rule(
+            7,
+            Interception { handling: Handling::Copy, filter: filter("vote", json!({})), limit: 1 },
+        );
+        send(&gate, "vote", 1);
+        assert_eq!(passages(&gate, false).len(), 1);
+        let released = Instant::now();
+        gate.remove_rule(7);
+        assert!(gate.pop(|_| false).unwrap().0.sent.is_some_and(|sent| sent <= released));
     }
 
     #[test]

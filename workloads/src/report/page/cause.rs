@@ -17,6 +17,8 @@ use std::path::Path;
 const SKEW_S: f64 = 0.000_02;
 /// Faults, elections and messages are shown from this time before the witness on.
 const BEFORE_S: f64 = 5.0;
+/// The messages before the first fault and the witness seldom matter, except for those that were just under way.
+const PRELUDE_MARGIN_S: f64 = 0.001;
 /// Number of faults and of elections.
 const EVENTS_MAX: usize = 8;
 
@@ -79,7 +81,10 @@ pub(super) fn causes(
     }
     let cause = |foci: &[Focus<'_>], lines: Vec<LogLine>, anomaly: &Anomaly| {
         let mut events = anomaly.span_s.map_or_else(Vec::new, |span| of_cluster(span, foci, results, roles));
-        let (drawn, hidden) = leading_to(foci, &messages, start.unwrap_or_default());
+        let prelude_end_s = results.faults.first().map_or(f64::NEG_INFINITY, |fault| {
+            foci.iter().map(|focus| focus.from).fold(fault.start_s, f64::min) - PRELUDE_MARGIN_S
+        });
+        let (drawn, hidden) = leading_to(foci, &messages, start.unwrap_or_default(), prelude_end_s);
         let hidden = (!messages.is_empty()).then_some(hidden);
         events.extend(drawn.iter().map(event_of));
         events.extend(foci.iter().flat_map(begin_and_end));

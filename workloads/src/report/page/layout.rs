@@ -1,6 +1,6 @@
 //! Layout of the page: the verdict and its reasons, the evidence, the timeline, and then the details.
 
-use super::super::fact::UNTESTED;
+use super::super::fact::{CONTRAST, UNTESTED};
 use super::super::results::{self, Results};
 use super::super::series::Timeline;
 use super::super::summary::{self, percent};
@@ -28,6 +28,7 @@ pub(in crate::report) fn page(
     let data = Data::of(results, histories, &roles, dir, end_s(results, series));
     head(results, &results.sentence()).page(&html! {
         (reasons(results))
+        @for note in results.notes.iter().filter(|note| note.starts_with(CONTRAST)) { p { b { "A hint: " } (note) } }
         (anomalies(results, histories, &roles, dir))
         (stack(results, series, &roles, &data))
         (faults(results))

@@ -10,6 +10,7 @@ use super::sequence::label;
 use super::traffic::client;
 use checker::History;
 use checker::render::visible;
+use checker::sort::SharedSort;
 use program::Fate;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -27,8 +28,9 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
         results.clearest_anomaly().filter(|(.., anomaly)| !anomaly.operations.is_empty())?;
     let workload = results.workloads.iter().find(|workload| workload.name == name)?;
     let history = History::load(&dir.join(&workload.history)).ok()?;
-    let last =
-        Focus::of(anomaly, Some(&history)).into_iter().max_by(|one, other| one.to.total_cmp(&other.to))?;
+    let mut foci = Focus::of(anomaly, Some(&history));
+    foci.shared_sort_by(|one, other| one.to.total_cmp(&other.to));
+    let last = foci.pop()?;
     let mut events =
         causes(&[(anomaly, Some(&history))], results, &roles([&history].into_iter()), dir).pop()?.events;
     events.retain(|event| event.at <= last.to);
@@ -38,22 +40,41 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
         _ => event.what == What::Election,
     };
     let is_late = |event: &Event| matches!(event.what, What::Message { is_late: true, is_folded: false, .. });
-    let is_heard = |event: &Event| matches!(&event.what, What::Message { from, to, fate: Fate::Delivered, .. } if client(from).is_none() && last.is_on(to));
     let latest = |is_wanted: &dyn Fn(&Event) -> bool, count: usize| -> Vec<usize> {
         (0..events.len()).rev().filter(|at| is_wanted(&events[*at])).take(count).collect()
     };
-    let by_priority =
-        [latest(&is_heard, 3), latest(&is_late, 1), latest(&is_takeover, 1), latest(&is_fault, EVENTS_MAX)];
+    // The mistake often lies in the answer before the wrong one, such as a write that was acknowledged too early.
+    let earlier = foci.iter().rfind(|focus| focus.operation.ended().is_some() && !focus.operation.is_info());
+    let before_earlier = latest(&|event| earlier.is_some_and(|focus| is_heard(event, focus)), 1);
+    let by_priority = [
+        latest(&is_late, 1),
+        before_earlier.clone(),
+        latest(&is_takeover, 2),
+        latest(&|event| is_heard(event, &last), 2),
+        latest(&is_fault, EVENTS_MAX),
+    ];
     let mut chosen = BTreeSet::new();
     for at in by_priority.concat() {
         if chosen.len() < EVENTS_MAX {
             chosen.insert(at);
         }
     }
-    let line = |at: &usize| {
-        let Event { at, what, text } = &events[*at];
+    let line = |position: &usize| {
+        let Event { at, what, text } = &events[*position];
         let label = label(what).map(|label| label + ": ").unwrap_or_default();
-        visible(&cut(&format!("at {at:.3} s, {label}{text}"), LINE_CHARS)).into_owned()
+        let mut line = visible(&cut(&format!("at {at:.3} s, {label}{text}"), LINE_CHARS)).into_owned();
+        if let Some(focus) = earlier
+            && before_earlier.contains(position)
+        {
+            line += &format!("; then {} is answered", focus.operation.id);
+        }
+        line
     };
     Some(chosen.iter().map(line).collect())
+}
+
+/// Whether the event is a message that the node of an operation got from a peer while that operation was open.
+fn is_heard(event: &Event, focus: &Focus<'_>) -> bool {
+    let What::Message { from, to, fate: Fate::Delivered, .. } = &event.what else { return false };
+    client(from).is_none() && focus.is_on(to) && (focus.from..=focus.to).contains(&event.at)
 }

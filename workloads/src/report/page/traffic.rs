@@ -58,11 +58,13 @@ pub(super) fn client(name: &str) -> Option<u64> {
 }
 
 /// Returns the messages for a diagram in the order of their arrival, and the number of further ones for which it has no room. Those that
-/// were dropped are among them, since their absence may be the cause. `start_s` is the start of the run, after 1970.
+/// were dropped are among them, since their absence may be the cause. `start_s` is the start of the run, after 1970. The messages before
+/// `prelude_end_s` are folded.
 pub(super) fn leading_to<'a>(
     foci: &[Focus<'_>],
     journal: &'a [Journaled],
     start_s: f64,
+    prelude_end_s: f64,
 ) -> (Vec<Message<'a>>, usize) {
     let mut messages = causal_past(foci, journal, start_s);
     let all = messages.len();
@@ -72,12 +74,20 @@ pub(super) fn leading_to<'a>(
     mark_routine(&mut messages);
     messages.sort_by_cached_key(|message| {
         let is_own = foci.iter().any(|focus| message.belongs_to(focus));
-        (!is_own, message.is_routine, !message.is_late, message.distance(foci))
+        let is_telling = is_own || message.is_late && !message.is_routine;
+        (
+            message.at < prelude_end_s,
+            !is_telling,
+            message.is_routine,
+            !message.is_late,
+            message.distance(foci),
+        )
     });
     messages.truncate(DRAWN_MAX);
     for (rank, message) in messages.iter_mut().enumerate() {
-        message.is_folded =
-            rank >= OPEN_MAX || message.is_routine && !foci.iter().any(|focus| message.belongs_to(focus));
+        message.is_folded = rank >= OPEN_MAX
+            || message.at < prelude_end_s
+            || message.is_routine && !foci.iter().any(|focus| message.belongs_to(focus));
     }
     messages.shared_sort_by_key(|message| message.position);
     let hidden = all - messages.len();
@@ -194,7 +204,7 @@ mod tests {
         let word = |message: &Message<'_>| {
             if message.is_folded { "-".to_owned() } else { plain(&message.entry.message["body"]["type"]) }
         };
-        leading_to(&[focus], &journal, 0.0).0.iter().map(word).collect()
+        leading_to(&[focus], &journal, 0.0, 0.0).0.iter().map(word).collect()
     }
 
     #[test]

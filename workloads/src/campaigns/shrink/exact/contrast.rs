@@ -14,7 +14,7 @@ struct Sent {
     text: String,
 }
 
-fn messages(run: &Run) -> Vec<Sent> {
+fn messages(run: &Run, from_s: f64) -> Vec<Sent> {
     let (mut journal, _) = program::read_journal(&run.folder.join("nodes"), |_| true).unwrap_or_default();
     let is_node = |name: &String| run.results.nodes.iter().any(|node| node.name == *name);
     journal.retain(|entry| is_node(&entry.from) && is_node(&entry.to));
@@ -24,7 +24,7 @@ fn messages(run: &Run) -> Vec<Sent> {
         link: format!("{} sends {}", entry.from, entry.to),
         text: message_text(&entry.message),
     };
-    journal.iter().map(sent).collect()
+    journal.iter().map(sent).filter(|sent| sent.at_s >= from_s).collect()
 }
 
 fn only_in<'a>(one: &'a [Sent], other: &'a [Sent]) -> impl Iterator<Item = &'a Sent> {
@@ -55,10 +55,11 @@ fn first_answer(failing: &Run, passing: &Run) -> Option<(f64, String)> {
 }
 
 /// The first message of a program, or the first answer, that the passing run lacks.
-pub(super) fn first_difference(failing: &Run, passing: &Run) -> Option<String> {
-    let differences = first_message(&messages(failing), &messages(passing))
-        .into_iter()
-        .chain(first_answer(failing, passing));
+/// Differences before `from_s` come from the setup, such as a disk that only a fault needs.
+pub(super) fn first_difference(failing: &Run, passing: &Run, from_s: f64) -> Option<String> {
+    let [own, other] = [failing, passing].map(|run| messages(run, from_s));
+    let answer = first_answer(failing, passing).filter(|(at_s, _)| *at_s >= from_s);
+    let differences = first_message(&own, &other).into_iter().chain(answer);
     let (at_s, text) = differences.min_by(|one, other| one.0.total_cmp(&other.0))?;
     Some(format!("at {at_s:.3} s, {text}"))
 }

@@ -12,7 +12,7 @@ mod trials;
 use super::draft::{Draft, REPEATS};
 use super::scenario::{Reliability, obstacle};
 use crate::failure::Failure;
-use crate::report::{Conclusion, RunResults, StatusLine};
+use crate::report::{CONTRAST, Conclusion, RunResults, StatusLine};
 use crate::request::Request;
 use crate::run::replay;
 use crate::run::runner::{SCENARIO, Stop};
@@ -28,6 +28,8 @@ use trials::{Run, Trials};
 const EXECUTED_MAX: usize = 400;
 /// The number of seeds that confirm the result.
 const CONFIRMATIONS: u32 = 10;
+/// The number of seeds under which a repeated draft is tried without its repetitions, for the report.
+const SINGLE_TRIES: u32 = 5;
 /// The last run is executed up to three times, and then compared with others.
 const LAST_EXECUTIONS: u32 = 7;
 /// The number of runs on real time that must fail, or else the scenario asks for virtual time.
@@ -132,19 +134,26 @@ impl Task<'_> {
         mut draft: Draft,
         reliability: Reliability,
     ) -> Result<Option<Shrunk>, Failure> {
-        // All the work would be lost without this run.
-        trials.end_at(self.end + trials.pace * LAST_EXECUTIONS);
-        let failing = (1..=u64::from(CONFIRMATIONS)).find_map(|seed| {
-            Some((seed, trials.run(draft.run("", seed)).filter(|run| trials.shows_finding(run))?))
-        });
-        let Some((seed, mut run)) = failing else { return Ok(None) };
+        // Repetitions make a test reliable, but one failure is easier to read.
+        let single = Draft { repeat: 1, ..draft.clone() };
+        let seeds = |shown, count| (1..=u64::from(count)).map(move |seed| (shown, seed));
+        let single_tries = if draft.repeat > 1 { SINGLE_TRIES } else { 0 };
+        let failing =
+            seeds(&single, single_tries).chain(seeds(&draft, CONFIRMATIONS)).find_map(|(shown, seed)| {
+                // All the work would be lost without this run.
+                trials.end_at(self.end.max(Instant::now()) + trials.pace * LAST_EXECUTIONS);
+                Some((shown, seed, trials.run(shown.run("", seed)).filter(|run| trials.shows_finding(run))?))
+            });
+        let Some((shown, seed, mut run)) = failing else { return Ok(None) };
+        let real_time = Duration::from_secs_f64(run.results.run.duration_s)
+            * (draft.repeat / shown.repeat)
+            * REAL_RUNS as u32;
         run.is_kept = true;
         trials.end_at(self.end);
-        if let Some(note) = compare(trials, &draft, seed, &run) {
+        if let Some(note) = compare(trials, shown, seed, &run) {
             run.results.notes.push(note);
             run.results.write_all(&run.folder)?;
         }
-        let real_time = Duration::from_secs_f64(run.results.run.duration_s) * REAL_RUNS as u32;
         let fails_on_real_time = |seed| {
             let request = draft.run("", seed).with(|run| run.clock = Default::default());
             trials.run_once(request).is_some_and(|run| trials.shows_finding(&run))
@@ -208,7 +217,9 @@ fn compare(trials: &mut Trials<'_>, draft: &Draft, seed: u64, failing: &Run) -> 
     faults.find_map(|(at, step)| {
         let control = draft.with_steps(shrink::without(&draft.steps, &|other| other == at, false)?);
         let passing = trials.run_once(control.run("", seed)).filter(|run| run.results.verdict == Conclusion::Valid)?;
-        let difference = contrast::first_difference(failing, &passing)?;
-        Some(format!("without step {}, {step}, the same seed is valid; this run first differs from that one {difference}", at + 1))
+        let earlier = failing.trail.iter().take_while(|step| step.line != draft.line_of(at));
+        let begun_s = earlier.filter_map(|step| step.ended_s).fold(0.0, f64::max);
+        let difference = contrast::first_difference(failing, &passing, begun_s)?;
+        Some(format!("{CONTRAST}{}, {step}, the same seed is valid; from that step on, this run first differs from that one {difference}", at + 1))
     })
 }
