@@ -81,7 +81,7 @@ def node_forgets(server: Server, request: Json) -> Reply | Json:
 
 def split_after_timeouts(server: Server, request: Json) -> Reply | Json:
     """The same after so many unanswered dequeues that they would excuse the elements on the split node."""
-    if not server.replica.restarts and request["type"] == "dequeue" and server.every(2):
+    if not server.replica.restarts and request["type"] == "dequeue" and server.every(2) and server.counts[""] <= 16:
         return Reply({}, copies=0)
     return node_forgets(server, request)
 
