@@ -29,6 +29,10 @@ pub(crate) struct Reliability {
 
 impl Reliability {
     pub(crate) fn sentence(self) -> String {
+        if self.runs == 0 {
+            return "may fail only now and then: the time for shrinking ended before it was confirmed"
+                .to_owned();
+        }
         format!("failed in {} of {} runs with new seeds", self.failures, self.runs)
     }
 }

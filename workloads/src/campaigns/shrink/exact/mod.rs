@@ -115,11 +115,6 @@ impl Task<'_> {
         reducer.simpler_steps();
         reducer.fewer_steps(1);
         reducer.trials.end_at(self.after(0.4));
-        if reducer.best().is_optional
-            && let Some(runs) = reducer.trials.failures(&reducer.best().clone())
-        {
-            reducer.make_strict(&runs);
-        }
         reducer.more_patience();
         let left = self.end.saturating_duration_since(Instant::now());
         reducer.trials.end_at(self.end - (reducer.trials.pace * LAST_EXECUTIONS).min(left / 2));

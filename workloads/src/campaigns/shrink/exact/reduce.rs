@@ -57,16 +57,16 @@ impl Reducer<'_, '_> {
         let cannot_stay = |at| is_unsure(at) && matches!(optional[at], Step::End(..) | Step::Recovery(_));
         let last_line =
             runs.iter().map(Run::last_needed_line).max().filter(|_| best.repeat == 1).unwrap_or(usize::MAX);
-        let versions = [
-            self.without(&|at| is_unsure(at) || first_line + at > last_line),
-            self.without(&is_unsure),
-            shrink::without(&optional, &cannot_stay, best.repeat > 1),
-        ];
-        for steps in versions.into_iter().flatten() {
-            if self.attempt(Draft { steps, is_optional: false, ..best.clone() }) {
+        let strict = |steps| Draft { steps, is_optional: false, ..best.clone() };
+        let shorter =
+            [self.without(&|at| is_unsure(at) || first_line + at > last_line), self.without(&is_unsure)];
+        for steps in shorter.into_iter().flatten() {
+            if steps.len() < best.steps.len() && self.attempt(strict(steps)) {
                 return;
             }
         }
+        // These steps do what the runs have done, so they need no further try.
+        self.drafts.extend(shrink::without(&optional, &cannot_stay, best.repeat > 1).map(strict));
     }
 
     /// `members` are the nodes of the finding, if the store runs on another number too.
