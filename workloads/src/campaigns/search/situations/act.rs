@@ -86,7 +86,9 @@ pub(super) enum Work {
     Burst,
     /// Enough writes for a snapshot.
     ManyWrites,
-    /// Concurrent requests of all kinds, to all nodes.
+    /// Concurrent requests of all kinds. Unlike writes, they have answers that tell them apart.
+    Assorted,
+    /// The same, to all nodes.
     Mixed,
 }
 

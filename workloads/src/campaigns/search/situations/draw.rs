@@ -109,7 +109,7 @@ fn mishap(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Mishap {
 
 /// Many requests cost as much as several situations.
 fn work(rng: &mut ChaCha8Rng) -> Work {
-    use Work::{Burst, FewWrites, ManyWrites, Mixed, None, Read, Relayed, Write};
+    use Work::{Assorted, Burst, FewWrites, ManyWrites, Mixed, None, Read, Relayed, Write};
     let weights = [
         (None, 2),
         (Read, 5),
@@ -118,6 +118,7 @@ fn work(rng: &mut ChaCha8Rng) -> Work {
         (FewWrites, 3),
         (Burst, 2),
         (ManyWrites, 1),
+        (Assorted, 1),
         (Mixed, 3),
     ];
     weights.choose_weighted(rng, |(_, weight)| *weight).expect("the weights are positive").0

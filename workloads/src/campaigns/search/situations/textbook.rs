@@ -34,6 +34,7 @@ pub(super) fn chapters(stage: &Stage<'_>) -> Vec<Chapter> {
         chapters
             .push([Takeover::CaughtUp, Takeover::Forced].map(|takeover| comeback(stage, takeover)).into());
         chapters.push(far_behind(stage));
+        chapters.push(vec![replaced_requests()]);
         chapters.extend(stage.space.shows_calls.then(|| vec![torn_catch_up(stage)]));
         chapters.push(relayed.into_iter().map(repeated_after_snapshot).collect());
     } else {
@@ -88,6 +89,11 @@ fn deposed(mishap: Mishap) -> Situation {
         rival(Work::Write).after(mishap),
         Act::new(First, Minority, Work::Read),
     ]
+}
+
+/// The clients of a deposed leader still wait when its successor replaces their requests.
+fn replaced_requests() -> Situation {
+    vec![Act::new(First, Minority, Work::Assorted), rival(Work::Burst), opening()]
 }
 
 /// The second recovery reads what the first one has left.

@@ -259,6 +259,7 @@ impl Writer<'_> {
             // Each further key would cost a final read at each node.
             Work::Burst => write_of(&format!("{}-burst", self.key), actor).count(18..=30).burst(),
             Work::ManyWrites => write(actor).count(70..=130).burst(),
+            Work::Assorted => Request::new("any", actor).count(16..=24).burst(),
             Work::Mixed => Request::new("any", "all").count(2..=6).burst(),
         })
     }
