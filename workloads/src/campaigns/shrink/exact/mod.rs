@@ -191,7 +191,11 @@ fn confirm(trials: &mut Trials<'_>, mut draft: Draft) -> (Draft, Reliability) {
         let fails = trials.shows_finding(&run);
         reliability.runs += 1;
         reliability.failures += u32::from(fails);
-        if !fails && let Some(repeat) = REPEATS.into_iter().find(|repeat| *repeat > draft.repeat) {
+        if fails {
+            continue;
+        }
+        let so_far = draft.repeat;
+        for repeat in REPEATS.into_iter().filter(|repeat| *repeat > so_far) {
             let mut longer = Draft { repeat, ..draft.clone() };
             let has_faults = draft.steps.iter().any(|step| matches!(step, Step::Break(_)));
             if has_faults && !matches!(draft.steps.last(), Some(Step::Recovery(_))) {
@@ -200,6 +204,7 @@ fn confirm(trials: &mut Trials<'_>, mut draft: Draft) -> (Draft, Reliability) {
             if let Some(runs) = trials.failures(&longer) {
                 draft = longer;
                 reliability = Reliability { failures: runs.len() as u32, runs: runs.len() as u32 };
+                break;
             }
         }
     }
