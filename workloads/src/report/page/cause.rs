@@ -87,7 +87,7 @@ pub(super) fn causes(
         let (drawn, hidden) = leading_to(foci, &messages, start.unwrap_or_default(), prelude_end_s);
         let hidden = (!messages.is_empty()).then_some(hidden);
         events.extend(drawn.iter().map(event_of));
-        events.extend(foci.iter().flat_map(begin_and_end));
+        events.extend(foci.iter().flat_map(|focus| begin_and_end(focus, foci)));
         let logged = |LogLine { at, node, text }| Event { at, what: What::Line { node }, text: shown(&text) };
         events.extend(lines.into_iter().map(logged));
         events.shared_sort_by(|one, other| one.at.total_cmp(&other.at));
@@ -110,11 +110,15 @@ fn event_of(drawn: &Message<'_>) -> Event {
     Event { at, what, text: message_text(message) }
 }
 
-fn begin_and_end(&Focus { operation, from, to, .. }: &Focus<'_>) -> [Event; 2] {
+fn begin_and_end(&Focus { operation, from, to, .. }: &Focus<'_>, foci: &[Focus<'_>]) -> [Event; 2] {
     let id = operation.id;
     let begins = format!("{id} begins: {}, {}", render::invocation(operation), render::who(operation));
     let ends = format!("{id} ends: {}", render::answer(operation));
-    [(from - SKEW_S, begins), (to + SKEW_S, ends)].map(|(at, text)| Event { at, what: What::Operation, text })
+    // The skew must not make consecutive operations overlap.
+    let earlier = foci.iter().filter(|other| other.to < from).map(|other| other.to.midpoint(from));
+    let later = foci.iter().filter(|other| to < other.from).map(|other| to.midpoint(other.from));
+    [(earlier.fold(from - SKEW_S, f64::max), begins), (later.fold(to + SKEW_S, f64::min), ends)]
+        .map(|(at, text)| Event { at, what: What::Operation, text })
 }
 
 /// The faults and elections from shortly before a span to its end that are nearest to its operations, and the last election before it.
