@@ -90,7 +90,8 @@ fn everything(format: Format) -> Vec<(&'static str, Vec<Item>)> {
     all.extend([
         ("faults", faults()),
         ("clusters", clusters()),
-        (if format == Format::Text { "presets" } else { "scenarios" }, scenarios()),
+        // Scripts know the presets under this heading.
+        ("scenarios", scenarios()),
         ("profiles", profiles()),
         ("stores", STORES.iter().map(|store| Item::new(store.name, store.system_file().about)).collect()),
     ]);
