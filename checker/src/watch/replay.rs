@@ -20,7 +20,7 @@ pub(crate) struct Replayed {
     pub(crate) uncompared: usize,
 }
 
-/// What is known of a key after a revision.
+/// The known state of a key after a revision.
 #[derive(Clone, Default)]
 struct KeyState {
     rev: i64,

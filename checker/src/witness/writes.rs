@@ -19,7 +19,7 @@ const TIME: Duration = Duration::from_secs(2);
 /// A longer witness of a stale read loses the operations before the write that was read.
 const OPERATIONS_MAX: usize = 8;
 
-/// What the keys of a history hold.
+/// The data type of the keys of a history.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Object {
     Register,

@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-/// What the released fields of [`SystemFile`] cannot hold.
+/// The keys that the released fields of [`SystemFile`] cannot hold.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct SecondPass {

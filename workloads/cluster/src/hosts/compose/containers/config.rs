@@ -1,4 +1,4 @@
-//! What compose reads from a user's files: services, replicas, profiles, images and networks.
+//! The configuration in a user's compose files: services, replicas, profiles, images and networks.
 
 use super::super::host::{Project, docker};
 use crate::ClusterError;
@@ -93,7 +93,7 @@ impl Config {
         Ok(all)
     }
 
-    /// What the engine will say about the mounts of each container that certainly runs if `services` are nodes.
+    /// The mounts that the engine will report for each container that certainly runs if `services` are nodes.
     pub(super) async fn foresee_mounts(&self, services: &[String]) -> Vec<Value> {
         let mut all = Vec::new();
         for (name, service) in

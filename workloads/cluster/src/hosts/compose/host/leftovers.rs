@@ -1,4 +1,4 @@
-//! What a run has left in docker, if its watchdog was killed too.
+//! The leftovers of a run in docker, if its watchdog was killed too.
 
 use super::super::labels::{COMPOSE_PROJECT, OWNER, PROJECT};
 use super::docker::docker;
