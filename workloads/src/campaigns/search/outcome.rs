@@ -204,7 +204,9 @@ impl Outcome {
 
     fn group(&mut self, finding: Finding) -> bool {
         let is_alike = |earlier: &&mut Finding| {
-            earlier.known == finding.known && (earlier.kind == finding.kind || !finding.is_new())
+            earlier.known == finding.known
+                && earlier.similar == finding.similar
+                && (earlier.kind == finding.kind || !finding.is_new())
         };
         if let Some(earlier) = self.findings.iter_mut().find(is_alike) {
             earlier.rounds += finding.rounds;
@@ -510,6 +512,19 @@ mod tests {
         });
         assert_eq!(are_new, [true, true, false]);
         assert_eq!(outcome.findings[0].rounds, 2);
+    }
+
+    #[test]
+    fn finding_is_not_hidden_by_one_that_resembles_a_catalogued_bug() {
+        let mut outcome = Outcome::default();
+        let are_kept = [Some("store/a"), None, Some("store/b"), Some("store/a")].map(|similar| {
+            let anomalies = vec![Anomaly { kind: "stale-read".into(), ..Anomaly::default() }];
+            let results =
+                Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
+            let facts = similar.map(|name| Fact::Similar { name: name.into() }).into_iter().collect();
+            outcome.add_finding(&RunResults { results, facts }, Path::new("round"))
+        });
+        assert_eq!(are_kept, [true, true, true, false]);
     }
 
     #[test]
