@@ -63,12 +63,14 @@ pub(super) fn draw(witness: &Witness) -> Canvas {
 fn legend(witness: &Witness) -> Vec<(&'static str, String)> {
     let culprit = witness.operations.iter().find(|operation| witness.culprits.contains(&operation.id));
     let states = witness.states.join(" or ");
+    let has_order = !witness.legal_prefix.is_empty();
     let finding = match culprit.map_or("operation", |operation| &operation.f) {
         f if states.is_empty() => format!("No order explains the red {f}."),
+        // An operation without a number may have left another value.
+        f if has_order => format!("No order explains the red {f}; the numbered operations leave {states}."),
         "read" => format!("No order explains the red read; it had to return {states}."),
         f => format!("No order explains the red {f}; the state was {states}."),
     };
-    let has_order = !witness.legal_prefix.is_empty();
     let finding = (has_order || !states.is_empty()).then_some(("bold", finding));
     let order = has_order.then(|| ("soft", "The numbers give a longest valid order.".to_owned()));
     finding.into_iter().chain(order).collect()

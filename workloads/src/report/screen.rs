@@ -2,6 +2,7 @@
 
 use super::fact::{Fact, UNTESTED};
 use super::inert::{inert, without_commands};
+use super::page::without_middle;
 use super::results::{Conclusion, Results};
 use super::served::during_faults;
 use super::text::{paint, reasons, verdict_line};
@@ -14,6 +15,8 @@ const LINES_MAX: usize = 25;
 /// Maximum length of a line, unless it is the reason of the verdict or a command.
 const LINE_CHARS: usize = 300;
 const WITNESS_LINES_MAX: usize = 10;
+/// So many lines of a story come before the details of a run.
+const STORY_LINES_MIN: usize = 3;
 
 /// Lines in their order on the screen. If they are too many, the least important ones are left out.
 #[derive(Default)]
@@ -27,6 +30,8 @@ pub(crate) enum Priority {
     Low,
     /// The events before a wrong answer. The earliest are left out first.
     Story,
+    /// Gives way to the end of a story.
+    Detail,
     /// Is shown only with `--verbose`.
     Verbose,
     /// Stands for the lines that only `--verbose` shows.
@@ -73,29 +78,26 @@ impl Screen {
     }
 
     fn shorten(&mut self) {
-        for priority in [Priority::Low, Priority::Story, Priority::High] {
-            while self.0.len() > LINES_MAX {
-                let mut places = (0..self.0.len()).filter(|at| self.0[*at].0 == priority);
-                let Some(at) = (if priority == Priority::Story { places.next() } else { places.next_back() })
-                else {
-                    break;
-                };
-                self.0.remove(at);
-            }
+        self.leave_out(Priority::Low, 0);
+        self.leave_out(Priority::Story, STORY_LINES_MIN);
+        for priority in [Priority::Detail, Priority::Story, Priority::High] {
+            self.leave_out(priority, 0);
         }
         for (_, line) in self.0.iter_mut().filter(|(priority, _)| *priority != Priority::Always) {
             *line = without_middle(line, LINE_CHARS);
         }
     }
-}
 
-/// The end of a line often has the remedy, or the last words of a log.
-fn without_middle(line: &str, chars_max: usize) -> String {
-    let chars: Vec<char> = line.chars().collect();
-    if chars.len() <= chars_max {
-        return line.to_owned();
+    /// Removes lines of one priority until all fit, or until only `kept` of them are left.
+    fn leave_out(&mut self, priority: Priority, kept: usize) {
+        let count = self.0.iter().filter(|(other, _)| *other == priority).count();
+        let excess = self.0.len().saturating_sub(LINES_MAX).min(count.saturating_sub(kept));
+        let removed = if priority == Priority::Story { 0..excess } else { count - excess..count };
+        let mut numbers = 0..count;
+        self.0.retain(|(other, _)| {
+            *other != priority || numbers.next().is_none_or(|at| !removed.contains(&at))
+        });
     }
-    chars[..chars_max / 2].iter().chain(&['…']).chain(&chars[chars.len() - chars_max / 2..]).collect()
 }
 
 pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> String {
@@ -128,7 +130,7 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
         ("latency", latency(results)),
     ];
     screen.add(
-        Priority::High,
+        if story.is_empty() { Priority::High } else { Priority::Detail },
         coverage.into_iter().filter_map(|(label, text)| Some(format!("{label:10}{}", text?))),
     );
     let mut notes = Vec::new();
@@ -283,6 +285,15 @@ mod tests {
             lines,
             ["  not tested: faults; name some with --faults", "  not tested: a kill of all nodes"]
         );
+    }
+
+    #[test]
+    fn end_of_the_story_outlasts_the_details() {
+        let mut screen = Screen::default();
+        screen.add(Priority::High, vec![String::new(); LINES_MAX - 4]);
+        screen.add_story(&["a", "b", "c", "d", "e"].map(String::from));
+        screen.add(Priority::Detail, ["first", "second"].map(String::from));
+        assert_eq!(screen.text(false).trim(), "c\n  d\n  e\nfirst");
     }
 
     #[test]

@@ -18,6 +18,8 @@ const NAMES_MAX: usize = 8;
 /// Further lines of `not tested` are left to the report, unless they name a basic family of faults or come from the rounds.
 const UNTESTED_LINES: usize = 3;
 const NOT_TESTED: &str = "not tested";
+/// The rows of a finding that name neither a file nor a command nor a condition.
+const DETAILS: [&str; 3] = ["came again", "shrunk to", "faults"];
 
 type Row = (&'static str, String);
 
@@ -67,7 +69,10 @@ impl Outcome {
         screen.always("");
         screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));
         screen.always(page);
-        screen.add(Priority::Always, finding.rows(out, program).into_iter().map(row));
+        for (label, text) in finding.rows(out, program) {
+            let priority = if DETAILS.contains(&label) { Priority::Detail } else { Priority::Always };
+            screen.add(priority, [row((label, text))]);
+        }
         screen
     }
 

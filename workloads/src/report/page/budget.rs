@@ -45,6 +45,16 @@ pub(crate) fn cut(text: &str, chars: usize) -> String {
     }
 }
 
+/// The same for a text whose end matters too: a remedy, the last words of a log, or the newest entry of a message.
+pub(crate) fn without_middle(text: &str, chars_max: usize) -> String {
+    let chars: Vec<char> = text.chars().collect();
+    if chars.len() <= chars_max {
+        return text.to_owned();
+    }
+    let at_end = chars_max / 2;
+    chars[..chars_max - at_end].iter().chain(&['…']).chain(&chars[chars.len() - at_end..]).collect()
+}
+
 /// Divides `max` among several requests. Requests below an equal share are met in full, and the others share the rest
 /// evenly.
 pub(super) fn shares(wanted: &[usize], max: usize) -> Vec<usize> {

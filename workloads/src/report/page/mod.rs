@@ -23,7 +23,7 @@ mod story;
 mod tables;
 mod traffic;
 
-pub(crate) use budget::cut;
+pub(crate) use budget::{cut, without_middle};
 pub(crate) use excerpt::log_excerpt;
 pub(crate) use figure::Across;
 pub(crate) use frame::{Head, badge, document, mark};

@@ -1,7 +1,7 @@
 //! The few events of a diagram that a terminal has room for.
 
 use super::super::results::Results;
-use super::budget::cut;
+use super::budget::without_middle;
 use super::cause::{Event, What, causes};
 use super::excerpt::reports_new_leader;
 use super::focus::Focus;
@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 const EVENTS_MAX: usize = 6;
-const LINE_CHARS: usize = 140;
+const LINE_CHARS: usize = 200;
 
 /// Returns a line for each of the events before the last answer of the clearest anomaly; nothing if the run shows none.
 pub(crate) fn story(results: &Results, dir: &Path) -> Vec<String> {
@@ -62,7 +62,8 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
     let line = |position: &usize| {
         let Event { at, what, text } = &events[*position];
         let label = label(what).map(|label| label + ": ").unwrap_or_default();
-        let mut line = visible(&cut(&format!("at {at:.3} s, {label}{text}"), LINE_CHARS)).into_owned();
+        let mut line =
+            visible(&without_middle(&format!("at {at:.3} s, {label}{text}"), LINE_CHARS)).into_owned();
         if let Some(focus) = earlier
             && before_earlier.contains(position)
         {

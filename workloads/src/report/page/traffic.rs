@@ -2,7 +2,7 @@
 //! so the store may call its fields as it likes.
 
 use super::super::progress::plain;
-use super::budget::cut;
+use super::budget::without_middle;
 use super::focus::{Focus, MARGIN_S};
 use checker::sort::SharedSort;
 use program::{Fate, Journaled};
@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const COMPARED_MAX: usize = 5000;
 const DRAWN_MAX: usize = 600;
 const OPEN_MAX: usize = 80;
-const MESSAGE_CHARS: usize = 200;
+const MESSAGE_CHARS: usize = 300;
+const SHORT_FIELD_CHARS: usize = 40;
 /// A message that takes so much longer than the median one is late, in s.
 const LATE_S: f64 = 0.02;
 
@@ -164,12 +165,12 @@ fn mentions(value: &Value, words: &BTreeSet<String>) -> bool {
 pub(crate) fn message_text(message: &Value) -> String {
     let body = body(message);
     if !body.is_object() {
-        return cut(&plain(body), MESSAGE_CHARS);
+        return without_middle(&plain(body), MESSAGE_CHARS);
     }
     let mut words: Vec<String> = fields(body).map(|(name, value)| format!("{name}={value}")).collect();
-    words.shared_sort_by_key(|word| word.len() > MESSAGE_CHARS / 5);
+    words.shared_sort_by_key(|word| word.len() > SHORT_FIELD_CHARS);
     words.splice(..0, body.get("type").map(plain));
-    cut(&words.join(" "), MESSAGE_CHARS)
+    without_middle(&words.join(" "), MESSAGE_CHARS)
 }
 
 #[cfg(test)]
