@@ -7,6 +7,7 @@ pub mod cli;
 mod compat;
 mod failure;
 mod machine_load;
+mod output;
 pub mod report;
 pub mod request;
 mod run;

@@ -1,5 +1,6 @@
 //! Commands that consist of many runs.
 
+pub(crate) mod bench;
 pub(crate) mod events;
 pub(crate) mod gallery;
 #[cfg(feature = "plant")]

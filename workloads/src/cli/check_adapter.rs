@@ -1,9 +1,10 @@
 //! `assay check-adapter`: checks how an adapter handles the failures of its server.
 
-use super::{ANOMALY, Failure, UNKNOWN, log, out, print};
+use super::{ANOMALY, Failure, UNKNOWN, log, print};
 use crate::catalogue::Entry;
 use crate::cluster::{Kind, netns};
 use crate::request::{self, Cluster, stores};
+use crate::run::out;
 use crate::run::runner::Stop;
 use crate::run::setup;
 use checker::render::visible;

@@ -4,6 +4,7 @@ use super::{Failure, Format, print};
 use crate::load::statistics::{
     Comparison, ErrorComparison, Metric, Rules, Run, Verdict, compare, compare_errors,
 };
+use crate::request::bench::{flag_of, share};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -31,15 +32,6 @@ pub(super) struct CompareArgs {
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
-}
-
-/// Parses `5%` or `0.05`.
-pub(super) fn share(text: &str) -> Result<f64, String> {
-    let (number, unit) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 0.01));
-    let share = number.trim().parse::<f64>().ok().map(|value| value * unit);
-    share
-        .filter(|share| (0.0..=10.0).contains(share))
-        .ok_or_else(|| format!("`{text}` is no share: write 5% or 0.05"))
 }
 
 /// A comparison of one system with the baseline.
@@ -130,15 +122,6 @@ const MAY_DIFFER: [&str; 24] = [
     "warmup",
     "prefix",
 ];
-
-/// The flag of a setting in the results. These keep the released names, and number a repeated flag.
-pub(super) fn flag_of(setting: &str) -> &str {
-    match setting.split(' ').next().unwrap_or(setting) {
-        "system" => "store",
-        "workers" => "threads",
-        flag => flag,
-    }
-}
 
 /// The first setting that differs between two loads.
 fn unlike(one: &BTreeMap<String, String>, other: &BTreeMap<String, String>) -> Option<String> {

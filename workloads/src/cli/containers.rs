@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// Runs the same command in a container on the nodes' network, and returns its exit status.
 pub(super) fn front(request: &Request, system: System, nodes: usize, program: &str) -> Result<u8, Failure> {
     super::log();
-    let store = request.output.out.as_deref().unwrap_or(Path::new(super::out::STORE));
+    let store = request.output.out.as_deref().unwrap_or(Path::new(crate::run::out::STORE));
     let built = std::env::current_exe().and_then(|program| program.metadata()?.modified());
     let front = compose::Front {
         arguments: request.command().into_iter().map(Into::into).collect(),
@@ -26,7 +26,7 @@ pub(super) fn front(request: &Request, system: System, nodes: usize, program: &s
     // The file for the CI job's summary is not visible in the harness's container.
     let summaries = [store.join(report::SUMMARY), store.join("latest").join(report::SUMMARY)];
     if let Some(summary) = summaries.iter().find_map(|path| fs::read_to_string(path).ok()) {
-        super::output::tell_ci(&summary);
+        crate::output::tell_ci(&summary);
     }
     Ok(status)
 }

@@ -1,8 +1,9 @@
 //! `assay events`: lists the events of a store, for the steps of a scenario.
 
-use super::{Failure, Format, interrupt, out, print, print_json};
+use super::{Failure, Format, interrupt, print, print_json};
 use crate::campaigns::events::Events;
 use crate::request::RunArgs;
+use crate::run::out;
 use crate::run::replay;
 use crate::run::trial::{Order, Pool};
 use clap::Arg;

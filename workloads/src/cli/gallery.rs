@@ -1,9 +1,10 @@
 //! `assay gallery`: finds published bugs of etcd and of the ready stores again.
 
-use super::{Failure, Format, interrupt, out, print, print_json};
+use super::{Failure, Format, interrupt, print, print_json};
 use crate::campaigns::gallery::{self, Case, Effort, Row};
 use crate::report::file_stamp;
 use crate::request::stores;
+use crate::run::out;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;

@@ -19,8 +19,6 @@ mod merge;
 mod model;
 #[cfg(feature = "plant")]
 mod mutants;
-mod out;
-mod output;
 mod rare;
 mod report;
 mod requirements;
@@ -34,12 +32,13 @@ mod validate;
 use crate::campaigns::workers;
 use crate::cluster::{compose, remote};
 use crate::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
+use crate::output::{colour, log, print, print_json};
+use crate::request::bench::BenchArgs;
 use crate::request::model::rename_levels;
 use crate::request::{Format, RunArgs};
 use crate::run::{replay, trial, virtual_time};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use output::{colour, log, print, print_json};
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -80,7 +79,7 @@ enum Command {
     /// Print the commands that install what a ready store needs.
     Requirements(requirements::RequirementsArgs),
     /// Measure latency and throughput of a cluster or a running store.
-    Bench(Box<bench::BenchArgs>),
+    Bench(Box<BenchArgs>),
     /// Compare benchmarks, with statistical significance.
     Compare(compare::CompareArgs),
     /// Check stored histories.

@@ -7,14 +7,15 @@ mod test;
 mod tests;
 mod typed;
 
-use super::output::{print_notes, tell_ci};
-use super::{Failure, Format, colour, containers, log, out, print, print_json};
+use super::{Failure, Format, colour, containers, log, print, print_json};
 use crate::campaigns::workers::Site;
 use crate::cluster::compose;
 use crate::cluster::netns::Forwarding;
 use crate::failure;
+use crate::output::{print_notes, tell_ci};
 use crate::report::{self, Conclusion, Doubt, DoubtKind, Results, RunResults};
 use crate::request::{Given, Profile, Request};
+use crate::run::out;
 use crate::run::runner::{self, Kept, RunError, Stop};
 use crate::run::setup::{self, Instead, Resolved, Run, Setting};
 use crate::run::virtual_time;

@@ -1,7 +1,7 @@
 //! `assay serve`: shows the stored runs in a web page.
 
 use super::Failure;
-use super::out::STORE;
+use crate::run::out::STORE;
 use crate::run::runner::Stop;
 use crate::viewer;
 use cluster::task::WaitFor;

@@ -17,6 +17,7 @@
 //! # Ok::<(), workloads::request::Failure>(())
 //! ```
 
+pub(crate) mod bench;
 mod checks;
 mod command;
 mod counts;

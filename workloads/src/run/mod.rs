@@ -1,6 +1,7 @@
 //! One run: from its request to its results.
 
 pub(crate) mod bench;
+pub(crate) mod out;
 pub(crate) mod replay;
 pub mod runner;
 pub(crate) mod setup;

@@ -1,29 +1,17 @@
 //! `assay bench`: measures latency and throughput.
 
-mod args;
-mod config;
-mod effects;
-
-mod job;
-mod measure;
-mod objective;
-mod protocol;
-mod session;
-mod setup;
 mod suite;
 #[cfg(test)]
 mod tests;
 mod versus;
-mod workers;
 
-pub(super) use args::BenchArgs;
-
-use super::output::print_notes;
 use super::{Failure, Format, colour, log, print, print_json};
+use crate::campaigns::bench::Session;
 use crate::load::Workload;
+use crate::output::print_notes;
 use crate::report;
+use crate::request::bench::BenchArgs;
 use program::WorkloadName;
-use session::Session;
 use std::io::Write;
 
 const NOT_OPTIMISED: &str = "this build is not optimised, so the generator and Assay's server are several times slower \

@@ -1,10 +1,11 @@
 //! `assay bench --suite`.
 
-use super::args::{BenchArgs, Suite};
-use super::session::stop_on_signals;
+use crate::campaigns::bench::stop_on_signals;
 use crate::campaigns::suites::{etcd, generator, large};
-use crate::cli::{Failure, Format, UNKNOWN, out, print};
+use crate::cli::{Failure, Format, UNKNOWN, print};
 use crate::cluster::{Kind, System};
+use crate::request::bench::{BenchArgs, Suite};
+use crate::run::out;
 use cluster::task::WaitFor;
 use program::Placement;
 use std::io::Write as _;

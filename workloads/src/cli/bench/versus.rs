@@ -1,7 +1,6 @@
 //! Compares two systems in alternating runs.
 
-use super::session::Session;
-use super::setup::Setup;
+use crate::campaigns::bench::{Session, Setup};
 use crate::cli::compare::{self, Compared, Gate};
 use crate::cli::{Failure, Format, print};
 use crate::load::statistics::Run;

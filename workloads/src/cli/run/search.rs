@@ -3,9 +3,10 @@
 use super::typed;
 use crate::campaigns::search::{Outcome, Search};
 use crate::campaigns::workers::{self, Crew, Site};
-use crate::cli::output::{print_notes, tell_ci};
-use crate::cli::{Failure, Format, colour, interrupt, log, out, print, print_json};
+use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
+use crate::output::{print_notes, tell_ci};
 use crate::request::{Given, Request, RunArgs};
+use crate::run::out;
 use crate::run::setup::{self, Resolved};
 use clap::Arg;
 use harness::duration;

@@ -3,9 +3,10 @@
 use super::typed;
 use crate::campaigns::series::{Profiled, Series, Suite};
 use crate::campaigns::workers::{self, Crew, Site};
-use crate::cli::output::tell_ci;
-use crate::cli::{Failure, Format, colour, interrupt, log, out, print, print_json};
+use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
+use crate::output::tell_ci;
 use crate::request::{Profile, Request};
+use crate::run::out;
 use crate::run::setup::{self, Setting, fresh_seed};
 use std::path::Path;
 

@@ -1,13 +1,12 @@
 //! Turns the flags of `assay bench` into the stores of runs.
 
-use super::args::BenchArgs;
-use super::protocol::has_containers;
 use crate::cluster::faults::Fault;
 use crate::cluster::remote::Site;
 use crate::cluster::testbed::Need;
 use crate::cluster::{Ability, Kind, System, etcd_dir};
 use crate::failure::Failure;
 use crate::load::{self, Endpoint};
+use crate::request::bench::{BenchArgs, has_containers};
 use crate::request::{self, Cluster, Flag, Nodes, Request, flags_of};
 use crate::run::bench::access;
 use crate::run::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store};
@@ -23,7 +22,7 @@ use std::time::Duration;
 const ONE_PHASE: &str = "register,set";
 
 /// A store with its faults, checked but not started.
-pub(super) struct Setup {
+pub(crate) struct Setup {
     /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
     pub guest: Option<(Vec<String>, String)>,
     /// Follows the name of a store that the benchmark starts.
@@ -37,7 +36,7 @@ pub(super) struct Setup {
 }
 
 impl Setup {
-    pub(super) async fn start(&self, dir: &Path, stop: &Stop) -> Result<Started, Failure> {
+    pub(crate) async fn start(&self, dir: &Path, stop: &Stop) -> Result<Started, Failure> {
         Started::new(
             Arc::clone(&self.store),
             RunSpec { out: dir.to_owned(), ..self.spec.clone() },
@@ -70,7 +69,7 @@ impl Setup {
 
 impl BenchArgs {
     /// The store, and that of `--vs`. The process may move into namespaces, so no thread may have started.
-    pub(super) fn setups(&self) -> Result<(Setup, Option<Setup>), Failure> {
+    pub(crate) fn setups(&self) -> Result<(Setup, Option<Setup>), Failure> {
         let faults = self.faults.as_deref().unwrap_or("none");
         let site = self.remote.for_faults(faults, self.delays_servers(), None).site(self.cluster)?;
         if let Some((site, on)) = site.as_ref().zip(self.on.as_ref()) {
@@ -101,30 +100,6 @@ impl BenchArgs {
             )));
         }
         Ok((first, Some(second)))
-    }
-
-    pub(super) fn first_system(&self) -> String {
-        if self.endpoints.is_empty() {
-            self.store.store_with_etcd_api().unwrap_or(&self.system).to_owned()
-        } else {
-            format!("endpoints:{}", self.endpoints.join(","))
-        }
-    }
-
-    /// The systems of this command that need no adapter, as `--store` names them.
-    pub(super) fn systems_with_etcd_api(&self) -> Result<Vec<String>, Failure> {
-        let first = (!self.store.speaks_protocol()).then(|| self.first_system());
-        let second = if self.second_store()?.is_none() { self.vs.clone() } else { None };
-        Ok(first.into_iter().chain(second).collect())
-    }
-
-    pub(super) fn starts_store(&self) -> bool {
-        self.vs.iter().chain([&self.first_system()]).any(|system| !system.starts_with("endpoints:"))
-    }
-
-    /// Whether `--latency` applies to servers. After `--program` it applies only to programs.
-    pub(super) fn delays_servers(&self) -> bool {
-        self.network.other_latency().is_some() && self.store.program.is_none()
     }
 
     fn setup(
@@ -208,7 +183,7 @@ impl BenchArgs {
         self.cluster_of(system, nodes, placement, notes)
     }
 
-    pub(super) fn cluster_of(
+    pub(crate) fn cluster_of(
         &self,
         system: System,
         nodes: usize,
@@ -236,7 +211,7 @@ impl BenchArgs {
     }
 
     /// Parses `assay`, `assay:PROGRAM`, `etcd` or `etcd:FOLDER`.
-    pub(super) fn system_named(&self, flag: &str, text: &str) -> Result<System, Failure> {
+    pub(crate) fn system_named(&self, flag: &str, text: &str) -> Result<System, Failure> {
         let no_folder =
             || Failure::Usage(format!("{flag} etcd needs --etcd-bin PATH, the folder that holds `etcd`"));
         let system = match text.split_once(':').unwrap_or((text, "")) {

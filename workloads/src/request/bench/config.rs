@@ -1,7 +1,6 @@
 //! The settings of a benchmark by flag, and the command that repeats it.
 
 use super::args::{BenchArgs, ClientArg};
-use crate::cli::compare::flag_of;
 use crate::load::{Load, Workload};
 use crate::request::{Cluster, Flag, flags_of};
 use crate::words::Words;
@@ -9,9 +8,18 @@ use clap::{Parser, ValueEnum};
 use harness::duration;
 use std::collections::BTreeMap;
 
+/// The flag of a setting in the results. These keep the released names, and number a repeated flag.
+pub(crate) fn flag_of(setting: &str) -> &str {
+    match setting.split(' ').next().unwrap_or(setting) {
+        "system" => "store",
+        "workers" => "threads",
+        flag => flag,
+    }
+}
+
 impl BenchArgs {
     /// The given flags that have no value.
-    pub(super) fn switches(&self) -> Vec<&'static str> {
+    pub(crate) fn switches(&self) -> Vec<&'static str> {
         let all = [
             (self.target_leader, "--target-leader"),
             (self.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
@@ -22,7 +30,7 @@ impl BenchArgs {
     }
 
     /// Adds all other settings to those of the store.
-    pub(super) fn config(
+    pub(crate) fn config(
         &self,
         mut config: BTreeMap<String, String>,
         workload: &Workload,
@@ -103,7 +111,7 @@ const ALWAYS: [&str; 2] = ["workload", "mix"];
 impl BenchArgs {
     /// The command that repeats a run with these settings. It contains only the settings that differ from their
     /// defaults.
-    pub(super) fn command(&self, program: &str, config: &BTreeMap<String, String>) -> String {
+    pub(crate) fn command(&self, program: &str, config: &BTreeMap<String, String>) -> String {
         let defaults = self.defaults().unwrap_or_default();
         let mut words = Words::new(program, "bench");
         for (name, value) in config {

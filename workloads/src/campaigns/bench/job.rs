@@ -1,7 +1,7 @@
 //! The load generator as the job of a phase.
 
 use crate::campaigns::workers::{self, Team};
-use crate::cli::Failure;
+use crate::failure::Failure;
 use crate::load::{Adapters, Bench, BenchResults, Flaw, FlawKind, Load, Measurement, Row, Timeline, Trace};
 use crate::recorder::Recorder;
 use crate::run::bench::SharedRequests;

@@ -1,12 +1,11 @@
 //! The arguments of `assay bench`, and their validation.
 
-use crate::cli::compare::share;
-use crate::cli::{Failure, Format};
+use crate::failure::Failure;
 use crate::load::{
     Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
     Workload,
 };
-use crate::request::{self, Access, Cluster, Given, Guarantee, Network, On, Remote, StoreName};
+use crate::request::{self, Access, Cluster, Format, Given, Guarantee, Network, On, Remote, StoreName};
 use clap::ValueEnum;
 use clap::builder::{StringValueParser, TypedValueParser};
 use harness::duration;
@@ -27,199 +26,208 @@ fn only_unset(value: &str) -> Result<bool, &'static str> {
 #[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
 #[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreName::named))))]
 #[command(mut_arg("own_client", |arg| arg.hide(true).value_parser(only_unset)))]
-pub(in crate::cli) struct BenchArgs {
+pub(crate) struct BenchArgs {
     #[command(flatten)]
-    pub(super) given: Given,
+    pub(crate) given: Given,
     /// The released name of --store.
     #[arg(long, default_value = "assay", hide = true)]
-    pub(super) system: String,
+    pub(crate) system: String,
     /// Folder with etcd's programs.
     #[arg(long, value_name = "PATH")]
-    pub(super) etcd_bin: Option<PathBuf>,
+    pub(crate) etcd_bin: Option<PathBuf>,
     /// Benchmark a running store: the endpoints of its members, separated by commas.
     #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["system", "etcd_bin", "nodes"])]
-    pub(super) endpoints: Vec<String>,
+    pub(crate) endpoints: Vec<String>,
     #[command(flatten)]
-    pub(super) store: request::Store,
+    pub(crate) store: request::Store,
     #[command(flatten)]
-    pub(super) network: Network,
+    pub(crate) network: Network,
     #[command(flatten)]
-    pub(super) guarantee: Guarantee,
+    pub(crate) guarantee: Guarantee,
     /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate.
     #[arg(long, value_name = "FILE")]
-    pub(super) workload_file: Option<PathBuf>,
+    pub(crate) workload_file: Option<PathBuf>,
     /// Where the nodes run, as in `assay run`. Only etcd and Assay's server can run on other machines.
     #[arg(long, value_enum, default_value = "auto")]
-    pub(super) cluster: Cluster,
+    pub(crate) cluster: Cluster,
     /// Number of nodes to start [default: 3, or as in the system file].
     #[arg(long, value_name = "N")]
-    pub(super) nodes: Option<usize>,
+    pub(crate) nodes: Option<usize>,
     /// A name from `--workload list`, or a TOML file. The default is put, or the system file's
     /// first workload if it has none for lin-kv.
     #[arg(long, value_name = "NAME|FILE")]
-    pub(super) workload: Option<String>,
+    pub(crate) workload: Option<String>,
     /// Operations and their weights for --workload mix: get=95,put=5.
     #[arg(long, value_name = "MIX")]
-    pub(super) mix: Option<String>,
+    pub(crate) mix: Option<String>,
     /// Open loop: operations per second. Examples: 5000, steps:1000,2000:10s, ramp:1000-9000:30s, sine:5000,2000:10s,
     /// trace:FILE.
     #[arg(long, value_name = "RATE", default_value = "1000", allow_hyphen_values = true)]
-    pub(super) rate: String,
+    pub(crate) rate: String,
     /// Distribution of the arrivals.
     #[arg(long, value_enum, default_value = "uniform")]
-    pub(super) arrivals: ArrivalsArg,
+    pub(crate) arrivals: ArrivalsArg,
     /// Closed loop instead, with this number of clients. Each sends its next request after the last response.
     #[arg(long, alias = "concurrency", value_name = "N", conflicts_with = "rate")]
-    pub(super) clients: Option<usize>,
+    pub(crate) clients: Option<usize>,
     /// Duration of the measurement.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration::parse)]
-    pub(super) time_limit: Duration,
+    pub(crate) time_limit: Duration,
     /// Warm-up before the measurement, in whole seconds. Operations that end within it are ignored.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration::parse)]
-    pub(super) warmup: Duration,
+    pub(crate) warmup: Duration,
     /// Timeout of an operation.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration::parse)]
-    pub(super) deadline: Duration,
+    pub(crate) deadline: Duration,
     /// Number of connections, spread over the nodes; with --on, of each worker.
     #[arg(long, value_name = "N", default_value_t = 8)]
-    pub(super) connections: usize,
+    pub(crate) connections: usize,
     /// Number of threads that generate the load; with --on, in each worker.
     #[arg(long, value_name = "N", default_value_t = 1, alias = "workers")]
-    pub(super) threads: usize,
+    pub(crate) threads: usize,
     /// Divide the load or the seeds among workers: local:N processes, one on each host of ssh:A,B,C, or kubernetes:N pods.
     #[arg(long, value_name = "WORKERS")]
-    pub(super) on: Option<On>,
+    pub(crate) on: Option<On>,
     #[command(flatten)]
-    pub(super) remote: Remote,
+    pub(crate) remote: Remote,
     /// Maximum number of in-flight calls in an open loop. Further due operations wait in the backlog.
     #[arg(long, value_name = "N", default_value_t = 100_000)]
-    pub(super) in_flight: usize,
+    pub(crate) in_flight: usize,
     /// Client that sends the requests.
     #[arg(long, value_enum, default_value = "raw")]
-    pub(super) client: ClientArg,
+    pub(crate) client: ClientArg,
     /// Send all requests to the leader.
     #[arg(long)]
-    pub(super) target_leader: bool,
+    pub(crate) target_leader: bool,
     /// Number of keys.
     #[arg(long, value_name = "N")]
-    pub(super) keys: Option<u64>,
+    pub(crate) keys: Option<u64>,
     /// Distribution of the keys: uniform, sequential, zipfian, scrambled, latest, hotspot, exponential.
     #[arg(long, value_name = "NAME")]
-    pub(super) key_distribution: Option<Distribution>,
+    pub(crate) key_distribution: Option<Distribution>,
     /// Length of a key in bytes.
     #[arg(long, value_name = "BYTES")]
-    pub(super) key_size: Option<usize>,
+    pub(crate) key_size: Option<usize>,
     /// Prefix of all keys. In a running store, the default is a new prefix, whose keys are removed at the end. Keys
     /// with a prefix given here stay in the store.
     #[arg(long, value_name = "TEXT")]
-    pub(super) prefix: Option<String>,
+    pub(crate) prefix: Option<String>,
     /// Size of values in bytes: 256, uniform:1-1000, zipfian:1-1000, histogram:FILE. Adapters get integers for
     /// sizes up to 8, which is their default, and otherwise strings.
     #[arg(long, value_name = "SIZE")]
-    pub(super) value_size: Option<Size>,
+    pub(crate) value_size: Option<Size>,
     /// Compressible share of a value, 0 to 1.
     #[arg(long, value_name = "SHARE")]
-    pub(super) compressible: Option<f64>,
+    pub(crate) compressible: Option<f64>,
     /// Number of puts in a transaction.
     #[arg(long, value_name = "N")]
-    pub(super) txn_ops: Option<u64>,
+    pub(crate) txn_ops: Option<u64>,
     /// Write all keys before the load; default: depends on the workload.
     #[arg(long, value_name = "BOOL")]
-    pub(super) preload: Option<bool>,
+    pub(crate) preload: Option<bool>,
     /// Watches during the load: STREAMSxWATCHES, each for one key, or STREAMSxWATCHES:all, each for all keys. With
     /// `:prev`, events include the previous value. 0x0 for none.
     #[arg(long, value_name = "WATCHES")]
-    pub(super) watch: Option<Watching>,
+    pub(crate) watch: Option<Watching>,
     /// Interval of compactions, which keep the latest 1000 revisions; 0s for never. A running store is compacted only
     /// if this is given.
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
-    pub(super) compact_every: Option<Duration>,
+    pub(crate) compact_every: Option<Duration>,
     #[command(flatten)]
-    pub(super) access: Access,
+    pub(crate) access: Access,
     /// Leave the load's keys in a running store, instead of removing them at the end.
     #[arg(long)]
-    pub(super) keep_keys: bool,
+    pub(crate) keep_keys: bool,
     /// Seed of all random choices.
     #[arg(long, default_value_t = 1)]
-    pub(super) seed: u64,
+    pub(crate) seed: u64,
     /// Exit with 1 unless the store keeps up with --rate and meets these objectives. Example: p95<20ms,errors<0.1%. There are also mean,
     /// max, outage<2s and rate>900; and p99{get}, p99{during-faults}, p99{outside-faults}. Without a limit for errors, no operation may fail.
     /// The flag may be repeated.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["slo", "vs", "suite"])]
-    pub(super) require: Vec<Slo>,
+    pub(crate) require: Vec<Slo>,
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["clients", "vs", "suite"])]
-    pub(super) slo: Option<Slo>,
+    pub(crate) slo: Option<Slo>,
     /// Compare with another store in alternating runs. It is assay, etcd, etcd:FOLDER, assay:PROGRAM, endpoints:URLS,
     /// store:NAME, system-file:FILE, program:FILE, compose-file:FILE, or env:NAME=VALUE for the same system file with other variables.
     #[arg(long, value_name = "STORE", conflicts_with = "suite")]
-    pub(super) vs: Option<String>,
+    pub(crate) vs: Option<String>,
     /// Number of run pairs for --vs.
     #[arg(long, value_name = "N", default_value_t = 5)]
-    pub(super) rounds: usize,
+    pub(crate) rounds: usize,
     /// With --vs: exit with 1 if the second system's throughput, latency or errors are worse by this share, such as 5%.
     #[arg(long, value_name = "SHARE", value_parser = share, requires = "vs")]
-    pub(super) fail_on_regression: Option<f64>,
+    pub(crate) fail_on_regression: Option<f64>,
     /// With --vs: exit with 3 if anything is undecided, and with 1 if anything is worse.
     #[arg(long, requires = "vs")]
-    pub(super) fail_on_undecided: bool,
+    pub(crate) fail_on_undecided: bool,
     /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), large (the same with a
     /// gigabyte of data: memory, stalls, backup, restart), or generator (the cost of this
     /// program itself, against a server that does nothing).
     #[arg(long, value_enum, value_name = "SUITE")]
-    pub(super) suite: Option<Suite>,
+    pub(crate) suite: Option<Suite>,
     /// Program that measures the cost of the etcd-client crate, for --suite generator; `.ci/etcd-client` builds it.
     /// Default: etcd-client-bench next to this program.
     #[arg(long, value_name = "PROGRAM", requires = "suite")]
-    pub(super) etcd_client: Option<PathBuf>,
+    pub(crate) etcd_client: Option<PathBuf>,
     /// Faults during the load, separated by commas, or `all`. The names are those of `assay run`.
     #[arg(long, value_name = "NAMES", conflicts_with_all = ["endpoints", "slo", "suite"])]
-    pub(super) faults: Option<String>,
+    pub(crate) faults: Option<String>,
     /// Duration of each fault [default: as in `assay run`].
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
-    pub(super) fault_time: Option<Duration>,
+    pub(crate) fault_time: Option<Duration>,
     /// Record the operations on this number of keys, or `all`, and check them like `assay run`. The workload of a --model is
     /// recorded whole.
     #[arg(long, value_name = "KEYS", num_args = 0..=1, default_missing_value = CHECKED_KEYS,
         conflicts_with_all = ["endpoints", "slo", "suite", "vs"])]
-    pub(super) check: Option<String>,
+    pub(crate) check: Option<String>,
     /// Print the figures of each interval, and all of them at the end.
     #[arg(long, short, conflicts_with = "suite")]
-    pub(super) verbose: bool,
+    pub(crate) verbose: bool,
     /// Show live charts; needs a terminal.
     #[arg(long, conflicts_with = "suite")]
-    pub(super) tui: bool,
+    pub(crate) tui: bool,
     /// Serve live metrics in Prometheus' text format at HOST:PORT.
     #[arg(long, value_name = "ADDRESS", conflicts_with = "suite")]
-    pub(super) metrics: Option<String>,
+    pub(crate) metrics: Option<String>,
     /// Folder for the results; default: store/bench/TIME.
     #[arg(long, value_name = "DIR")]
-    pub(super) out: Option<PathBuf>,
+    pub(crate) out: Option<PathBuf>,
     /// Output format.
     #[arg(long, value_enum, default_value_t)]
-    pub(super) format: Format,
+    pub(crate) format: Format,
     /// On the flags that have no effect.
     #[arg(skip)]
-    pub(super) notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Suite {
+pub(crate) enum Suite {
     Etcd,
     Generator,
     Large,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum ArrivalsArg {
+pub(crate) enum ArrivalsArg {
     Uniform,
     Poisson,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum ClientArg {
+pub(crate) enum ClientArg {
     Raw,
     Tonic,
+}
+
+/// Parses `5%` or `0.05`.
+pub(crate) fn share(text: &str) -> Result<f64, String> {
+    let (number, unit) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 0.01));
+    let share = number.trim().parse::<f64>().ok().map(|value| value * unit);
+    share
+        .filter(|share| (0.0..=10.0).contains(share))
+        .ok_or_else(|| format!("`{text}` is no share: write 5% or 0.05"))
 }
 
 /// Upper limits that are reasonable on one machine.
@@ -230,15 +238,48 @@ const CLIENTS_MAX: usize = 1_000_000;
 const CHECKED_KEYS: &str = "100";
 
 impl BenchArgs {
-    pub(super) fn nodes(&self) -> usize {
+    pub(crate) fn nodes(&self) -> usize {
         self.nodes.unwrap_or(3)
     }
 
-    pub(super) fn workload_name(&self) -> &str {
+    pub(crate) fn first_system(&self) -> String {
+        if self.endpoints.is_empty() {
+            self.store.store_with_etcd_api().unwrap_or(&self.system).to_owned()
+        } else {
+            format!("endpoints:{}", self.endpoints.join(","))
+        }
+    }
+
+    /// The systems of this command that need no adapter, as `--store` names them.
+    pub(crate) fn systems_with_etcd_api(&self) -> Result<Vec<String>, Failure> {
+        let first = (!self.store.speaks_protocol()).then(|| self.first_system());
+        let second = if self.second_store()?.is_none() { self.vs.clone() } else { None };
+        Ok(first.into_iter().chain(second).collect())
+    }
+
+    pub(crate) fn starts_store(&self) -> bool {
+        self.vs.iter().chain([&self.first_system()]).any(|system| !system.starts_with("endpoints:"))
+    }
+
+    /// Whether `--latency` applies to servers. After `--program` it applies only to programs.
+    pub(crate) fn delays_servers(&self) -> bool {
+        self.network.other_latency().is_some() && self.store.program.is_none()
+    }
+
+    /// The objectives of all flags `--require` as one; `None` without any.
+    pub(crate) fn required(&self) -> Option<Slo> {
+        self.require.iter().map(ToString::to_string).collect::<Vec<_>>().join(",").parse().ok()
+    }
+
+    pub(crate) fn objective(&self) -> Option<Slo> {
+        self.required().or_else(|| self.slo.clone())
+    }
+
+    pub(crate) fn workload_name(&self) -> &str {
         self.workload.as_deref().unwrap_or("put")
     }
 
-    pub(super) fn workload(&self) -> Result<Workload, Failure> {
+    pub(crate) fn workload(&self) -> Result<Workload, Failure> {
         let usage = |flag: &str, error: String| Failure::Usage(format!("{flag}: {error}"));
         let name = self.workload_name();
         let named = match name.to_ascii_lowercase().ends_with(".toml") {
@@ -305,7 +346,7 @@ impl BenchArgs {
     }
 
     /// Number of keys to record, if any.
-    pub(super) fn check_keys(&self, workload: &Workload) -> Result<Option<u64>, Failure> {
+    pub(crate) fn check_keys(&self, workload: &Workload) -> Result<Option<u64>, Failure> {
         let Some(text) = &self.check else { return Ok(None) };
         if self.own_workload().is_some() {
             let refusal =
@@ -331,7 +372,7 @@ impl BenchArgs {
         Ok(Some(keys.min(workload.key_count)))
     }
 
-    pub(super) fn load(&self) -> Result<Load, Failure> {
+    pub(crate) fn load(&self) -> Result<Load, Failure> {
         if let Some(clients) = self.clients {
             if !(1..=CLIENTS_MAX).contains(&clients) {
                 return Err(Failure::Usage(format!("--clients: choose 1 to {CLIENTS_MAX}")));
@@ -349,7 +390,7 @@ impl BenchArgs {
         Ok(Load::Open { shape, arrivals })
     }
 
-    pub(super) fn bounds(&self) -> Result<(), Failure> {
+    pub(crate) fn bounds(&self) -> Result<(), Failure> {
         let refuse = |text: String| Err(Failure::Usage(text));
         if self.time_limit < Duration::from_secs(1) || self.deadline.is_zero() {
             return refuse("--time-limit must be at least 1s, and --deadline longer than 0".into());
@@ -379,7 +420,7 @@ impl BenchArgs {
 
     /// The workload for a running store: with the run's own prefix and without compaction, unless flags request
     /// otherwise.
-    pub(super) fn as_guest(&self, workload: &Workload, own_prefix: &str) -> Workload {
+    pub(crate) fn as_guest(&self, workload: &Workload, own_prefix: &str) -> Workload {
         Workload {
             prefix: self.prefix.clone().unwrap_or_else(|| own_prefix.to_owned()),
             compact_every: workload.compact_every.filter(|_| self.compact_every.is_some()),
@@ -388,7 +429,7 @@ impl BenchArgs {
     }
 
     /// The benchmark, still without its servers.
-    pub(super) fn bench(&self, workload: Workload, load: Load) -> Bench {
+    pub(crate) fn bench(&self, workload: Workload, load: Load) -> Bench {
         let mut plan = Plan::new(Vec::new(), workload, load, self.warmup + self.time_limit);
         plan.deadline = self.deadline;
         plan.connections = self.connections;

@@ -1,6 +1,6 @@
 //! Creates the output folder of a run.
 
-use super::Failure;
+use crate::failure::Failure;
 use crate::report::file_stamp;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use std::{fs, io};
 
 /// Default folder for runs.
-pub(super) const STORE: &str = "store";
+pub(crate) const STORE: &str = "store";
 /// Maximum number of runs that start in the same second.
 const SAME_SECOND_MAX: u32 = 1000;
 
@@ -17,7 +17,7 @@ const SAME_SECOND_MAX: u32 = 1000;
 ///
 /// # Errors
 /// If `out` is not empty, or the folder cannot be created.
-pub(super) fn make(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
+pub(crate) fn make(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
     match out {
         Some(out) => {
             let usage = |error: io::Error| {

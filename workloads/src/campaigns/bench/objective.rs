@@ -1,13 +1,14 @@
 //! The objective of a command, and the search for the highest rate that meets it.
 
-use super::args::BenchArgs;
 use super::job::Route;
 use super::measure::write_junit;
 use super::session::Session;
-use crate::cli::output::tell_ci;
-use crate::cli::{Failure, Format, print};
+use crate::failure::Failure;
 use crate::load::{Found, Load, Machine, Probe, Shape, Slo, Workload, search_judged};
+use crate::output::{print, tell_ci};
 use crate::report::{self, Check, Conclusion};
+use crate::request::Format;
+use crate::request::bench::BenchArgs;
 use crate::run::runner::Evidence;
 use checker::sort::SharedSort;
 use cluster::task::WaitFor;
@@ -23,15 +24,6 @@ const RATE_MAX: f64 = 1e6;
 const PROBES_SHOWN: usize = 15;
 
 impl BenchArgs {
-    /// The objectives of all flags `--require` as one; `None` without any.
-    pub(super) fn required(&self) -> Option<Slo> {
-        self.require.iter().map(ToString::to_string).collect::<Vec<_>>().join(",").parse().ok()
-    }
-
-    pub(super) fn objective(&self) -> Option<Slo> {
-        self.required().or_else(|| self.slo.clone())
-    }
-
     /// Refuses an objective about operations or faults that the load cannot have.
     pub(super) fn check_objective(&self, workload: &Workload) -> Result<(), Failure> {
         let Some(slo) = self.objective() else { return Ok(()) };
@@ -63,7 +55,7 @@ impl Session<'_> {
     }
 
     /// Searches for the highest rate that meets the objective.
-    pub(super) fn objective(&self, slo: &Slo) -> Result<u8, Failure> {
+    pub(crate) fn objective(&self, slo: &Slo) -> Result<u8, Failure> {
         let Load::Open { shape: Shape::Constant { per_s: start }, arrivals } = self.load else {
             unreachable!("the flags of a search have a constant rate");
         };

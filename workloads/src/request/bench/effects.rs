@@ -1,7 +1,7 @@
 //! Finds the flags of `assay bench` that would have no effect, and refuses them or says so.
 
 use super::args::{BenchArgs, ClientArg, Suite};
-use crate::cli::Failure;
+use crate::failure::Failure;
 use crate::load::{Action, Adapters, Kind, Workload};
 use crate::request::{self, Cluster, On};
 use program::Model;
@@ -22,7 +22,7 @@ fn has(flags: &str, flag: &str) -> bool {
 
 impl BenchArgs {
     /// The checked arguments, with a note in place of each flag that has no effect.
-    pub(super) fn in_effect(&self) -> Result<BenchArgs, Failure> {
+    pub(crate) fn in_effect(&self) -> Result<BenchArgs, Failure> {
         self.bounds()?;
         let mut args = self.clone();
         for (flag, why) in self.unused_flags()? {

@@ -1,21 +1,18 @@
 //! The flags of `assay bench` that go with `--on`.
 
 use super::args::{BenchArgs, ClientArg};
-use crate::campaigns::workers::StoreAccess;
-use crate::cli::Failure;
+use crate::failure::Failure;
 use crate::load::{Kind, Workload};
 use crate::request::On;
-use std::fs;
-use std::path::PathBuf;
 
 impl BenchArgs {
     /// Whether the load comes from other machines. Then this one need not reach a running store.
-    pub(super) fn has_distant_workers(&self) -> bool {
+    pub(crate) fn has_distant_workers(&self) -> bool {
         self.on.as_ref().is_some_and(|on| !on.is_local())
     }
 
     /// Refuses the loads that cannot be divided.
-    pub(super) fn refuse_for_workers(&self, workload: &Workload) -> Result<(), Failure> {
+    pub(crate) fn refuse_for_workers(&self, workload: &Workload) -> Result<(), Failure> {
         let Some(count) = self.on.as_ref().map(On::count) else { return Ok(()) };
         let refusals = [
             (self.has_adapters(), "workers speak only etcd's API, and start no adapters; leave it out"),
@@ -45,24 +42,5 @@ impl BenchArgs {
             Some((_, why)) => Err(Failure::Usage(format!("--on: {why}"))),
             None => Ok(()),
         }
-    }
-
-    /// The settings with which workers reach the store at these endpoints. Only a store that was already running has users.
-    pub(super) fn store(&self, urls: Vec<String>, is_guest: bool) -> Result<StoreAccess, Failure> {
-        let read = |file: &PathBuf| {
-            fs::read_to_string(file).map_err(|error| Failure::Usage(format!("{}: {error}", file.display())))
-        };
-        let security = self.access.security();
-        Ok(StoreAccess {
-            urls,
-            leader_only: self.target_leader,
-            ca: security.ca.as_ref().map(read).transpose()?,
-            identity: match &security.identity {
-                Some((certificate, key)) => Some((read(certificate)?, read(key)?)),
-                None => None,
-            },
-            accept_any_certificate: security.accept_any_certificate,
-            user: self.access.credentials()?.filter(|_| is_guest),
-        })
     }
 }

@@ -2,7 +2,7 @@
 
 use super::args::BenchArgs;
 use crate::catalogue::Entry;
-use crate::cli::Failure;
+use crate::failure::Failure;
 use crate::load::{Adapters, Size, Workload};
 use crate::request::{self, Request, StoreName};
 use program::{Chosen, SystemFile, WorkloadName};
@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 impl BenchArgs {
     /// The flags that mean the same in `assay run`.
-    pub(super) fn request(&self) -> Request {
+    pub(crate) fn request(&self) -> Request {
         Request::default().with(|request| {
             request.series.is_of_bench = true;
             request.store.clone_from(&self.store);
@@ -25,7 +25,7 @@ impl BenchArgs {
     }
 
     /// The second store, if `--vs` names a program or a file.
-    pub(super) fn second_store(&self) -> Result<Option<request::Store>, Failure> {
+    pub(crate) fn second_store(&self) -> Result<Option<request::Store>, Failure> {
         let Some((kind, rest)) = self.vs.as_deref().and_then(|text| text.split_once(':')) else {
             return Ok(None);
         };
@@ -52,12 +52,12 @@ impl BenchArgs {
     }
 
     /// Whether a system of this command speaks the protocol.
-    pub(super) fn has_adapters(&self) -> bool {
+    pub(crate) fn has_adapters(&self) -> bool {
         self.store.speaks_protocol() || matches!(self.second_store(), Ok(Some(_)))
     }
 
     /// The workload of the protocol that `--workload` names, if it applies.
-    pub(super) fn own_workload(&self) -> Option<Chosen> {
+    pub(crate) fn own_workload(&self) -> Option<Chosen> {
         // A mistake in a file is reported when the store is set up.
         let request = self.request();
         let tables = system_file(&self.store).and_then(|file| request.tables(file.as_ref()));
@@ -65,7 +65,7 @@ impl BenchArgs {
     }
 
     /// Without `--workload`, chooses the first workload of a file that has none for `lin-kv`.
-    pub(super) fn with_workload_of_file(&self) -> Result<BenchArgs, Failure> {
+    pub(crate) fn with_workload_of_file(&self) -> Result<BenchArgs, Failure> {
         let mut args = self.clone();
         if args.workload.is_none() && args.store.speaks_protocol() {
             let file = system_file(&args.store)?;
@@ -78,7 +78,7 @@ impl BenchArgs {
     }
 
     /// Adapts a named workload to adapters: its values are integers unless it has a size of its own.
-    pub(super) fn with_integers(&self, workload: Workload) -> Workload {
+    pub(crate) fn with_integers(&self, workload: Workload) -> Workload {
         let is_usual = Workload::named("put").is_ok_and(|usual| usual.values == workload.values);
         let values = if is_usual && self.has_adapters() {
             Size::Constant(Adapters::INTEGER_BYTES)
@@ -89,7 +89,7 @@ impl BenchArgs {
     }
 
     /// Whether this process must stay in the machine's network, which its own namespaces would hide.
-    pub(super) fn needs_own_network(&self) -> Result<bool, Failure> {
+    pub(crate) fn needs_own_network(&self) -> Result<bool, Failure> {
         let is_running = |system: &str| system.starts_with("endpoints:");
         let mut needs = self.metrics.is_some() || is_running(&self.first_system());
         needs |= self.vs.as_deref().is_some_and(is_running);
@@ -111,7 +111,7 @@ fn system_file(store: &request::Store) -> Result<Option<SystemFile>, Failure> {
     Ok(store.read_system_file()?.map(|(file, _)| file))
 }
 
-pub(super) fn has_containers(store: &request::Store) -> Result<bool, Failure> {
+pub(crate) fn has_containers(store: &request::Store) -> Result<bool, Failure> {
     Ok(!store.compose_file.is_empty() || system_file(store)?.is_some_and(|file| file.image.is_some()))
 }
 

@@ -1,14 +1,14 @@
 //! State shared by all measurements of one command, and how their load reaches the store.
 
-use super::args::BenchArgs;
 use super::job::{Generator, Route};
 use super::setup::Setup;
 use crate::campaigns::workers::{Site, Team};
-use crate::cli::{Failure, out};
+use crate::failure::Failure;
 use crate::load::{BenchResults, Endpoint, Load, Machine, Row, Slo, Workload};
 use crate::report::{self, BenchMetrics, Dashboard, StatusLine};
-use crate::run::bench;
+use crate::request::bench::BenchArgs;
 use crate::run::runner::{Api, Started, Stop};
+use crate::run::{bench, out};
 use cluster::Cluster;
 use cluster::task::WaitFor;
 use std::collections::BTreeMap;
@@ -21,16 +21,16 @@ use std::time::SystemTime;
 const TUNNEL: &str = "this machine reaches the nodes only through a tunnel, which is in every figure; generate the load near \
                       them with --on";
 
-pub(super) struct Session<'a> {
-    pub(super) args: &'a BenchArgs,
-    pub(super) program: &'a str,
-    pub(super) first: Setup,
+pub(crate) struct Session<'a> {
+    pub(crate) args: &'a BenchArgs,
+    pub(crate) program: &'a str,
+    pub(crate) first: Setup,
     /// The store of `--vs`.
-    pub(super) second: Option<Setup>,
+    pub(crate) second: Option<Setup>,
     workload: Workload,
     pub(super) load: Load,
     pub(super) checked_keys: Option<u64>,
-    pub(super) dir: PathBuf,
+    pub(crate) dir: PathBuf,
     pub(super) runtime: tokio::runtime::Runtime,
     pub(super) stop: Stop,
     /// The same flag for the threads of the generator.
@@ -41,7 +41,7 @@ pub(super) struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    pub(super) fn new(args: &'a BenchArgs, program: &'a str) -> Result<Session<'a>, Failure> {
+    pub(crate) fn new(args: &'a BenchArgs, program: &'a str) -> Result<Session<'a>, Failure> {
         let workload = args.workload()?;
         let load = args.load()?;
         args.check_objective(&workload)?;
@@ -80,7 +80,7 @@ impl<'a> Session<'a> {
         })
     }
 
-    pub(super) fn config(&self, setup: &Setup) -> BTreeMap<String, String> {
+    pub(crate) fn config(&self, setup: &Setup) -> BTreeMap<String, String> {
         self.args.config(setup.config(), &self.workload, &self.load)
     }
 
@@ -213,7 +213,7 @@ fn describe(row: &Row) -> String {
 }
 
 /// From now on, Ctrl-C ends the load instead of the program.
-pub(super) async fn stop_on_signals(flag: &Arc<AtomicBool>) -> Result<Stop, Failure> {
+pub(crate) async fn stop_on_signals(flag: &Arc<AtomicBool>) -> Result<Stop, Failure> {
     let stop = Stop::default();
     let flag = Arc::clone(flag);
     stop.on_signals(move |_| {

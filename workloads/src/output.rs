@@ -1,6 +1,6 @@
 //! Output of the subcommands: results, logs, and summaries for CI.
 
-use super::Failure;
+use crate::failure::Failure;
 use crate::report;
 use checker::render::visible;
 use std::io::{self, IsTerminal, Write};
@@ -10,7 +10,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 /// Enables logging to stderr: warnings, or the levels in `ASSAY_LOG` (`debug`, or `cluster=debug,warn`).
-pub(super) fn log() {
+pub(crate) fn log() {
     let wanted = std::env::var("ASSAY_LOG").ok().and_then(|text| text.parse::<Targets>().ok());
     let filter = wanted.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
     let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_filter(filter);
@@ -19,7 +19,7 @@ pub(super) fn log() {
 }
 
 /// Prints to stdout. A closed pipe, as after `head`, is no error.
-pub(super) fn print(text: &str) -> Result<(), Failure> {
+pub(crate) fn print(text: &str) -> Result<(), Failure> {
     match io::stdout().write_all(text.as_bytes()).and_then(|()| io::stdout().flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
         Ok(()) | Err(_) => Ok(()),
@@ -27,24 +27,24 @@ pub(super) fn print(text: &str) -> Result<(), Failure> {
 }
 
 /// Prints one JSON document.
-pub(super) fn print_json(value: &impl serde::Serialize) -> Result<(), Failure> {
+pub(crate) fn print_json(value: &impl serde::Serialize) -> Result<(), Failure> {
     print(&format!("{}\n", serde_json::to_string_pretty(value).map_err(io::Error::from)?))
 }
 
 /// Whether to use colours: stdout is a terminal, and `NO_COLOR` is not set (<https://no-color.org>).
-pub(super) fn colour() -> bool {
+pub(crate) fn colour() -> bool {
     io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
 }
 
 /// Adds a summary to the page of the CI job, if there is one.
-pub(super) fn tell_ci(summary: &str) {
+pub(crate) fn tell_ci(summary: &str) {
     if let Err(error) = report::tell_ci(summary, |name| std::env::var(name).ok()) {
         let _ = writeln!(std::io::stderr(), "assay: the summary is not on the job's page: {error}");
     }
 }
 
 /// Shows notes before the start, when the user can still correct the command.
-pub(super) fn print_notes(notes: &[String]) {
+pub(crate) fn print_notes(notes: &[String]) {
     for note in notes {
         let _ = writeln!(io::stderr(), "note: {}", visible(note));
     }

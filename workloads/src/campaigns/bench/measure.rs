@@ -3,9 +3,9 @@
 use super::job::{BenchJob, JUDGED_AS, Measured, Route};
 use super::session::Session;
 use super::setup::Setup;
-use crate::cli::Failure;
-use crate::cli::output::tell_ci;
+use crate::failure::Failure;
 use crate::load::{self, Checked, FlawKind, Judged, Outcome, Slo};
+use crate::output::tell_ci;
 use crate::report::{
     self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, Results,
     WorkloadResult,
@@ -21,7 +21,7 @@ use std::{fs, io};
 const OBJECTIVE: &str = "objective";
 
 impl Session<'_> {
-    pub(super) fn measure(&self, setup: &Setup, dir: &Path) -> Result<JudgedBench, Failure> {
+    pub(crate) fn measure(&self, setup: &Setup, dir: &Path) -> Result<JudgedBench, Failure> {
         let started = self.runtime.wait_for(setup.start(dir, &self.stop))?;
         let mut evidence = Evidence::default();
         let outcome = self.run(setup, &started, &mut evidence);

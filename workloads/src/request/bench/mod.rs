@@ -1,0 +1,11 @@
+//! A benchmark as data: the flags of `assay bench`, and the load that they describe.
+
+mod args;
+mod config;
+mod effects;
+mod protocol;
+mod workers;
+
+pub(crate) use args::{BenchArgs, Suite, share};
+pub(crate) use config::flag_of;
+pub(crate) use protocol::has_containers;
