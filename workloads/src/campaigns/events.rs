@@ -1,6 +1,6 @@
 //! The events of a store that steps can wait for: types of messages, lines of logs, and calls to the disk.
 
-use super::turns::Turn;
+use super::turns::{Turn, set_steps};
 use crate::cluster::events::Kinds;
 use crate::cluster::without_colours;
 use crate::report::{self, cut};
@@ -34,28 +34,26 @@ pub(crate) fn tour(crash: Break, watch_ms: u64) -> Turn {
     turn
 }
 
-impl Request {
-    /// A short run of the same store that records its events, also while all nodes recover and elect a leader.
-    pub(crate) fn of_tour(&self) -> Request {
-        let mut turn = tour(Break::kill("any"), 3000);
-        turn.step(Break::kill("all"));
-        turn.step(Step::start("all"));
-        turn.step(Step::watch_ms(5000));
-        let mut draft = ScenarioDraft::default();
-        draft.set("rate", TOUR_RATE);
-        self.with(|tour| {
-            tour.set_steps("tour", draft.text([turn.steps()]));
-            tour.load.workload = self
-                .load
-                .workload
-                .as_ref()
-                .and_then(|names| names.split([',', '+']).next())
-                .map(str::to_owned);
-            tour.replay = None;
-            tour.series = Series::default();
-            tour.output = Output::default();
-        })
-    }
+/// A short run of the same store that records its events, also while all nodes recover and elect a leader.
+pub(crate) fn request_of_tour(request: &Request) -> Request {
+    let mut turn = tour(Break::kill("any"), 3000);
+    turn.step(Break::kill("all"));
+    turn.step(Step::start("all"));
+    turn.step(Step::watch_ms(5000));
+    let mut draft = ScenarioDraft::default();
+    draft.set("rate", TOUR_RATE);
+    request.with(|tour| {
+        set_steps(tour, "tour", draft.text([turn.steps()]));
+        tour.load.workload = request
+            .load
+            .workload
+            .as_ref()
+            .and_then(|names| names.split([',', '+']).next())
+            .map(str::to_owned);
+        tour.replay = None;
+        tour.series = Series::default();
+        tour.output = Output::default();
+    })
 }
 
 impl Events {

@@ -24,42 +24,40 @@ impl Turn {
     }
 }
 
-impl Request {
-    /// Replaces the faults and the time of the load by these turns. Shrinking keeps the first one, since it gave the roles in
-    /// the rounds of release 6aae6425.
-    pub(crate) fn set_turns(&mut self, turns: &[Turn]) {
-        let mut draft = ScenarioDraft::default();
-        draft.set("optional", true);
-        draft.set("rate", self.load.rate.map_or(0, |rate| rate.per_s()));
-        self.set_steps(NAME, draft.text(turns.iter().map(Turn::steps)));
-    }
+/// Replaces the faults and the time of the load by these turns. Shrinking keeps the first one, since it gave the roles in
+/// the rounds of release 6aae6425.
+pub(crate) fn set_turns(request: &mut Request, turns: &[Turn]) {
+    let mut draft = ScenarioDraft::default();
+    draft.set("optional", true);
+    draft.set("rate", request.load.rate.map_or(0, |rate| rate.per_s()));
+    set_steps(request, NAME, draft.text(turns.iter().map(Turn::steps)));
+}
 
-    /// Replaces the faults and the time of the load by the scenario of a file with this text.
-    pub(crate) fn set_steps(&mut self, name: &str, text: String) {
-        self.load.scenario = Some(ScenarioName::File(name.into()));
-        self.load.scenario_text = Some(text);
-        self.load.time_limit = None;
-        self.faults = Faults::default();
-    }
+/// Replaces the faults and the time of the load by the scenario of a file with this text.
+pub(crate) fn set_steps(request: &mut Request, name: &str, text: String) {
+    request.load.scenario = Some(ScenarioName::File(name.into()));
+    request.load.scenario_text = Some(text);
+    request.load.time_limit = None;
+    request.faults = Faults::default();
+}
 
-    /// Removes the rate of a recorded run whose drawn steps had no load beside them. Every record has one.
-    pub(crate) fn forget_unused_rate(&mut self) {
-        if self.drawn_file().is_some_and(|file| !file.has_load()) {
-            self.load.rate = None;
-        }
+/// Removes the rate of a recorded run whose drawn steps had no load beside them. Every record has one.
+pub(crate) fn forget_unused_rate(request: &mut Request) {
+    if drawn_file(request).is_some_and(|file| !file.has_load()) {
+        request.load.rate = None;
     }
+}
 
-    /// Empty unless a search has drawn the steps.
-    pub(crate) fn turns(&self) -> Vec<Turn> {
-        self.drawn_file().iter().flat_map(ScenarioFile::paragraphs).map(Turn).collect()
-    }
+/// Empty unless a search has drawn the steps.
+pub(crate) fn turns_of(request: &Request) -> Vec<Turn> {
+    drawn_file(request).iter().flat_map(ScenarioFile::paragraphs).map(Turn).collect()
+}
 
-    fn drawn_file(&self) -> Option<ScenarioFile> {
-        if self.load.scenario != Some(ScenarioName::File(NAME.into())) {
-            return None;
-        }
-        ScenarioFile::parse(NAME, self.load.scenario_text.as_ref()?).ok()
+fn drawn_file(request: &Request) -> Option<ScenarioFile> {
+    if request.load.scenario != Some(ScenarioName::File(NAME.into())) {
+        return None;
     }
+    ScenarioFile::parse(NAME, request.load.scenario_text.as_ref()?).ok()
 }
 
 #[cfg(test)]
@@ -72,7 +70,7 @@ mod tests {
     fn turns_are_read_back() {
         let mut turns = vec![Turn::of(Step::sleep_ms(1)); 2];
         turns[1].step(Break::intercept(Handling::Hold, Some("a\n\n]\x7f"), "n1", "all"));
-        assert_eq!(Request::default().turns(), []);
-        assert_eq!(Request::default().with(|round| round.set_turns(&turns)).turns(), turns);
+        assert_eq!(turns_of(&Request::default()), []);
+        assert_eq!(turns_of(&Request::default().with(|round| set_turns(round, &turns))), turns);
     }
 }

@@ -1,7 +1,7 @@
 //! `assay events`: lists the events of a store, for the steps of a scenario.
 
 use super::{Failure, Format, interrupt, print, print_json};
-use crate::campaigns::events::Events;
+use crate::campaigns::events::{Events, request_of_tour};
 use crate::request::RunArgs;
 use crate::run::out;
 use crate::run::replay;
@@ -37,9 +37,9 @@ pub(super) fn events(args: &EventsArgs) -> Result<u8, Failure> {
     let tour = match &args.dir {
         Some(dir) => {
             events.add_run(dir);
-            replay::request(dir)?.of_tour()
+            request_of_tour(&replay::request(dir)?)
         }
-        None => typed.of_tour(),
+        None => request_of_tour(&typed),
     };
     let out = out::make(typed.output.out.as_deref(), "events")?;
     let mut order = Some(Order { request: tour, out: out.clone(), limit: Duration::MAX, tag: () });

@@ -17,7 +17,10 @@ use crate::report::{self, Conclusion, Doubt, DoubtKind, Results, RunResults};
 use crate::request::{Given, Profile, Request};
 use crate::run::out;
 use crate::run::runner::{self, Kept, RunError, Stop};
-use crate::run::setup::{self, Instead, Resolved, Run, Setting};
+use crate::run::setup::{
+    self, Instead, Resolved, Run, Setting, check_bounds, choose_rights_of_pods, end_with_steps, faults_of,
+    read_baseline, resolve, steps_of, suite_of,
+};
 use crate::run::virtual_time;
 use cluster::task::WaitFor;
 pub(super) use search::{SearchArgs, as_in_search, search};
@@ -47,14 +50,14 @@ pub(super) fn requested(out: PathBuf, program: &str) -> Result<u8, Failure> {
 /// `given` has the flags that the user named.
 pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, Failure> {
     let mut unused = setup::check_command(&request, given)?;
-    if let Some(folder) = request.suite() {
+    if let Some(folder) = suite_of(&request) {
         print_notes(&unused);
         return series::suite(&request, folder, program);
     }
-    let mut request = request.resolved()?;
-    request.end_with_steps();
-    request.bounds()?;
-    request.choose_rights_of_pods(false)?;
+    let mut request = resolve(request)?;
+    end_with_steps(&mut request);
+    check_bounds(&request)?;
+    choose_rights_of_pods(&mut request, false)?;
     if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
         print_notes(&unused);
         return series::soak_on_workers(&request, &site, program);
@@ -65,7 +68,7 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
         request.replay = Some(path.strip_prefix(&folder).map(Path::to_owned).unwrap_or(path));
     }
     let request = &request;
-    let (baseline, mut notes) = (request.baseline()?, Vec::new());
+    let (baseline, mut notes) = (read_baseline(request)?, Vec::new());
     if request.clock.virtual_time {
         cluster::virtual_time::choose();
     }
@@ -73,9 +76,9 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
         Forwarding::prepare()?;
     }
     let tested = setup::open(request, &mut notes)?;
-    let (faults, _) = request.faults(&*tested, &mut Vec::new())?;
+    let (faults, _) = faults_of(request, &*tested, &mut Vec::new())?;
     unused.extend(Resolved::of_run(request, &*tested, faults.clone())?.check(given)?);
-    let of_steps = request.steps(&tested, &faults, 0)?.map(|steps| steps.faults).unwrap_or_default();
+    let of_steps = steps_of(request, &tested, &faults, 0)?.map(|steps| steps.faults).unwrap_or_default();
     match tested.enter(request, &faults.iter().chain(of_steps.iter()).collect())? {
         Some(Instead::InContainers { system, nodes }) => {
             return containers::front(request, system, nodes, program);

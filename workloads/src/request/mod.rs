@@ -33,12 +33,12 @@ mod scenario;
 mod series;
 mod server;
 mod settings;
-mod steps;
 mod stop_at;
 mod store;
 pub(crate) mod stores;
 mod text;
 mod whole;
+mod workload;
 
 pub use crate::failure::Failure;
 pub use checks::{Checks, Guarantee};

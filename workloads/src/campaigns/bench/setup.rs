@@ -10,7 +10,7 @@ use crate::request::bench::{BenchArgs, has_containers};
 use crate::request::{self, Cluster, Flag, Nodes, Request, flags_of};
 use crate::run::bench::access;
 use crate::run::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store};
-use crate::run::setup::{self, EtcdApi, Run, Setting, StoreUnderTest, greet};
+use crate::run::setup::{self, EtcdApi, Run, Setting, StoreUnderTest, greet, open_here};
 use cluster::task::WaitFor;
 use program::{Placement, WorkloadName};
 use std::collections::BTreeMap;
@@ -146,7 +146,7 @@ impl BenchArgs {
         request.hosts.cluster = if is_local { Cluster::Local } else { self.cluster };
         request.hosts.nodes = self.nodes.map(Nodes::Count);
         let mut notes = Vec::new();
-        let subject = request.open_here(&mut notes)?;
+        let subject = open_here(&request, &mut notes)?;
         let variables: String =
             request.store.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
         let details = Some(format!("{variables}, {} node(s), {}", subject.members(), subject.hosts_name()));

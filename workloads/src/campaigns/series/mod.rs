@@ -12,6 +12,8 @@ use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen,
 use crate::words::counted;
 use harness::duration;
 pub(crate) use profiles::Profiled;
+#[cfg(test)]
+pub(crate) use profiles::{request_of_preset, request_of_soak};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use crate::report::Conclusion;
 use crate::request::{Request, ScenarioName};
 use crate::run::runner::Stop;
-use crate::run::setup::Setting;
+use crate::run::setup::{Setting, named_faults_of};
 use crate::run::trial::{Order, Pool};
 use crate::scenario::Scenario;
 use std::path::PathBuf;
@@ -28,26 +28,24 @@ const MUST_FIND: [(&str, &str); 5] = [
 #[cfg(not(feature = "plant"))]
 const MUST_FIND: [(&str, &str); 0] = [];
 
-impl Request {
-    /// One run of a regression test.
-    pub(crate) fn of_scenario(&self, scenario: Scenario, plant: Option<&str>) -> Request {
-        self.with(|run| {
-            run.series.profile = None;
-            run.load.scenario = Some(ScenarioName::BuiltIn(scenario));
-            run.server.plant = plant.map(String::from);
-            // A planted bug may need several faults before it shows.
-            run.load.time_limit = Some(self.time_limit() * if plant.is_some() { 2 } else { 1 });
-        })
-    }
+/// One run of a regression test.
+pub(crate) fn request_of_preset(request: &Request, scenario: Scenario, plant: Option<&str>) -> Request {
+    request.with(|run| {
+        run.series.profile = None;
+        run.load.scenario = Some(ScenarioName::BuiltIn(scenario));
+        run.server.plant = plant.map(String::from);
+        // A planted bug may need several faults before it shows.
+        run.load.time_limit = Some(request.time_limit() * if plant.is_some() { 2 } else { 1 });
+    })
+}
 
-    /// One run of a soak.
-    pub(crate) fn of_soak(&self, time_limit: Duration) -> Request {
-        self.with(|run| {
-            run.series.profile = None;
-            run.series.is_of_soak = true;
-            run.load.time_limit = Some(time_limit);
-        })
-    }
+/// One run of a soak.
+pub(crate) fn request_of_soak(request: &Request, time_limit: Duration) -> Request {
+    request.with(|run| {
+        run.series.profile = None;
+        run.series.is_of_soak = true;
+        run.load.time_limit = Some(time_limit);
+    })
 }
 
 /// The runs of a profile. Each is added to the series.
@@ -61,11 +59,11 @@ impl Profiled<'_> {
     /// Runs every scenario, and every planted bug that this program contains.
     pub(crate) fn regression(&self, series: &mut Series, stop: &Stop) -> Result<(), Failure> {
         for (number, scenario) in (0..).zip(Scenario::ALL) {
-            let one = self.request.of_scenario(scenario, None);
+            let one = request_of_preset(self.request, scenario, None);
             self.run_next(series, &one, scenario.name, number, None, stop)?;
         }
         for (number, (bug, scenario)) in (0..).zip(MUST_FIND) {
-            let one = self.request.of_scenario(scenario.parse().map_err(Failure::Usage)?, Some(bug));
+            let one = request_of_preset(self.request, scenario.parse().map_err(Failure::Usage)?, Some(bug));
             self.run_next(series, &one, &format!("planted-{bug}"), number, Some(Conclusion::Anomaly), stop)?;
         }
         Ok(())
@@ -76,7 +74,7 @@ impl Profiled<'_> {
         let each = self.setting.tested.runs(self.request)?;
         let length = ROUND.min(self.request.time_limit() / each.len() as u32);
         for one in &each {
-            self.setting.run(&one.of_soak(length), self.seed, PathBuf::new())?;
+            self.setting.run(&request_of_soak(one, length), self.seed, PathBuf::new())?;
         }
         Ok((each, length))
     }
@@ -90,7 +88,7 @@ impl Profiled<'_> {
             let left = self.request.time_limit().saturating_sub(began.elapsed());
             // Each workload gets a whole run, even if slow starts have used up the time.
             let is_first = round < each.len() as u64;
-            let one = request.of_soak(if is_first { length } else { length.min(left) });
+            let one = request_of_soak(request, if is_first { length } else { length.min(left) });
             // A run that is too short for a fault would prove nothing.
             let is_short = || left < length / 4 || self.setting.run(&one, self.seed, PathBuf::new()).is_err();
             if stop.is_stopped() || (!is_first && is_short()) {
@@ -106,7 +104,7 @@ impl Profiled<'_> {
         }
         // Each run may have had room for only some of the faults of a system file.
         if self.request.faults.names.is_none() {
-            series.require_faults(&self.request.named_faults(&*self.setting.tested));
+            series.require_faults(&named_faults_of(self.request, &*self.setting.tested));
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use crate::failure::Failure;
 use crate::report::{self, Conclusion};
 use crate::request::{Output, Request, ScenarioName};
 use crate::run::runner::Stop;
+use crate::run::setup::resolve;
 use crate::run::setup::scenario_file::{BYTES_MAX, ScenarioFile};
 use crate::run::trial::{Order, Pool};
 use checker::text_file;
@@ -43,7 +44,7 @@ impl Suite {
                 one.seed = Some(seed);
                 one.output = Output::default();
             });
-            match one.resolved() {
+            match resolve(one) {
                 Err(usage @ Failure::Usage(_)) => return Err(usage),
                 resolved => runs.push((name, resolved)),
             }

@@ -1,5 +1,6 @@
 //! A scenario that may show a finding, with the settings of its runs.
 
+use crate::campaigns::turns::set_steps;
 use crate::report;
 use crate::request::{Flag, Request, flags_of};
 use crate::run::runner::{SCENARIO, may_be_secret};
@@ -43,7 +44,7 @@ impl Draft {
     /// The request of a run. Its seed is that of the finding plus `seed_offset`.
     pub(super) fn run(&self, about: &str, seed_offset: u64) -> Request {
         self.request.with(|run| {
-            run.set_steps(SCENARIO, self.text(about));
+            set_steps(run, SCENARIO, self.text(about));
             run.seed = run.seed.map(|earlier| earlier.wrapping_add(seed_offset));
             run.series.is_of_search = true;
         })
@@ -99,6 +100,7 @@ impl Draft {
 mod tests {
     use super::*;
     use crate::failure::Failure;
+    use crate::run::setup::resolve;
 
     #[test]
     fn file_names_the_settings_that_it_cannot_hold() {
@@ -109,7 +111,7 @@ mod tests {
         let found_with = "--env READ_KEYS=local --env CACHE=on --disk-model posix";
         let text = Draft::new(&request(found_with), vec![Step::sleep_ms(1)]).text("");
         assert!(text.contains(r#"env = { CACHE = "on" }"#) && !text.contains("local"), "{text}");
-        let resolve = |flags| request(flags).with(|run| run.set_steps("f", text.clone())).resolved();
+        let resolve = |flags| resolve(request(flags).with(|run| set_steps(run, "f", text.clone())));
         resolve(found_with).unwrap();
         for (flags, missing) in
             [("--disk-model posix", "--env READ_KEYS"), ("--env READ_KEYS=x", "--disk-model")]

@@ -6,7 +6,7 @@
 //! Hildebrandt, delta debugging).
 
 use super::scenario;
-use crate::campaigns::turns::Turn;
+use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns, turns_of};
 use crate::cluster::faults::{PlanFile, PlanLine};
 use crate::failure::Failure;
 use crate::generator::Rate;
@@ -111,7 +111,7 @@ fn whole(results: &Results, file: &PlanFile) -> Candidate {
     Candidate {
         workloads: results.workloads.iter().map(|workload| workload.name.clone()).collect(),
         lines: file.lines.iter().filter(|line| line.outcome["result"] != "not_reached").cloned().collect(),
-        turns: Request::of_command(&file.header.args).map(|request| request.turns()).unwrap_or_default(),
+        turns: Request::of_command(&file.header.args).map(|request| turns_of(&request)).unwrap_or_default(),
         time: Duration::from_secs_f64(results.run.time_limit_s),
         rate: results.run.rate_per_s,
         processes: results.run.concurrency as u64,
@@ -381,8 +381,8 @@ impl Shrinker {
             request.load.rate = Some(Rate::new(candidate.rate).unwrap_or(Rate::ZERO));
             request.load.concurrency = Some(Concurrency::InAll(candidate.processes as usize));
             if !candidate.turns.is_empty() {
-                request.forget_unused_rate();
-                request.set_turns(&candidate.turns);
+                forget_unused_rate(&mut request);
+                set_turns(&mut request, &candidate.turns);
             }
             all.push((at, request, candidate.time + trial::OVERHEAD));
         }

@@ -5,7 +5,7 @@
 
 use super::draft::{Draft, REPEATS};
 use super::steps;
-use crate::campaigns::turns::Turn;
+use crate::campaigns::turns::{Turn, forget_unused_rate, turns_of};
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
 use crate::report::{self, DoubtKind, Results};
@@ -39,7 +39,7 @@ impl Reliability {
 
 /// Why a run cannot become a scenario.
 pub(super) fn obstacle(request: &Request, results: &Results) -> Option<&'static str> {
-    if request.has_steps() && request.turns().is_empty() {
+    if request.has_steps() && turns_of(request).is_empty() {
         Some("the run follows a scenario of yours")
     } else if results.workloads.len() != 1 {
         Some("steps have one workload, and the run has not exactly one")
@@ -61,9 +61,9 @@ pub(crate) fn write(
     let end = Instant::now() + budget;
     let results = report::read(smallest)?;
     let plan = PlanFile::read(smallest).map_err(Failure::Unknown)?;
-    let request = Request::of_command(&plan.header.args)?.with(Request::forget_unused_rate);
+    let request = Request::of_command(&plan.header.args)?.with(forget_unused_rate);
     let about = results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
-    let drawn: Vec<Step> = request.turns().iter().flat_map(Turn::steps).cloned().collect();
+    let drawn: Vec<Step> = turns_of(&request).iter().flat_map(Turn::steps).cloned().collect();
     if let Some(why) = obstacle(&request, &results) {
         return Err(Failure::Unknown(why.to_owned()));
     }

@@ -31,6 +31,6 @@ pub(crate) use protocol::StoreAccess;
 pub(crate) use rounds::rounds;
 pub(crate) use search::{Ending, search};
 pub(crate) use serve::serve;
-pub(crate) use site::Site;
+pub(crate) use site::{Site, request_of_worker};
 pub(crate) use soak::soak;
 pub(crate) use team::Team;

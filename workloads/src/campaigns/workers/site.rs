@@ -82,18 +82,16 @@ impl Site {
     }
 }
 
-impl Request {
-    /// The request that each worker gets, without a seed.
-    pub(crate) fn of_worker(&self) -> Result<Request, Failure> {
-        if self.hosts.remote.is_named(self.hosts.cluster) || self.pods.statefulset.is_some() {
-            let text = "--on: each worker starts the nodes on its own machine; leave out --cluster, --hosts and --statefulset";
-            return Err(Failure::Usage(text.into()));
-        }
-        Ok(self.with(|request| {
-            request.series.on = None;
-            request.hosts.remote = Remote::default();
-            request.seed = None;
-            request.output.out = None;
-        }))
+/// The request that each worker gets, without a seed.
+pub(crate) fn request_of_worker(request: &Request) -> Result<Request, Failure> {
+    if request.hosts.remote.is_named(request.hosts.cluster) || request.pods.statefulset.is_some() {
+        let text = "--on: each worker starts the nodes on its own machine; leave out --cluster, --hosts and --statefulset";
+        return Err(Failure::Usage(text.into()));
     }
+    Ok(request.with(|request| {
+        request.series.on = None;
+        request.hosts.remote = Remote::default();
+        request.seed = None;
+        request.output.out = None;
+    }))
 }

@@ -2,12 +2,12 @@
 
 use super::typed;
 use crate::campaigns::search::{Outcome, Search};
-use crate::campaigns::workers::{self, Crew, Site};
+use crate::campaigns::workers::{self, Crew, Site, request_of_worker};
 use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
 use crate::output::{print_notes, tell_ci};
 use crate::request::{Given, Request, RunArgs};
 use crate::run::out;
-use crate::run::setup::{self, Resolved};
+use crate::run::setup::{self, Resolved, check_bounds, choose_rights_of_pods, resolve, steps_of};
 use clap::Arg;
 use harness::duration;
 use std::io::{self, Write};
@@ -83,7 +83,7 @@ pub(in crate::cli) fn as_in_search(arg: Arg) -> Arg {
 impl SearchArgs {
     pub(crate) fn request(&self) -> Result<(Request, Given), Failure> {
         let (request, given) = self.run.clone().with_arguments(&self.words).into_request()?;
-        Ok((request.resolved()?, given))
+        Ok((resolve(request)?, given))
     }
 
     /// The flags that a run does not have.
@@ -101,8 +101,8 @@ impl SearchArgs {
 pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Failure> {
     let start = Instant::now();
     let (mut request, given) = args.request()?;
-    request.bounds()?;
-    request.choose_rights_of_pods(true)?;
+    check_bounds(&request)?;
+    choose_rights_of_pods(&mut request, true)?;
     let request = &request;
     let unused = setup::check_search(request, &given)?;
     let seed = request.seed.unwrap_or_else(setup::fresh_seed);
@@ -110,7 +110,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     log();
     let out;
     if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
-        let flags = [request.of_worker()?.flags(), args.own_flags()].concat();
+        let flags = [request_of_worker(request)?.flags(), args.own_flags()].concat();
         print_notes(&unused);
         let stop = interrupt::flag()?;
         let mut crew = Crew::start(&site, &stop)?;
@@ -121,7 +121,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             cluster::virtual_time::choose();
         }
         let tested = setup::open(request, &mut Vec::new())?;
-        request.steps(&tested, &Default::default(), seed)?;
+        steps_of(request, &tested, &Default::default(), seed)?;
         let space = setup::space(request, &*tested, &args.vary, args.without.as_deref())?;
         print_notes(&[unused, Resolved::of_search(request, &*tested, &space)?.check(&given)?].concat());
         let width = setup::width(request, &*tested, args.jobs.map(usize::from))?;

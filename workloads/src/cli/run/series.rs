@@ -2,7 +2,7 @@
 
 use super::typed;
 use crate::campaigns::series::{Profiled, Series, Suite};
-use crate::campaigns::workers::{self, Crew, Site};
+use crate::campaigns::workers::{self, Crew, Site, request_of_worker};
 use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
 use crate::output::tell_ci;
 use crate::request::{Profile, Request};
@@ -33,7 +33,7 @@ pub(super) fn soak_on_workers(request: &Request, site: &Site, program: &str) -> 
             "--on divides the seeds of --profile soak; add that, and leave out --replay".into(),
         ));
     }
-    let of_worker = request.of_worker()?;
+    let of_worker = request_of_worker(request)?;
     let seed = request.seed.unwrap_or_else(fresh_seed);
     let again = typed::with_seed("run", seed)?;
     log();

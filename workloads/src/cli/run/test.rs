@@ -3,6 +3,7 @@
 use crate::cli::Failure;
 use crate::generator::Rate;
 use crate::request::{Concurrency, Given, Nodes, Request, RunArgs};
+use crate::run::setup::resolve;
 use clap::Arg;
 use program::Latency;
 use std::time::Duration;
@@ -82,7 +83,7 @@ impl TestArgs {
         if request.workload() == "echo" {
             request.maelstrom.availability.get_or_insert(1.0);
         }
-        Ok((request.resolved()?, given))
+        Ok((resolve(request)?, given))
     }
 }
 
@@ -90,7 +91,7 @@ impl TestArgs {
 mod tests {
     use super::*;
     use crate::cli::{Command, parse};
-    use crate::run::setup::open;
+    use crate::run::setup::{open, program_of, with_pinned_defaults};
 
     fn run(line: &str) -> Request {
         let words = ["assay"].into_iter().chain(line.split(' ')).map(Into::into).collect();
@@ -102,7 +103,7 @@ mod tests {
     }
 
     fn repeated(request: &Request) -> String {
-        request.pinned(&*open(request, &mut Vec::new()).unwrap(), 7).command().join(" ")
+        with_pinned_defaults(request, &*open(request, &mut Vec::new()).unwrap(), 7).command().join(" ")
     }
 
     #[test]
@@ -140,7 +141,7 @@ mod tests {
     #[test]
     fn only_node_count_names_nodes_from_zero() {
         for (flag, want) in [("--node-count", ["n0", "n1"]), ("--nodes", ["n1", "n2"])] {
-            assert_eq!(run(&format!("run --bin x {flag} 2")).program().unwrap().nodes, want);
+            assert_eq!(program_of(&run(&format!("run --bin x {flag} 2"))).unwrap().nodes, want);
         }
     }
 }

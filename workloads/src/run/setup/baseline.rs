@@ -41,13 +41,11 @@ fn runs_in(folder: &Path) -> Vec<PathBuf> {
     runs
 }
 
-impl Request {
-    /// Reads the baseline before anything is started, because the run would be useless without it.
-    pub(crate) fn baseline(&self) -> Result<Option<(Vec<Results>, report::Tolerance)>, Failure> {
-        let Some(folders) = &self.checks.baseline else { return Ok(None) };
-        let results = read(folders).map_err(Failure::Usage)?;
-        Ok(Some((results, report::Tolerance { share: f64::from(self.baseline_tolerance()) / 100.0 })))
-    }
+/// Reads the baseline before anything is started, because the run would be useless without it.
+pub(crate) fn read_baseline(request: &Request) -> Result<Option<(Vec<Results>, report::Tolerance)>, Failure> {
+    let Some(folders) = &request.checks.baseline else { return Ok(None) };
+    let results = read(folders).map_err(Failure::Usage)?;
+    Ok(Some((results, report::Tolerance { share: f64::from(request.baseline_tolerance()) / 100.0 })))
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! The runs of stores with etcd's API.
 
 use super::store::{Draft, Instead, Properties, Scope, StoreUnderTest};
+use super::system::txn_revisions_of;
+use super::workloads::{mixes_of, rate_of, workloads_of};
 use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
 use crate::cluster::testbed::Need;
 use crate::cluster::{Ability, Delays, Kind, Lack, System, Tuning, compose, etcd};
@@ -34,7 +36,7 @@ impl EtcdApi {
         if let Deployment::Start { system: System::Assay { plant, .. }, .. } = &mut deployment {
             *plant = request.server.plant.clone().or(plant.take());
         }
-        let workloads = request.workloads()?;
+        let workloads = workloads_of(request)?;
         let has_kv = workloads.contains(&WorkloadName::Kv);
         let system = match &deployment {
             // The settings must suit the older version too.
@@ -48,7 +50,7 @@ impl EtcdApi {
         }
         Ok(EtcdStore {
             txn_revisions: if has_kv {
-                request.txn_revisions(&deployment, left_out)
+                txn_revisions_of(request, &deployment, left_out)
             } else {
                 TxnRevisions::Any
             },
@@ -56,7 +58,7 @@ impl EtcdApi {
             deployment,
             upgrade_from: self.upgrade_from.clone(),
             workloads,
-            mixes: request.mixes()?,
+            mixes: mixes_of(request)?,
             tuning,
             auth: request.server.auth,
             value_padding: request.server.value_padding.map_or(0, usize::from),
@@ -98,7 +100,7 @@ impl StoreUnderTest for EtcdApi {
     }
 
     fn scope(&self, request: &Request) -> Result<Scope, Failure> {
-        Ok(Scope { nodes: self.members(), of_etcd: request.workloads()?, ..Scope::default() })
+        Ok(Scope { nodes: self.members(), of_etcd: workloads_of(request)?, ..Scope::default() })
     }
 
     fn delays(&self, request: &Request) -> Result<Delays, Failure> {
@@ -144,7 +146,8 @@ impl StoreUnderTest for EtcdApi {
             return Err(Failure::Usage(text));
         }
         let fitting: FaultSet = asked.iter().filter(|fault| self.too_small(*fault).is_none()).collect();
-        if !fitting.is_empty() && fitting.without_compaction().is_empty() && request.workloads()?.len() == 1 {
+        if !fitting.is_empty() && fitting.without_compaction().is_empty() && workloads_of(request)?.len() == 1
+        {
             return Err(Failure::Usage(format!(
                 "--faults: {} compacts the store, and a workload that runs alone accounts for every revision; name two, as in \
                  --workload kv,register",
@@ -166,12 +169,12 @@ impl StoreUnderTest for EtcdApi {
     }
 
     fn runs(&self, request: &Request) -> Result<Vec<Request>, Failure> {
-        let rate = request.rate_of(request.mixes()?.values());
+        let rate = rate_of(request, mixes_of(request)?.values());
         Ok(vec![request.with(|run| run.load.rate = rate)])
     }
 
     fn folder_name(&self, request: &Request) -> Result<String, Failure> {
-        let workloads = request.workloads()?;
+        let workloads = workloads_of(request)?;
         Ok(match request.built_in_scenario() {
             Some(scenario) => scenario.name.to_string(),
             None if workloads == WorkloadName::ALL.into() => "all".to_string(),
@@ -192,7 +195,7 @@ impl StoreUnderTest for EtcdApi {
             open: Vec::new(),
             forbids_compaction: names.len() == 1 || names.contains(&"watch") || names.contains(&"api"),
         };
-        space.workloads = phases(&request.workloads()?)
+        space.workloads = phases(&workloads_of(request)?)
             .iter()
             .map(|phase| of_phase(phase.workloads.iter().map(|name| name.name()).collect()))
             .collect();

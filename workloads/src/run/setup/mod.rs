@@ -26,12 +26,25 @@ mod system;
 mod workloads;
 
 pub(crate) use access::greet;
+pub(crate) use baseline::read_baseline;
+pub(crate) use bounds::{check_bounds, resolve};
 pub(crate) use effects::{Resolved, check_command, check_search};
 pub(crate) use etcd::EtcdApi;
-pub(crate) use open::{fresh_seed, kind, open, own_prefix, set_variables, system};
+pub(crate) use faults::{faults_of, named_faults_of};
+pub(crate) use open::{fresh_seed, kind, open, open_here, own_prefix, set_variables, system};
+pub(crate) use open::{open_on, program_of};
+#[cfg(test)]
+#[cfg(test)]
+#[cfg(test)]
+#[cfg(test)]
+pub(crate) use program::protocol_workloads;
 pub(crate) use repeat::command;
+pub(crate) use repeat::with_pinned_defaults;
+pub(crate) use rights::choose_rights_of_pods;
 pub(crate) use setting::{Run, Setting};
 pub(crate) use space::{space, width};
+pub(crate) use steps::{end_with_steps, steps_of, suite_of};
 #[cfg(test)]
 pub(crate) use store::Draft;
 pub(crate) use store::{Instead, StoreUnderTest};
+pub(crate) use system::{system_before_upgrade, system_of};

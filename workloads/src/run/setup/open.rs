@@ -2,6 +2,8 @@
 
 use super::etcd::EtcdApi;
 use super::store::StoreUnderTest;
+use super::system::{system_before_upgrade, system_of};
+use super::workloads::workloads_of;
 use crate::cluster::remote::Site;
 use crate::cluster::{Kind, netns, virtual_time};
 use crate::failure::Failure;
@@ -43,16 +45,16 @@ fn behind_protocol(request: &Request, notes: &mut Vec<String>) -> Result<Subject
         return system(file, name, &request.store.env, Cluster::Local, None, notes);
     }
     match remote.site(request.hosts.cluster)? {
-        Some(site) => request.open_on(site),
-        None => request.open_here(notes),
+        Some(site) => open_on(request, site),
+        None => open_here(request, notes),
     }
 }
 
 fn with_etcd_api(request: &Request, notes: &mut Vec<String>) -> Result<EtcdApi, Failure> {
     // All argument errors must be reported before any files are created.
-    request.workloads()?;
+    workloads_of(request)?;
     let deployment = if request.running.endpoints.is_empty() {
-        let system = request.system()?;
+        let system = system_of(request)?;
         let (nodes, placement) = match request.hosts.remote.site(request.hosts.cluster)? {
             Some(site) => (nodes_on(&*site, request)?, Placement::Remote(site)),
             None => (request.nodes(), Placement::ThisMachine(kind(request.hosts.cluster, notes)?)),
@@ -66,7 +68,7 @@ fn with_etcd_api(request: &Request, notes: &mut Vec<String>) -> Result<EtcdApi, 
             may_compact: request.running.allow_compaction,
         }
     };
-    Ok(EtcdApi { deployment, upgrade_from: request.upgrade_from()? })
+    Ok(EtcdApi { deployment, upgrade_from: system_before_upgrade(request)? })
 }
 
 /// Selects the kind of cluster. If it needs namespaces, this process moves into them.
@@ -113,76 +115,74 @@ fn fresh_number() -> u64 {
     mixed ^ (mixed >> 27) ^ u64::from(std::process::id())
 }
 
-impl Request {
-    /// Reads and checks a store behind the protocol. Must be called before any thread starts, since the process may move into
-    /// namespaces.
-    pub(crate) fn open_here(&self, notes: &mut Vec<String>) -> Result<Subject, Failure> {
-        let store = &self.store;
-        if let Some((file, name)) = store.read_system_file()? {
-            let subject = system(file, name, &store.env, self.hosts.cluster, self.given_nodes(), notes)?;
-            if let Some((file, _)) = subject.system_file() {
-                let checked = file.check_machine(subject.members());
-                checked.map_err(|error| Failure::Usage(format!("{}: {error}", subject.name())))?;
-            }
-            return Ok(subject);
+/// Reads and checks a store behind the protocol. Must be called before any thread starts, since the process may move into
+/// namespaces.
+pub(crate) fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, Failure> {
+    let store = &request.store;
+    if let Some((file, name)) = store.read_system_file()? {
+        let subject = system(file, name, &store.env, request.hosts.cluster, request.given_nodes(), notes)?;
+        if let Some((file, _)) = subject.system_file() {
+            let checked = file.check_machine(subject.members());
+            checked.map_err(|error| Failure::Usage(format!("{}: {error}", subject.name())))?;
         }
-        let subject = match (&store.adapter, self.program()) {
-            (Some(adapter), _) if !store.compose_file.is_empty() => {
-                let survey = Subject::compose(
-                    store.compose_file.clone(),
-                    store.nodes_from.clone(),
-                    store.targets.clone(),
-                    adapter,
-                    store.data_folder.clone(),
-                );
-                tokio::runtime::Builder::new_current_thread().enable_all().build()?.wait_for(survey)
-            }
-            (_, Some(program)) => Subject::of_program(program),
-            (_, None) => {
-                return Err(Failure::Usage(
-                    "name a --program, a --store, a --system-file or a --compose-file".to_owned(),
-                ));
-            }
-        };
-        subject.map_err(|error| match error {
-            RunError::Program(..) if !store.compose_file.is_empty() => {
-                Failure::Usage(format!("--adapter: {error}"))
-            }
-            error => Failure::Usage(format!("{}: {error}", store.flag())),
-        })
+        return Ok(subject);
     }
+    let subject = match (&store.adapter, program_of(request)) {
+        (Some(adapter), _) if !store.compose_file.is_empty() => {
+            let survey = Subject::compose(
+                store.compose_file.clone(),
+                store.nodes_from.clone(),
+                store.targets.clone(),
+                adapter,
+                store.data_folder.clone(),
+            );
+            tokio::runtime::Builder::new_current_thread().enable_all().build()?.wait_for(survey)
+        }
+        (_, Some(program)) => Subject::of_program(program),
+        (_, None) => {
+            return Err(Failure::Usage(
+                "name a --program, a --store, a --system-file or a --compose-file".to_owned(),
+            ));
+        }
+    };
+    subject.map_err(|error| match error {
+        RunError::Program(..) if !store.compose_file.is_empty() => {
+            Failure::Usage(format!("--adapter: {error}"))
+        }
+        error => Failure::Usage(format!("{}: {error}", store.flag())),
+    })
+}
 
-    /// The same for a system file whose servers run on other machines.
-    pub(crate) fn open_on(&self, site: Arc<dyn Site>) -> Result<Subject, Failure> {
-        let refusal =
-            || Failure::Usage(format!("--cluster {} does not apply to {}", site.name(), self.store.flag()));
-        let (mut file, name) = self.store.read_system_file()?.ok_or_else(refusal)?;
-        set_variables(&mut file, &self.store.env)?;
-        let nodes = self.given_nodes().unwrap_or(file.nodes);
-        Subject::system_on(name, file, site, nodes)
-            .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
-    }
+/// The same for a system file whose servers run on other machines.
+pub(crate) fn open_on(request: &Request, site: Arc<dyn Site>) -> Result<Subject, Failure> {
+    let refusal =
+        || Failure::Usage(format!("--cluster {} does not apply to {}", site.name(), request.store.flag()));
+    let (mut file, name) = request.store.read_system_file()?.ok_or_else(refusal)?;
+    set_variables(&mut file, &request.store.env)?;
+    let nodes = request.given_nodes().unwrap_or(file.nodes);
+    Subject::system_on(name, file, site, nodes)
+        .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
+}
 
-    /// The program that every node runs, if there is one.
-    pub(crate) fn program(&self) -> Option<Program> {
-        // Maelstrom counts from 0.
-        let first = usize::from(self.hosts.node_count.is_none());
-        let nodes = match &self.hosts.nodes {
-            Some(Nodes::Names(names)) => names.clone(),
-            Some(Nodes::Count(_)) | None => {
-                (first..first + self.nodes()).map(|number| format!("n{number}")).collect()
-            }
-        };
-        let mut program = Program::new(self.store.program.as_deref()?, nodes);
-        program.conditions = self.network.conditions();
-        program.environment.clone_from(&self.store.env);
-        program.arguments.clone_from(&self.maelstrom.arguments);
-        program.is_maelstrom = self.maelstrom.is_strict;
-        program.logs_sent = self.maelstrom.log_net_send;
-        program.logs_received = self.maelstrom.log_net_recv;
-        program.logs_stderr = self.maelstrom.log_stderr;
-        Some(program)
-    }
+/// The program that every node runs, if there is one.
+pub(crate) fn program_of(request: &Request) -> Option<Program> {
+    // Maelstrom counts from 0.
+    let first = usize::from(request.hosts.node_count.is_none());
+    let nodes = match &request.hosts.nodes {
+        Some(Nodes::Names(names)) => names.clone(),
+        Some(Nodes::Count(_)) | None => {
+            (first..first + request.nodes()).map(|number| format!("n{number}")).collect()
+        }
+    };
+    let mut program = Program::new(request.store.program.as_deref()?, nodes);
+    program.conditions = request.network.conditions();
+    program.environment.clone_from(&request.store.env);
+    program.arguments.clone_from(&request.maelstrom.arguments);
+    program.is_maelstrom = request.maelstrom.is_strict;
+    program.logs_sent = request.maelstrom.log_net_send;
+    program.logs_received = request.maelstrom.log_net_recv;
+    program.logs_stderr = request.maelstrom.log_stderr;
+    Some(program)
 }
 
 /// The number of nodes of a store with etcd's API on other machines.

@@ -1,8 +1,11 @@
 //! The runs of programs, and of stores behind adapters.
 
+use super::faults::{fault_names, faults_of};
+use super::program::{protocol_workloads, why_unserved};
 use super::space::latencies;
 use super::statefulset;
 use super::store::{Draft, Instead, Properties, Scope, StoreUnderTest};
+use super::workloads::rate_of;
 use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
 use crate::cluster::testbed::Need;
 use crate::cluster::{Delays, Kind, Lack, netns};
@@ -69,9 +72,9 @@ impl StoreUnderTest for Subject {
     }
 
     fn scope(&self, request: &Request) -> Result<Scope, Failure> {
-        let of_protocol = request.protocol_workloads(self)?.concat();
+        let of_protocol = protocol_workloads(request, self)?.concat();
         let mut notes = self.unused_keys(&Vec::from_iter(of_protocol.iter().filter_map(Chosen::built_in)));
-        notes.extend(of_protocol.iter().filter_map(|chosen| request.unserved(self, chosen)));
+        notes.extend(of_protocol.iter().filter_map(|chosen| why_unserved(request, self, chosen)));
         Ok(Scope { nodes: self.nodes().len(), of_protocol, notes, ..Scope::default() })
     }
 
@@ -132,7 +135,7 @@ impl StoreUnderTest for Subject {
 
     /// The store is started anew for each workload, unless `+` joins them.
     fn runs(&self, request: &Request) -> Result<Vec<Request>, Failure> {
-        let workloads = request.protocol_workloads(self)?;
+        let workloads = protocol_workloads(request, self)?;
         let mut shared = request.clone();
         if request.series.profile == Some(Profile::Smoke) && request.load.time_limit.is_none() {
             shared.load.time_limit = Some(
@@ -143,7 +146,7 @@ impl StoreUnderTest for Subject {
         let one = |run: &Vec<Chosen>| {
             shared.with(|one| {
                 one.load.workload = Some(joined(run));
-                one.load.rate = request.rate_of(run.iter().map(|chosen| &chosen.mix));
+                one.load.rate = rate_of(request, run.iter().map(|chosen| &chosen.mix));
             })
         };
         Ok(workloads.iter().map(one).collect())
@@ -156,8 +159,8 @@ impl StoreUnderTest for Subject {
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn Store>, Failure> {
         let Draft { request, notes, baseline, model, .. } = draft;
         fit_faults(request, self, seed, notes)?;
-        let workloads = request.protocol_workloads(self)?.swap_remove(0);
-        // `Request::resolved` has checked the others, which are built in.
+        let workloads = protocol_workloads(request, self)?.swap_remove(0);
+        // `resolve` has checked the others, which are built in.
         let workload = &workloads[0];
         match &workload.source {
             Source::BuiltIn(name) => workload.mix.check_load(*name).map_err(Failure::Usage)?,
@@ -178,7 +181,7 @@ impl StoreUnderTest for Subject {
         let has_fault_time = self.system_file().is_some_and(|(file, _)| file.default_fault_time().is_some());
         let draws_times =
             request.faults.fault_time.is_none() && request.faults.rough.is_none() && request.replay.is_none();
-        if has_fault_time && draws_times && !request.faults(self, &mut Vec::new())?.0.is_empty() {
+        if has_fault_time && draws_times && !faults_of(request, self, &mut Vec::new())?.0.is_empty() {
             let why = "such faults do not fit; raise --time-limit";
             notes.push(format!("`fault-time` of {} has no effect: {why}", self.name()));
         }
@@ -199,9 +202,9 @@ impl StoreUnderTest for Subject {
         {
             // Unlike a plain run, a search includes the ready models.
             let workload = request.tables(self.properties().file)?.names().join(",");
-            request.with(|all| all.load.workload = Some(workload)).protocol_workloads(self)?
+            protocol_workloads(&request.with(|all| all.load.workload = Some(workload)), self)?
         } else {
-            request.protocol_workloads(self)?
+            protocol_workloads(request, self)?
         };
         for run in workloads {
             let settings = |one: &Chosen| {
@@ -250,14 +253,14 @@ fn joined(run: &[Chosen]) -> String {
 fn lengthen_faults(request: &mut Request, subject: &Subject) -> Result<(), Failure> {
     let of_file = subject.default_fault_time();
     let may_grow = request.load.time_limit.is_none() && request.series.profile.is_none();
-    let is_default = may_grow && request.fault_names().is_none() && subject.system_file().is_some();
+    let is_default = may_grow && fault_names(request).is_none() && subject.system_file().is_some();
     let is_timed =
         request.faults.fault_time.is_some() || request.replay.is_some() || request.faults.rough.is_some();
     if is_timed || of_file.is_none() && !is_default {
         return Ok(());
     }
     let mut turns = subject.turns();
-    (turns.faults, turns.required) = request.faults(subject, &mut Vec::new())?;
+    (turns.faults, turns.required) = faults_of(request, subject, &mut Vec::new())?;
     (turns.time_limit, turns.fault_time, turns.overlap) = (request.time_limit(), of_file, request.overlap());
     // A family without a turn would leave the run without a verdict.
     while is_default && turns.plan().is_ok_and(|plan| plan.count().len() < turns.faults.families().len()) {
@@ -283,12 +286,12 @@ fn fit_faults(
     notes: &mut Vec<String>,
 ) -> Result<(), Failure> {
     let is_default =
-        request.fault_names().is_none() && request.faults.fault_time.is_none() && request.replay.is_none();
+        fault_names(request).is_none() && request.faults.fault_time.is_none() && request.replay.is_none();
     let of_file = subject.system_file().and_then(|(file, _)| file.default_fault_time());
     let Some(fault_time) = of_file.filter(|_| is_default) else { return Ok(()) };
     let mut turns = subject.turns();
     let mut of_faults = Vec::new();
-    (turns.faults, turns.required) = request.faults(subject, &mut of_faults)?;
+    (turns.faults, turns.required) = faults_of(request, subject, &mut of_faults)?;
     (turns.time_limit, turns.fault_time, turns.overlap) = (request.time_limit(), of_file, request.overlap());
     let Err(needed) = turns.plan() else { return Ok(()) };
     let all: Vec<Fault> = turns.faults.iter().collect();

@@ -2,6 +2,7 @@
 
 use super::faults::defaults_in_force;
 use super::store::StoreUnderTest;
+use super::swarm::draws_load;
 use crate::request::{Concurrency, Output, Request, Running, Series, Settings};
 use crate::words::quote;
 
@@ -11,49 +12,47 @@ pub(crate) fn command(program: &str, words: &[String]) -> String {
     all.map(quote).collect::<Vec<_>>().join(" ")
 }
 
-impl Request {
-    /// The same with every setting that has a default, so that a later change of the default has no effect. It lacks the password,
-    /// and all that only concerns the output.
-    pub(crate) fn pinned(&self, tested: &dyn StoreUnderTest, seed: u64) -> Request {
-        let mut pinned = Request {
-            seed: Some(seed),
-            replay: None,
-            series: Series { profile: self.series.profile, ..Series::default() },
-            output: Output::default(),
-            ..self.clone()
-        };
-        tested.pin(&mut pinned);
-        pinned.running = if self.running.endpoints.is_empty() {
-            Running::default()
-        } else {
-            Running { access: self.running.access.without_password(), ..self.running.clone() }
-        };
-        pinned.clock.stop_at = None;
-        pinned.pods.dry_run = false;
-        pinned.maelstrom.log_net_send = false;
-        pinned.maelstrom.log_net_recv = false;
-        pinned.maelstrom.log_stderr = false;
+/// The same with every setting that has a default, so that a later change of the default has no effect. It lacks the password,
+/// and all that only concerns the output.
+pub(crate) fn with_pinned_defaults(request: &Request, tested: &dyn StoreUnderTest, seed: u64) -> Request {
+    let mut pinned = Request {
+        seed: Some(seed),
+        replay: None,
+        series: Series { profile: request.series.profile, ..Series::default() },
+        output: Output::default(),
+        ..request.clone()
+    };
+    tested.pin(&mut pinned);
+    pinned.running = if request.running.endpoints.is_empty() {
+        Running::default()
+    } else {
+        Running { access: request.running.access.without_password(), ..request.running.clone() }
+    };
+    pinned.clock.stop_at = None;
+    pinned.pods.dry_run = false;
+    pinned.maelstrom.log_net_send = false;
+    pinned.maelstrom.log_net_recv = false;
+    pinned.maelstrom.log_stderr = false;
 
-        pinned.load.workload = self.built_in_scenario().is_none().then(|| self.workload().to_owned());
-        pinned.load.time_limit = Some(self.time_limit());
-        pinned.load.deadline = Some(self.deadline());
-        // Each run of a series draws the missing parts of the load from its own seed.
-        if self.load.rate.is_some() || !self.draws_load() {
-            pinned.load.rate = Some(self.rate());
-        }
-        if self.load.concurrency.is_some() || !self.draws_load() {
-            pinned.load.concurrency = Some(Concurrency::InAll(self.concurrency(tested.members())));
-        }
-        // The defaults of a system file may change.
-        pinned.faults.names = self.faults.names.clone().or_else(|| defaults_in_force(tested));
-        pinned.checks.baseline_tolerance = self.checks.baseline.as_ref().map(|_| self.baseline_tolerance());
-
-        // These defaults mean "none", and cannot change.
-        pinned.faults.overlap.take_if(|overlap| *overlap == 1);
-        pinned.server.settings.take_if(|settings| *settings == Settings::Default);
-        pinned.network.latency = self.network.other_latency().cloned();
-        pinned
+    pinned.load.workload = request.built_in_scenario().is_none().then(|| request.workload().to_owned());
+    pinned.load.time_limit = Some(request.time_limit());
+    pinned.load.deadline = Some(request.deadline());
+    // Each run of a series draws the missing parts of the load from its own seed.
+    if request.load.rate.is_some() || !draws_load(request) {
+        pinned.load.rate = Some(request.rate());
     }
+    if request.load.concurrency.is_some() || !draws_load(request) {
+        pinned.load.concurrency = Some(Concurrency::InAll(request.concurrency(tested.members())));
+    }
+    // The defaults of a system file may change.
+    pinned.faults.names = request.faults.names.clone().or_else(|| defaults_in_force(tested));
+    pinned.checks.baseline_tolerance = request.checks.baseline.as_ref().map(|_| request.baseline_tolerance());
+
+    // These defaults mean "none", and cannot change.
+    pinned.faults.overlap.take_if(|overlap| *overlap == 1);
+    pinned.server.settings.take_if(|settings| *settings == Settings::Default);
+    pinned.network.latency = request.network.other_latency().cloned();
+    pinned
 }
 
 #[cfg(test)]
@@ -68,7 +67,7 @@ mod tests {
         let request = Request::default().with(|request| request.load.workload = Some("register,kv".into()));
         let system = System::Etcd { dir: PathBuf::from("/opt/my etcd") };
         assert_eq!(
-            command("assay", &request.pinned(&EtcdApi::local(system, 5), 7).command()),
+            command("assay", &with_pinned_defaults(&request, &EtcdApi::local(system, 5), 7).command()),
             "assay run --cluster local --store etcd --etcd-bin '/opt/my etcd' --nodes 5 --workload register,kv \
              --time-limit 25s --rate 300 --concurrency 9 --deadline 1s --seed 7"
         );

@@ -1,7 +1,11 @@
 //! Turns the request of a command into the settings of its runs.
 
-use super::repeat::command;
+use super::effects::remove_misleading;
+use super::faults::{faults_of, names_faults, trigger_of};
+use super::repeat::{command, with_pinned_defaults};
+use super::steps::steps_of;
 use super::store::{Draft, StoreUnderTest};
+use super::swarm::{drawn_note, draws_load, with_drawn_load};
 use crate::cluster::faults::{Family, FaultSet, PlanFile};
 use crate::failure::Failure;
 use crate::report::{Results, Tolerance};
@@ -40,15 +44,15 @@ impl Run {
 impl Setting {
     /// Checks the request of one run. Its folder `out` must exist when it begins.
     pub(crate) fn run(&self, request: &Request, seed: u64, out: PathBuf) -> Result<Run, Failure> {
-        if !request.draws_load() {
+        if !draws_load(request) {
             return self.run_as_given(request, seed, out);
         }
         let prepare = |drawn: &Request| -> Result<Run, Failure> {
             let mut run = self.run_as_given(drawn, seed, out.clone())?;
-            run.spec.notes.extend(drawn.drawn_note(request, self.tested.members()));
+            run.spec.notes.extend(drawn_note(drawn, request, self.tested.members()));
             Ok(run)
         };
-        let drawn = request.with_drawn_load(&*self.tested, seed);
+        let drawn = with_drawn_load(request, &*self.tested, seed);
         let usual = prepare(&drawn.with(|usual| usual.faults.fault_time = request.faults.fault_time))?;
         let families = usual.families();
         if families.is_empty() || drawn.faults.fault_time == request.faults.fault_time {
@@ -69,24 +73,24 @@ impl Setting {
         };
         let store = tested.prepare(&mut draft, seed)?;
         let Draft { ref request, mut notes, left_out, baseline, model } = draft;
-        let (mut faults, mut required) = request.faults(tested, &mut notes)?;
-        let scenario = request.steps(&self.tested, &faults, seed)?;
+        let (mut faults, mut required) = faults_of(request, tested, &mut notes)?;
+        let scenario = steps_of(request, &self.tested, &faults, seed)?;
         // A test begins these faults itself.
         if request.is_driven_by_test() {
             faults = FaultSet::default();
             required = FaultSet::default();
         }
         let mut repeated = request.clone();
-        repeated.remove_misleading(&tested.scope(request)?, &faults);
-        let pinned = repeated.in_full().pinned(tested, seed);
+        remove_misleading(&mut repeated, &tested.scope(request)?, &faults);
+        let pinned = with_pinned_defaults(&repeated.in_full(), tested, seed);
         let mut spec = RunSpec {
             faults,
             required,
-            faults_named: request.names_faults(tested),
+            faults_named: names_faults(request, tested),
             overlap: request.overlap(),
             fault_time: request.faults.fault_time,
             rough: request.faults.rough,
-            fault_at: request.trigger(tested)?,
+            fault_at: trigger_of(request, tested)?,
             scenario: scenario.map(|steps| Steps { steps, text: request.load.scenario_text.clone() }),
             is_round: request.series.is_of_search,
             recorded: runner::Recorded::All,
@@ -133,7 +137,7 @@ impl Setting {
 
     /// The command that repeats the run or the series.
     pub(crate) fn command(&self, request: &Request, seed: u64) -> String {
-        let mut pinned = request.pinned(&*self.tested, seed);
+        let mut pinned = with_pinned_defaults(request, &*self.tested, seed);
         pinned.load.scenario_text = None;
         // These would suggest a load that the run does not have.
         if request.time_limit().is_zero() {

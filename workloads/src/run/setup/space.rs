@@ -1,5 +1,6 @@
 //! Turns the request and the store of a search into the choices of its rounds.
 
+use super::faults::{faults_of, named_faults_of, trigger_of};
 use super::store::{Properties, StoreUnderTest};
 use crate::cluster::Ability;
 use crate::cluster::faults::{Effect, Family, Fault, FaultSet};
@@ -48,7 +49,7 @@ pub(crate) fn space(
         shows_messages: is_routed,
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
         overlap_max: OVERLAP_MAX,
-        named_faults: request.named_faults(tested),
+        named_faults: named_faults_of(request, tested),
         names_workloads: request.workload() != "all"
             || request.load.workload_file.is_some()
             || request.store.system_file.is_some(),
@@ -71,7 +72,7 @@ pub(crate) fn space(
     if let Some(gap) = request.faults.rough.or(request.faults.fault_time) {
         space.gaps = vec![gap];
     }
-    request.trigger(tested)?;
+    trigger_of(request, tested)?;
     Ok(space)
 }
 
@@ -118,7 +119,7 @@ fn add_faults(
     let mut promised = promise::with_special_cases(&if is_named {
         // Rounds with more nodes than the store's own can have further faults.
         let named = space.named_faults.values().flat_map(FaultSet::iter);
-        request.faults(tested, &mut Vec::new())?.0.iter().chain(named).collect()
+        faults_of(request, tested, &mut Vec::new())?.0.iter().chain(named).collect()
     } else {
         parse(usual)
     });

@@ -19,153 +19,147 @@ const DEADLINE_MIN: Duration = Duration::from_secs(5);
 /// The workload of a store that names none.
 const WORKLOAD: &str = "lin-kv";
 
-impl Request {
-    /// The folder of `--scenario`, if it names one.
-    pub(crate) fn suite(&self) -> Option<&Path> {
-        match &self.load.scenario {
-            Some(ScenarioName::File(path)) if self.load.scenario_text.is_none() && path.is_dir() => {
-                Some(path)
-            }
-            _ => None,
-        }
+/// The folder of `--scenario`, if it names one.
+pub(crate) fn suite_of(request: &Request) -> Option<&Path> {
+    match &request.load.scenario {
+        Some(ScenarioName::File(path)) if request.load.scenario_text.is_none() && path.is_dir() => Some(path),
+        _ => None,
     }
+}
 
-    /// Reads the file of the scenario, and takes those of its settings that the request lacks.
-    pub(super) fn resolve_steps(&mut self) -> Result<(), Failure> {
-        if let Some(ScenarioName::File(path)) = &self.load.scenario
-            && self.load.scenario_text.is_none()
-        {
-            self.load.scenario_text = Some(read(path, self.store.ready_store())?);
-        }
-        if let Some((name, file)) = self.scenario_file()? {
-            if let Some((mut system, _)) = self.store.read_system_file()? {
-                let set = file.variables().try_for_each(|(variable, value)| system.set(variable, value));
-                set.map_err(|error| Failure::Usage(format!("{name}: `env`: {error}")))?;
-            }
-            self.inherit(file.flags).map_err(|failure| Failure::Usage(format!("{name}: {failure}")))?;
-            self.demand_flags(&name, &file.needs)?;
-        }
-        if self.has_steps() && self.workload() == "all" && self.workload_of_model()?.is_none() {
-            let system = self.store.read_system_file()?.map(|(file, _)| file);
-            let listed = self.tables(system.as_ref())?.names();
-            let first = if listed.contains(&WORKLOAD) { None } else { listed.first() };
-            self.load.workload = Some(first.unwrap_or(&WORKLOAD).to_string());
-        }
-        if self.has_steps() && self.workload().contains([',', '+']) {
-            return Err(Failure::Usage(
-                "--workload: the steps of a scenario have one workload; name only that".to_owned(),
-            ));
-        }
-        Ok(())
+/// Reads the file of the scenario, and takes those of its settings that the request lacks.
+pub(super) fn resolve_steps(request: &mut Request) -> Result<(), Failure> {
+    if let Some(ScenarioName::File(path)) = &request.load.scenario
+        && request.load.scenario_text.is_none()
+    {
+        request.load.scenario_text = Some(read(path, request.store.ready_store())?);
     }
-
-    fn scenario_file(&self) -> Result<Option<(String, ScenarioFile)>, Failure> {
-        let Some((name, text)) = self.load.scenario.as_ref().zip(self.load.scenario_text.as_ref()) else {
-            return Ok(None);
-        };
-        let name = name.to_string();
-        let file = ScenarioFile::parse(&name, text)?;
-        Ok(Some((name, file)))
+    if let Some((name, file)) = read_scenario(request)? {
+        if let Some((mut system, _)) = request.store.read_system_file()? {
+            let set = file.variables().try_for_each(|(variable, value)| system.set(variable, value));
+            set.map_err(|error| Failure::Usage(format!("{name}: `env`: {error}")))?;
+        }
+        inherit(request, file.flags).map_err(|failure| Failure::Usage(format!("{name}: {failure}")))?;
+        demand_flags(request, &name, &file.needs)?;
     }
-
-    /// Without these flags, the steps of the file `name` may pass on the store for whose bug they were written.
-    fn demand_flags(&self, name: &str, needs: &[Flag]) -> Result<(), Failure> {
-        let own = flags_of(self);
-        let is_met = |need: &Flag| {
-            let mut same = own.iter().filter(|flag| flag.name == need.name);
-            same.any(|flag| {
-                need.value.is_none() || need.value == variable(flag).or_else(|| flag.value.clone())
-            })
-        };
-        let words = |Flag { name, value }: &Flag| match value {
-            Some(variable) if name == "env" => format!("--env {variable}=VALUE"),
-            Some(value) => format!("--{name} {value}"),
-            None => format!("--{name}"),
-        };
-        let missing: Vec<String> = needs.iter().filter(|need| !is_met(need)).map(words).collect();
-        if missing.is_empty() {
-            return Ok(());
-        }
-        Err(Failure::Unknown(format!(
-            "{name} needs {}, as its key `needs` says; add that to the command, with the values that showed the failure",
-            missing.join(" and ")
-        )))
+    if request.has_steps() && request.workload() == "all" && request.workload_of_model()?.is_none() {
+        let system = request.store.read_system_file()?.map(|(file, _)| file);
+        let listed = request.tables(system.as_ref())?.names();
+        let first = if listed.contains(&WORKLOAD) { None } else { listed.first() };
+        request.load.workload = Some(first.unwrap_or(&WORKLOAD).to_string());
     }
-
-    fn inherit(&mut self, mut flags: Vec<Flag>) -> Result<(), Failure> {
-        let own = flags_of(self);
-        flags.retain(|flag| {
-            !own.iter().any(|other| other.name == flag.name && variable(other) == variable(flag))
-        });
-        if flags.is_empty() {
-            return Ok(());
-        }
-        let given = Given::of_flags(&flags);
-        let words = self.command().into_iter().chain(flags.into_iter().flat_map(Flag::words));
-        *self = Request { series: self.series.clone(), ..Request::of_command(&words.collect::<Vec<_>>())? };
-        check_command(self, &given).map(drop)
+    if request.has_steps() && request.workload().contains([',', '+']) {
+        return Err(Failure::Usage(
+            "--workload: the steps of a scenario have one workload; name only that".to_owned(),
+        ));
     }
+    Ok(())
+}
 
-    /// Lets a run end with its steps, unless it names faults or a time for a load after them.
-    pub(crate) fn end_with_steps(&mut self) {
-        if !self.has_steps() {
-            return;
-        }
-        if self.faults.names.get_or_insert_with(|| "none".to_owned()) == "none" || self.is_driven_by_test() {
-            self.load.time_limit.get_or_insert(Duration::ZERO);
-        }
+fn read_scenario(request: &Request) -> Result<Option<(String, ScenarioFile)>, Failure> {
+    let Some((name, text)) = request.load.scenario.as_ref().zip(request.load.scenario_text.as_ref()) else {
+        return Ok(None);
+    };
+    let name = name.to_string();
+    let file = ScenarioFile::parse(&name, text)?;
+    Ok(Some((name, file)))
+}
+
+/// Without these flags, the steps of the file `name` may pass on the store for whose bug they were written.
+fn demand_flags(request: &Request, name: &str, needs: &[Flag]) -> Result<(), Failure> {
+    let own = flags_of(request);
+    let is_met = |need: &Flag| {
+        let mut same = own.iter().filter(|flag| flag.name == need.name);
+        same.any(|flag| need.value.is_none() || need.value == variable(flag).or_else(|| flag.value.clone()))
+    };
+    let words = |Flag { name, value }: &Flag| match value {
+        Some(variable) if name == "env" => format!("--env {variable}=VALUE"),
+        Some(value) => format!("--{name} {value}"),
+        None => format!("--{name}"),
+    };
+    let missing: Vec<String> = needs.iter().filter(|need| !is_met(need)).map(words).collect();
+    if missing.is_empty() {
+        return Ok(());
     }
+    Err(Failure::Unknown(format!(
+        "{name} needs {}, as its key `needs` says; add that to the command, with the values that showed the failure",
+        missing.join(" and ")
+    )))
+}
 
-    /// The steps, checked against the store; `None` if the run has none. A test may use the faults `named`.
-    pub(crate) fn steps(
-        &self,
-        tested: &Arc<dyn StoreUnderTest>,
-        named: &FaultSet,
-        seed: u64,
-    ) -> Result<Option<Scenario>, Failure> {
-        if !self.has_steps() {
-            return Ok(None);
-        }
-        let store = Arc::clone(tested);
-        let vocabulary = Vocabulary {
-            nodes: tested.node_names(),
-            members: tested.members(),
-            lack: Arc::new(move |need| store.lack(need).map(|lack| lack.text)),
-            has_own_client: self.store.own_client,
-        };
-        let deadline = self.deadline().max(DEADLINE_MIN);
-        let Some((name, file)) = self.scenario_file()? else {
-            let can_cut = tested.lack(Need::Links).is_none();
-            let faults = named.iter().chain(can_cut.then_some(Fault::Partition(Shape::One))).collect();
-            return Ok(Some(Scenario {
-                source: Source::Test,
-                vocabulary,
-                faults,
-                has_load: false,
-                is_optional: false,
-                deadline,
-                seed,
-                promise: Promise::default(),
-            }));
-        };
-        let mut check = Check::new(&vocabulary);
-        for line in &file.lines {
-            check.step(&line.step).map_err(|why: Mistake| mistake_at(&name, line.number, &why))?;
-        }
-        let faults = check.faults;
-        let has_load = file.has_load();
-        let source = Source::File { lines: file.lines, repeat: file.repeat };
-        Ok(Some(Scenario {
-            source,
+fn inherit(request: &mut Request, mut flags: Vec<Flag>) -> Result<(), Failure> {
+    let own = flags_of(request);
+    flags
+        .retain(|flag| !own.iter().any(|other| other.name == flag.name && variable(other) == variable(flag)));
+    if flags.is_empty() {
+        return Ok(());
+    }
+    let given = Given::of_flags(&flags);
+    let words = request.command().into_iter().chain(flags.into_iter().flat_map(Flag::words));
+    *request = Request { series: request.series.clone(), ..Request::of_command(&words.collect::<Vec<_>>())? };
+    check_command(request, &given).map(drop)
+}
+
+/// Lets a run end with its steps, unless it names faults or a time for a load after them.
+pub(crate) fn end_with_steps(request: &mut Request) {
+    if !request.has_steps() {
+        return;
+    }
+    if request.faults.names.get_or_insert_with(|| "none".to_owned()) == "none" || request.is_driven_by_test()
+    {
+        request.load.time_limit.get_or_insert(Duration::ZERO);
+    }
+}
+
+/// The steps, checked against the store; `None` if the run has none. A test may use the faults `named`.
+pub(crate) fn steps_of(
+    request: &Request,
+    tested: &Arc<dyn StoreUnderTest>,
+    named: &FaultSet,
+    seed: u64,
+) -> Result<Option<Scenario>, Failure> {
+    if !request.has_steps() {
+        return Ok(None);
+    }
+    let store = Arc::clone(tested);
+    let vocabulary = Vocabulary {
+        nodes: tested.node_names(),
+        members: tested.members(),
+        lack: Arc::new(move |need| store.lack(need).map(|lack| lack.text)),
+        has_own_client: request.store.own_client,
+    };
+    let deadline = request.deadline().max(DEADLINE_MIN);
+    let Some((name, file)) = read_scenario(request)? else {
+        let can_cut = tested.lack(Need::Links).is_none();
+        let faults = named.iter().chain(can_cut.then_some(Fault::Partition(Shape::One))).collect();
+        return Ok(Some(Scenario {
+            source: Source::Test,
             vocabulary,
             faults,
-            has_load,
-            is_optional: file.is_optional,
+            has_load: false,
+            is_optional: false,
             deadline,
             seed,
             promise: Promise::default(),
-        }))
+        }));
+    };
+    let mut check = Check::new(&vocabulary);
+    for line in &file.lines {
+        check.step(&line.step).map_err(|why: Mistake| mistake_at(&name, line.number, &why))?;
     }
+    let faults = check.faults;
+    let has_load = file.has_load();
+    let source = Source::File { lines: file.lines, repeat: file.repeat };
+    Ok(Some(Scenario {
+        source,
+        vocabulary,
+        faults,
+        has_load,
+        is_optional: file.is_optional,
+        deadline,
+        seed,
+        promise: Promise::default(),
+    }))
 }
 
 /// The name that an `--env` sets; `None` for other flags.

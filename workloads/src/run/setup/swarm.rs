@@ -20,55 +20,54 @@ const PADDINGS: [u64; 4] = [0, 100, 1000, 8000];
 /// From below the usual election timeout to far above it. 0 keeps the random lengths of the plan.
 const FAULTS_MS: [u64; 5] = [0, 0, 500, 3000, 8000];
 
-impl Request {
-    /// Whether the seed chooses the flags of the load that are missing. A replay has the flags of its original, and a
-    /// comparison with a baseline needs the same load.
-    pub(crate) fn draws_load(&self) -> bool {
-        let varies = *self.settings() == Settings::Swarm
-            || self.series.profile == Some(Profile::Soak)
-            || self.series.is_of_soak;
-        varies && self.replay.is_none() && self.checks.baseline.is_none()
-    }
+/// Whether the seed chooses the flags of the load that are missing. A replay has the flags of its original, and a
+/// comparison with a baseline needs the same load.
+pub(crate) fn draws_load(request: &Request) -> bool {
+    let varies = *request.settings() == Settings::Swarm
+        || request.series.profile == Some(Profile::Soak)
+        || request.series.is_of_soak;
+    varies && request.replay.is_none() && request.checks.baseline.is_none()
+}
 
-    /// Sets the missing flags of the load. The draw of one flag does not depend on which others are given.
-    pub(crate) fn with_drawn_load(&self, tested: &dyn StoreUnderTest, seed: u64) -> Request {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(STREAM);
-        let [rate, processes, padding, fault_ms] = [&RATES[..], &PROCESSES, &PADDINGS, &FAULTS_MS]
-            .map(|values| *values.choose(&mut rng).expect("there are some"));
-        let store = tested.properties();
-        let rate = if store.takes_heavy_load { rate } else { rate.min(self.rate().per_s()) };
-        let has_own_pace = store.fault_time.is_some() || self.maelstrom.nemesis_interval.is_some();
-        let fault_time = (fault_ms > 0 && self.faults.rough.is_none() && !has_own_pace)
-            .then(|| Duration::from_millis(fault_ms));
-        self.with(|drawn| {
-            drawn.load.rate = self.load.rate.or(Rate::new(rate));
-            drawn.load.concurrency.get_or_insert(Concurrency::PerNode(processes as usize));
-            drawn.server.value_padding =
-                self.server.value_padding.or(store.takes_heavy_load.then_some(padding as u16));
-            drawn.faults.fault_time = self.faults.fault_time.or(fault_time);
-        })
-    }
+/// Sets the missing flags of the load. The draw of one flag does not depend on which others are given.
+pub(crate) fn with_drawn_load(request: &Request, tested: &dyn StoreUnderTest, seed: u64) -> Request {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    rng.set_stream(STREAM);
+    let [rate, processes, padding, fault_ms] = [&RATES[..], &PROCESSES, &PADDINGS, &FAULTS_MS]
+        .map(|values| *values.choose(&mut rng).expect("there are some"));
+    let store = tested.properties();
+    let rate = if store.takes_heavy_load { rate } else { rate.min(request.rate().per_s()) };
+    let has_own_pace = store.fault_time.is_some() || request.maelstrom.nemesis_interval.is_some();
+    let fault_time = (fault_ms > 0 && request.faults.rough.is_none() && !has_own_pace)
+        .then(|| Duration::from_millis(fault_ms));
+    request.with(|drawn| {
+        drawn.load.rate = request.load.rate.or(Rate::new(rate));
+        drawn.load.concurrency.get_or_insert(Concurrency::PerNode(processes as usize));
+        drawn.server.value_padding =
+            request.server.value_padding.or(store.takes_heavy_load.then_some(padding as u16));
+        drawn.faults.fault_time = request.faults.fault_time.or(fault_time);
+    })
+}
 
-    /// A note on the flags that these arguments have, and the `given` ones lack.
-    pub(crate) fn drawn_note(&self, given: &Request, nodes: usize) -> Option<String> {
-        let flags = |request: &Request| {
-            [
-                request.load.rate.map(|rate| format!("--rate {rate}")),
-                request.load.concurrency.map(|count| format!("--concurrency {}", count.processes(nodes))),
-                request.server.value_padding.map(|bytes| format!("--value-padding {bytes}")),
-                request.faults.fault_time.map(|time| format!("--fault-time {}", duration::format(time))),
-            ]
-        };
-        let new = flags(self).into_iter().zip(flags(given)).filter(|(_, given)| given.is_none());
-        let drawn: Vec<String> = new.filter_map(|(flag, _)| flag).collect();
-        (!drawn.is_empty()).then(|| format!("load drawn from the seed: {}", drawn.join(" ")))
-    }
+/// A note on the flags that these arguments have, and the `given` ones lack.
+pub(crate) fn drawn_note(request: &Request, given: &Request, nodes: usize) -> Option<String> {
+    let flags = |request: &Request| {
+        [
+            request.load.rate.map(|rate| format!("--rate {rate}")),
+            request.load.concurrency.map(|count| format!("--concurrency {}", count.processes(nodes))),
+            request.server.value_padding.map(|bytes| format!("--value-padding {bytes}")),
+            request.faults.fault_time.map(|time| format!("--fault-time {}", duration::format(time))),
+        ]
+    };
+    let new = flags(request).into_iter().zip(flags(given)).filter(|(_, given)| given.is_none());
+    let drawn: Vec<String> = new.filter_map(|(flag, _)| flag).collect();
+    (!drawn.is_empty()).then(|| format!("load drawn from the seed: {}", drawn.join(" ")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::campaigns::series::request_of_soak;
     use crate::cluster::System;
     use crate::run::setup::{EtcdApi, Run, Setting};
     use crate::words::unquote;
@@ -93,7 +92,8 @@ mod tests {
     #[test]
     fn drawn_load_varies_and_is_repeated_by_its_command() {
         let swarm = request("assay run --settings swarm --workload kv --time-limit 60s");
-        let round = request("assay run --profile soak --workload kv").of_soak(Duration::from_secs(60));
+        let round =
+            request_of_soak(&request("assay run --profile soak --workload kv"), Duration::from_secs(60));
         for given in [swarm, round] {
             let (mut rates, mut fault_times) = (BTreeSet::new(), BTreeSet::new());
             for seed in 0..30 {
@@ -115,8 +115,8 @@ mod tests {
     fn given_flags_and_plain_runs_are_kept() {
         let flags = "--rate 7 --concurrency 5 --value-padding 9 --fault-time 2s";
         let given = request(&format!("assay run --settings swarm {flags}"));
-        assert_eq!(given.with_drawn_load(&*setting().tested, 1), given);
-        assert!(given.draws_load() && !Request::default().draws_load());
+        assert_eq!(with_drawn_load(&given, &*setting().tested, 1), given);
+        assert!(draws_load(&given) && !draws_load(&Request::default()));
     }
 
     #[test]

@@ -13,85 +13,87 @@ pub(crate) enum Implementation {
     Etcd,
 }
 
-impl Request {
-    pub(crate) fn implementation(&self) -> Implementation {
-        if self.store.store_with_etcd_api() == Some("etcd") {
-            Implementation::Etcd
-        } else {
-            Implementation::Assay
+pub(crate) fn implementation_of(request: &Request) -> Implementation {
+    if request.store.store_with_etcd_api() == Some("etcd") {
+        Implementation::Etcd
+    } else {
+        Implementation::Assay
+    }
+}
+
+/// The program that the nodes begin with, if they are upgraded.
+pub(crate) fn system_before_upgrade(request: &Request) -> Result<Option<System>, Failure> {
+    let Some(path) = &request.server.upgrade_from else { return Ok(None) };
+    let usage = |text: String| Failure::Usage(format!("--upgrade-from: {text}"));
+    let path = std::path::absolute(path)?;
+    let old = match implementation_of(request) {
+        Implementation::Assay => System::Assay { program: path, plant: None },
+        Implementation::Etcd => System::Etcd { dir: etcd_dir(&path) },
+    };
+    old.version().map_err(|error| usage(error.to_string()))?;
+    Ok(Some(old))
+}
+
+pub(crate) fn system_of(request: &Request) -> Result<System, Failure> {
+    if let Some(plant) = &request.server.plant {
+        known_plant(plant)?;
+    }
+    if request.hosts.cluster == Cluster::Compose {
+        return system_in_image(request);
+    }
+    match (implementation_of(request), &request.server.etcd_bin) {
+        (Implementation::Etcd, Some(path)) => {
+            let system = System::Etcd { dir: etcd_dir(path) };
+            // Checks the program before any files are created.
+            system.version().map_err(|error| Failure::Usage(error.to_string()))?;
+            Ok(system)
+        }
+        (Implementation::Etcd, None) => {
+            Err(Failure::Usage("--store etcd needs --etcd-bin PATH, the folder that holds `etcd`".into()))
+        }
+        (Implementation::Assay, Some(_)) => {
+            Err(Failure::Usage("--etcd-bin belongs to --store etcd; add that".into()))
+        }
+        (Implementation::Assay, None) => {
+            Ok(System::Assay { program: std::env::current_exe()?, plant: request.server.plant.clone() })
         }
     }
+}
 
-    /// The program that the nodes begin with, if they are upgraded.
-    pub(crate) fn upgrade_from(&self) -> Result<Option<System>, Failure> {
-        let Some(path) = &self.server.upgrade_from else { return Ok(None) };
-        let usage = |text: String| Failure::Usage(format!("--upgrade-from: {text}"));
-        let path = std::path::absolute(path)?;
-        let old = match self.implementation() {
-            Implementation::Assay => System::Assay { program: path, plant: None },
-            Implementation::Etcd => System::Etcd { dir: etcd_dir(&path) },
-        };
-        old.version().map_err(|error| usage(error.to_string()))?;
-        Ok(Some(old))
-    }
-
-    pub(crate) fn system(&self) -> Result<System, Failure> {
-        if let Some(plant) = &self.server.plant {
-            known_plant(plant)?;
-        }
-        if self.hosts.cluster == Cluster::Compose {
-            return self.system_in_image();
-        }
-        match (self.implementation(), &self.server.etcd_bin) {
-            (Implementation::Etcd, Some(path)) => {
-                let system = System::Etcd { dir: etcd_dir(path) };
-                // Checks the program before any files are created.
-                system.version().map_err(|error| Failure::Usage(error.to_string()))?;
-                Ok(system)
-            }
-            (Implementation::Etcd, None) => {
-                Err(Failure::Usage("--store etcd needs --etcd-bin PATH, the folder that holds `etcd`".into()))
-            }
-            (Implementation::Assay, Some(_)) => {
-                Err(Failure::Usage("--etcd-bin belongs to --store etcd; add that".into()))
-            }
-            (Implementation::Assay, None) => {
-                Ok(System::Assay { program: std::env::current_exe()?, plant: self.server.plant.clone() })
-            }
+/// The system, if its programs are in a container image.
+fn system_in_image(request: &Request) -> Result<System, Failure> {
+    match (implementation_of(request), &request.server.etcd_bin, &request.server.plant) {
+        (_, Some(_), _) => Err(Failure::Usage(
+            "--etcd-bin: --cluster compose takes etcd out of an image; leave out --etcd-bin, and name one in \
+             ETCD_IMAGE, or make one with `.docker/build-images etcd DIR`"
+                .into(),
+        )),
+        (Implementation::Etcd, None, _) => Ok(System::Etcd { dir: PathBuf::new() }),
+        (Implementation::Assay, None, plant) => {
+            Ok(System::Assay { program: SERVER_ARGV0.into(), plant: plant.clone() })
         }
     }
+}
 
-    /// The system, if its programs are in a container image.
-    fn system_in_image(&self) -> Result<System, Failure> {
-        match (self.implementation(), &self.server.etcd_bin, &self.server.plant) {
-            (_, Some(_), _) => Err(Failure::Usage(
-                "--etcd-bin: --cluster compose takes etcd out of an image; leave out --etcd-bin, and name one in \
-                 ETCD_IMAGE, or make one with `.docker/build-images etcd DIR`"
+/// Leaves out transactions that are known to break etcd, if the store is or may be etcd, unless they are requested.
+pub(crate) fn txn_revisions_of(
+    request: &Request,
+    deployment: &Deployment,
+    left_out: &mut Vec<String>,
+) -> TxnRevisions {
+    let spared = !matches!(deployment, Deployment::Start { system: System::Assay { .. }, .. });
+    match request.server.txn_revisions {
+        Some(Transactions::Any) => TxnRevisions::Any,
+        Some(Transactions::ReadOnly) => TxnRevisions::ReadOnly,
+        None if spared => {
+            left_out.push(
+                "transactions that write and range at revisions, after which members of etcd are known to differ \
+                 (etcd-io/etcd#18667); --txn-revisions any tests them"
                     .into(),
-            )),
-            (Implementation::Etcd, None, _) => Ok(System::Etcd { dir: PathBuf::new() }),
-            (Implementation::Assay, None, plant) => {
-                Ok(System::Assay { program: SERVER_ARGV0.into(), plant: plant.clone() })
-            }
+            );
+            TxnRevisions::ReadOnly
         }
-    }
-
-    /// Leaves out transactions that are known to break etcd, if the store is or may be etcd, unless they are requested.
-    pub(crate) fn txn_revisions(&self, deployment: &Deployment, left_out: &mut Vec<String>) -> TxnRevisions {
-        let spared = !matches!(deployment, Deployment::Start { system: System::Assay { .. }, .. });
-        match self.server.txn_revisions {
-            Some(Transactions::Any) => TxnRevisions::Any,
-            Some(Transactions::ReadOnly) => TxnRevisions::ReadOnly,
-            None if spared => {
-                left_out.push(
-                    "transactions that write and range at revisions, after which members of etcd are known to differ \
-                     (etcd-io/etcd#18667); --txn-revisions any tests them"
-                        .into(),
-                );
-                TxnRevisions::ReadOnly
-            }
-            None => TxnRevisions::Any,
-        }
+        None => TxnRevisions::Any,
     }
 }
 

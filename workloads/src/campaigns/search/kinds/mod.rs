@@ -7,7 +7,7 @@ mod rude;
 use super::election::Election;
 use super::point::Point;
 use super::situations::{Situations, Stage};
-use crate::campaigns::turns::Turn;
+use crate::campaigns::turns::{Turn, set_turns};
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::generator::Rate;
 use crate::report::{Results, figures};
@@ -194,7 +194,8 @@ impl<'a> Planner<'a> {
         // The steps decide the order of the messages.
         round.network.latency.clone_from(&self.user.network.latency);
         round.load.rate = self.user.load.rate.or(Rate::new(if has_load { RATE_OF_SITUATIONS } else { 0 }));
-        round.set_turns(
+        set_turns(
+            round,
             &[&[Turn::of(Step::recovery())], &situations[..], &[Turn::of(Step::abort("all"))]].concat(),
         );
         Some(situations.len())
@@ -263,10 +264,13 @@ impl<'a> Planner<'a> {
         }
         round.load.rate = round.load.rate.or(Rate::new(RATE_OF_CRASH_POINTS));
         one_workload(round, dice);
-        round.set_turns(&match point {
-            Some((point, _)) => crash_points::turns(dice, &point),
-            None => crash_points::tour(dice),
-        });
+        set_turns(
+            round,
+            &match point {
+                Some((point, _)) => crash_points::turns(dice, &point),
+                None => crash_points::tour(dice),
+            },
+        );
     }
 
     fn rude(&self, round: &mut Request, dice: &mut Dice<'_>) {
@@ -282,7 +286,7 @@ impl<'a> Planner<'a> {
         Choice::Deadline(Duration::from_secs(3)).apply(self.user, round);
         round.load.rate = self.user.load.rate.or(Rate::new(RATE_OF_RUDE));
         one_workload(round, dice);
-        round.set_turns(&rude::turns(dice));
+        set_turns(round, &rude::turns(dice));
     }
 
     /// The faults that need no special moment, and take no time to begin or to end.
@@ -363,6 +367,7 @@ fn one_workload(round: &mut Request, dice: &mut Dice<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::campaigns::turns::turns_of;
     use crate::cluster::events::DiskCall;
     use crate::run::setup::rounds::{Draw, Workload};
     use crate::run::setup::scenario_file::ScenarioFile;
@@ -434,7 +439,7 @@ mod tests {
             turns.extend(crash_points::tour(dice));
             turns.extend(rude::turns(dice));
             assert_eq!(
-                Request::default().with(|round| round.set_turns(&turns)).turns(),
+                turns_of(&Request::default().with(|round| set_turns(round, &turns))),
                 turns,
                 "seed {seed}"
             );

@@ -1,6 +1,7 @@
 use super::*;
 use crate::campaigns::search::election::Election;
 use crate::campaigns::search::point::Point;
+use crate::campaigns::turns::{set_turns, turns_of};
 use crate::cluster::faults::FaultSet;
 use crate::cluster::testbed::Need;
 use crate::request::Request;
@@ -62,7 +63,7 @@ fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> V
     for seed in 0..rounds {
         let round = source.next_round(&stage, 25, &mut ChaCha8Rng::seed_from_u64(seed));
         assert_eq!(
-            Request::default().with(|request| request.set_turns(&round)).turns(),
+            turns_of(&Request::default().with(|request| set_turns(request, &round))),
             round,
             "{store:?}, seed {seed}"
         );

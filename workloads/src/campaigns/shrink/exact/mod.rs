@@ -11,6 +11,7 @@ mod trials;
 
 use super::draft::{Draft, REPEATS};
 use super::scenario::{Reliability, obstacle};
+use crate::campaigns::turns::forget_unused_rate;
 use crate::failure::Failure;
 use crate::report::{CONTRAST, Conclusion, RunResults, StatusLine};
 use crate::request::Request;
@@ -69,7 +70,7 @@ impl Task<'_> {
         let finding = Run::new(self.folder, RunResults::read(self.folder)?, true);
         let plan = replay::plan_file(self.folder).map_err(Failure::Unknown)?;
         let request = Request::of_command(&plan.header.args)?.with(|run| {
-            run.forget_unused_rate();
+            forget_unused_rate(run);
             run.clock.virtual_time = true;
         });
         if let Some(why) = obstacle(&request, &finding.results) {
@@ -86,7 +87,7 @@ impl Task<'_> {
             && let Some(round) = situations(&request)
         {
             if let Some(run) = trials.run_once(round.clone()).filter(|run| trials.shows_finding(run)) {
-                let [drafts, _] = starts::of(&run, &round.with(Request::forget_unused_rate), &plan);
+                let [drafts, _] = starts::of(&run, &round.with(forget_unused_rate), &plan);
                 start = first_failing(trials, &drafts)?;
             }
         }

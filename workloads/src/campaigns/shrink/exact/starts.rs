@@ -3,7 +3,7 @@
 use super::trials::Run;
 use crate::campaigns::shrink::draft::Draft;
 use crate::campaigns::shrink::steps;
-use crate::campaigns::turns::Turn;
+use crate::campaigns::turns::{Turn, turns_of};
 use crate::cluster::faults::PlanFile;
 use crate::report::{FaultResult, Results};
 use crate::request::Request;
@@ -42,7 +42,7 @@ pub(super) fn of(run: &Run, request: &Request, plan: &PlanFile) -> [Vec<Draft>; 
 
 /// The turns in which the witness begins and ends, alone and with their neighbours.
 fn turns(run: &Run, request: &Request, span_s: [f64; 2]) -> Vec<Vec<Step>> {
-    let turns = request.turns();
+    let turns = turns_of(request);
     let ends_s: Vec<f64> = run.trail.iter().filter_map(|step| step.ended_s).collect();
     let turn_of_step: Vec<usize> =
         turns.iter().enumerate().flat_map(|(at, turn)| turn.steps().iter().map(move |_| at)).collect();

@@ -1,5 +1,6 @@
 //! Resolves command lines to the behaviour of their runs, and starts nothing.
 
+use crate::campaigns::series::request_of_preset;
 use crate::campaigns::workers;
 use crate::cli::run::SearchArgs;
 use crate::cli::{Cli, Command, Failure, definition};
@@ -11,7 +12,8 @@ use crate::request::model::rename_levels;
 use crate::request::{Cluster, Given, Profile, Request};
 use crate::run::runner::{self, Deployment, Member, RunSpec};
 use crate::run::setup::{
-    Draft, EtcdApi, Resolved, Setting, StoreUnderTest, check_command, check_search, open, space, width,
+    Draft, EtcdApi, Resolved, Setting, StoreUnderTest, check_command, check_search, faults_of, open, open_on,
+    program_of, protocol_workloads, read_baseline, resolve, space, system_before_upgrade, system_of, width,
 };
 use crate::scenario::WorkloadName::{Api, Kv, Watch};
 use async_trait::async_trait;
@@ -124,9 +126,9 @@ impl Bed {
     fn run(&self, (request, given): (Request, Given)) -> Result<Outcome, Failure> {
         let given = &given;
         let mut outcome = Outcome { notes: check_command(&request, given)?, ..Outcome::default() };
-        let request = &request.resolved()?;
+        let request = &resolve(request)?;
         let tested = self.open(request, &mut outcome)?;
-        let (faults, _) = request.faults(&*tested, &mut Vec::new())?;
+        let (faults, _) = faults_of(request, &*tested, &mut Vec::new())?;
         outcome.notes.extend(Resolved::of_run(request, &*tested, faults)?.check(given)?);
         outcome.add((
             request.series.profile,
@@ -137,7 +139,7 @@ impl Bed {
         ));
         if request.series.profile == Some(Profile::Regression) {
             for name in ["calm", "lost-leader"] {
-                outcome.add_runs(&request.of_scenario(name.parse().unwrap(), None), tested.clone())?;
+                outcome.add_runs(&request_of_preset(request, name.parse().unwrap(), None), tested.clone())?;
             }
         } else {
             outcome.add_runs(request, tested)?;
@@ -193,14 +195,14 @@ fn open_started(request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn Stor
     }
     let site = Arc::new(OtherMachines::default());
     if request.store.speaks_protocol() {
-        return Ok(Arc::new(request.open_on(site)?));
+        return Ok(Arc::new(open_on(request, site)?));
     }
     let deployment = Deployment::Start {
         placement: Placement::Remote(site),
-        system: request.system()?,
+        system: system_of(request)?,
         nodes: request.nodes(),
     };
-    Ok(Arc::new(EtcdApi { deployment, upgrade_from: request.upgrade_from()? }))
+    Ok(Arc::new(EtcdApi { deployment, upgrade_from: system_before_upgrade(request)? }))
 }
 
 impl Outcome {
@@ -210,7 +212,7 @@ impl Outcome {
 
     fn add_runs(&mut self, request: &Request, tested: Arc<dyn StoreUnderTest>) -> Result<(), Failure> {
         let setting =
-            Setting { tested, notes: Vec::new(), baseline: request.baseline()?, program: String::new() };
+            Setting { tested, notes: Vec::new(), baseline: read_baseline(request)?, program: String::new() };
         for one in setting.tested.runs(request)? {
             let run = setting.run(&one, request.seed.unwrap_or(1), PathBuf::new())?;
             let spec = &run.spec;
@@ -292,7 +294,7 @@ impl Outcome {
     }
 
     fn add_protocol(&mut self, request: &Request, subject: &Subject, spec: &RunSpec) -> Result<(), Failure> {
-        let chosen = request.protocol_workloads(subject)?.concat().swap_remove(0);
+        let chosen = protocol_workloads(request, subject)?.concat().swap_remove(0);
         let Some(workload) = chosen.built_in() else {
             self.add(chosen);
             return Ok(());
@@ -306,7 +308,7 @@ impl Outcome {
         self.behaviour.push(String::from_utf8(requests).unwrap());
         self.add((workload == WorkloadName::Broadcast).then_some(mix));
         self.add(spec.online && spec.rough.is_none() && workload.online(&Default::default()).is_some());
-        let Some(mut program) = request.program() else {
+        let Some(mut program) = program_of(request) else {
             self.add(subject);
             return Ok(());
         };

@@ -7,4 +7,4 @@ mod of_run;
 mod rule;
 
 pub(crate) use of_command::{check_command, check_search};
-pub(crate) use of_run::Resolved;
+pub(crate) use of_run::{Resolved, remove_misleading};

@@ -4,7 +4,7 @@ use super::rule::check;
 use crate::failure::Failure;
 use crate::report::UNTESTED;
 use crate::request::{Cluster, Format, Given, On, Profile, Request, Settings};
-use crate::run::setup::system::Implementation;
+use crate::run::setup::system::{Implementation, implementation_of};
 use checker::isolation::levels::STRONGEST;
 use std::path::Path;
 
@@ -104,10 +104,12 @@ const STORE: &[Rule] = &[
         .when(|request| !request.running.endpoints.is_empty() && *request.settings() == Settings::Swarm)
         .because("a running store keeps its settings, so only the load is drawn"),
     Rule::harmless("--settings")
-        .when(|request| request.implementation() == Implementation::Assay && request.settings().needs_etcd())
+        .when(|request| {
+            implementation_of(request) == Implementation::Assay && request.settings().needs_etcd()
+        })
         .because("only etcd has batch sizes, batch-interval and pre-vote=false; use --store etcd"),
     Rule::impossible("--trace --plant")
-        .when(|request| request.implementation() != Implementation::Assay)
+        .when(|request| implementation_of(request) != Implementation::Assay)
         .because("it is for Assay's own server; leave it out"),
     Rule::harmless("--trace")
         .when(|request| !request.running.endpoints.is_empty())

@@ -83,17 +83,15 @@ impl Resolved {
     }
 }
 
-impl Request {
-    /// Removes the inherited settings that the misleading [`RULES`] would refuse if the user typed them.
-    pub(crate) fn remove_misleading(&mut self, scope: &Scope, faults: &FaultSet) {
-        if faults.is_empty() {
-            self.faults.rough = None;
-            self.faults.fault_at = None;
-        }
-        if scope.lacks(|_| true) {
-            self.guarantee.level = None;
-            self.load.overrides = None;
-        }
+/// Removes the inherited settings that the misleading [`RULES`] would refuse if the user typed them.
+pub(crate) fn remove_misleading(request: &mut Request, scope: &Scope, faults: &FaultSet) {
+    if faults.is_empty() {
+        request.faults.rough = None;
+        request.faults.fault_at = None;
+    }
+    if scope.lacks(|_| true) {
+        request.guarantee.level = None;
+        request.load.overrides = None;
     }
 }
 
