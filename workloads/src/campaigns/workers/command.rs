@@ -3,9 +3,7 @@
 use super::protocol::Report;
 use crate::failure::Failure;
 pub(super) use crate::run::trial::GRACE;
-use crate::run::trial::end_with_this_thread;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use crate::run::trial::{Interruption, end_with_this_thread};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -13,7 +11,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(20);
 /// Maximum wait for the last lines. A process that the command has left behind may keep the pipe open.
@@ -40,18 +38,14 @@ pub(super) fn run(
             Report::Line(String::from_utf8_lossy(&line).into_owned()).send();
         }
     })?;
-    let mut stopped: Option<Instant> = None;
+    let mut interruption = Interruption::default();
     loop {
         if let Some(status) = child.try_wait()? {
             let _ = ended.recv_timeout(LAST_LINES_LIMIT);
             return Ok(Report::Exited { status: status.code() });
         }
-        if stopped.is_none() && stop.load(Relaxed) {
-            stopped = Some(Instant::now());
-            let _ = kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM);
-        }
-        if stopped.is_some_and(|since| since.elapsed() > GRACE) {
-            child.kill()?;
+        if stop.load(Relaxed) {
+            interruption.signal(child.id());
         }
         thread::sleep(POLL);
     }

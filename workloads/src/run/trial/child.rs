@@ -1,12 +1,12 @@
 //! A run as a child process, which reads its request from standard input.
 
+use super::interruption::Interruption;
 use crate::cluster::netns;
 use crate::failure::Failure;
 use crate::report::RunResults;
 use crate::request::Request;
 use nix::sys::prctl::set_pdeathsig;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::os::unix::process::CommandExt;
@@ -14,8 +14,6 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Time in which an interrupted command must heal its faults and end its nodes. Then it is killed.
-pub(crate) const GRACE: Duration = Duration::from_secs(60);
 /// The hidden subcommand of a child.
 pub(crate) const SUBCOMMAND: &str = "requested";
 /// It stays valid if the file is replaced.
@@ -25,7 +23,7 @@ pub(super) struct Child {
     process: process::Child,
     out: PathBuf,
     started: Instant,
-    interrupted: Option<Instant>,
+    interruption: Interruption,
 }
 
 impl Child {
@@ -58,7 +56,7 @@ impl Child {
             process: command.spawn()?,
             out: out.to_owned(),
             started: Instant::now(),
-            interrupted: None,
+            interruption: Interruption::default(),
         })
     }
 
@@ -66,16 +64,8 @@ impl Child {
         self.started.elapsed()
     }
 
-    /// Asks the run to end. A call after [`GRACE`] kills it, and its cluster ends with it.
     pub(super) fn interrupt(&mut self) {
-        let signal = match self.interrupted {
-            None => Signal::SIGTERM,
-            Some(since) if since.elapsed() > GRACE => Signal::SIGKILL,
-            Some(_) => return,
-        };
-        self.interrupted = Some(Instant::now());
-        // It fails only if the process has ended.
-        let _ = kill(Pid::from_raw(self.process.id().cast_signed()), signal);
+        self.interruption.signal(self.process.id());
     }
 
     pub(super) fn has_ended(&mut self) -> bool {

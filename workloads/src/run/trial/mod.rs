@@ -2,6 +2,7 @@
 //! all use this loop.
 
 mod child;
+mod interruption;
 mod machine;
 
 use crate::failure::Failure;
@@ -9,7 +10,8 @@ use crate::report::{Results, RunResults};
 use crate::request::Request;
 use crate::run::runner::Stop;
 use child::{Child, THIS_PROGRAM};
-pub(crate) use child::{GRACE, SUBCOMMAND, end_with_this_thread, remove};
+pub(crate) use child::{SUBCOMMAND, end_with_this_thread, remove};
+pub(crate) use interruption::{GRACE, Interruption};
 use machine::Machine;
 pub(crate) use machine::Width;
 use std::path::{Path, PathBuf};

@@ -6,14 +6,12 @@ use crate::cluster::netns;
 use crate::failure::{self, Failure};
 use crate::report::{self, Conclusion, RunResults};
 use crate::run::runner::{RunSpec, Stop};
-use crate::run::trial::GRACE;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use crate::run::trial::Interruption;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
@@ -66,22 +64,22 @@ impl Execution<'_> {
         let mut output = BufReader::new(File::open(self.folder.join(OUTPUT))?);
         let mut is_shown = self.folder == self.spec.out;
         let mut line = Vec::new();
-        let mut interrupted = None;
+        let mut interruption = Interruption::default();
         loop {
             let status = child.try_wait()?;
             while is_shown && output.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
                 let text = self.with_real_paths(&String::from_utf8_lossy(&std::mem::take(&mut line)));
                 is_shown = !text.starts_with(failure::PREFIX) && write!(io::stderr(), "{text}").is_ok();
             }
-            match (status, interrupted, child.id()) {
-                (Some(status), ..) => return Ok(status),
-                (_, None, Some(pid)) if self.stop.is_stopped() => {
-                    kill(Pid::from_raw(pid.cast_signed()), Signal::SIGTERM)?;
-                    interrupted = Some(Instant::now());
-                }
-                (_, Some(since), _) if since.elapsed() > GRACE => child.kill().await?,
-                _ => sleep(POLL).await,
+            if let Some(status) = status {
+                return Ok(status);
             }
+            if self.stop.is_stopped()
+                && let Some(pid) = child.id()
+            {
+                interruption.signal(pid);
+            }
+            sleep(POLL).await;
         }
     }
 
