@@ -12,7 +12,7 @@ const HABITS: [(&[&str], usize, &str); 10] = [
     (&["let (", ") = ("], 731, "write one `let` for each variable"),
     (&["PoisonError::into_inner"], 68, "use the locks of `parking_lot`"),
     (&["  true =>"], 11, "write `if`"),
-    (&[".filter(|_|"], 276, "write `if`"),
+    (&[".filter(|_|"], 247, "write `if`"),
     (&["Vec::from_iter"], 127, "call `collect`"),
     (&["use ", "::{", "::"], 13, "write one `use` for each module"),
     (&["is_program"], 4, ABILITY),

@@ -79,7 +79,7 @@ impl Bank {
             balances[place] = whole(&balance).ok_or_else(malformed)?;
         }
         let asked = operation.value.read();
-        let initial = asked["initial"].as_i64().filter(|_| asked["final"] == true);
+        let initial = if asked["final"] == true { asked["initial"].as_i64() } else { None };
         self.reads.push(Call::new(operation, Read { balances, initial }));
         Ok(())
     }

@@ -224,7 +224,7 @@ impl<'a> Evidence<'a> {
                 for pair in kvs {
                     let [create_revision, version] = pair.told();
                     // Without its creation, a version may count the puts since any deletion of the key.
-                    let version = version.filter(|_| create_revision.is_some());
+                    let version = if create_revision.is_some() { version } else { None };
                     let seen = ObservedWrite {
                         key: &pair.key,
                         value: (!range.keys_only).then_some(Cow::Borrowed(&*pair.value)),

@@ -38,7 +38,7 @@ pub(super) fn judge(
             }
             let may_lack_prev = compacted.is_none_or(|compacted| compacted >= event.pair.mod_revision);
             let is_same = |right: &&Event| {
-                let prev = right.prev.as_ref().filter(|_| watch.prev_kv);
+                let prev = if watch.prev_kv { right.prev.as_ref() } else { None };
                 (right.deleted, &right.pair) == (event.deleted, &event.pair)
                     && (event.prev.as_ref() == prev || event.prev.is_none() && may_lack_prev)
             };

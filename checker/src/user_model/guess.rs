@@ -156,7 +156,7 @@ impl Chains {
         link.last_invocation = link.last_invocation.max(call.invoked);
         seen.iter().for_each(|write| self.0[*write].is_seen = true);
         // A write without an answer may have been refused.
-        let own = write.filter(|_| call.returned.is_some());
+        let own = if call.returned.is_some() { write } else { None };
         for (&earlier, later) in seen.iter().zip(seen[1..].iter().copied().chain(own)) {
             if self.0[earlier].next.is_none() && !self.0[later].has_previous {
                 self.0[earlier].next = Some(later);

@@ -17,7 +17,7 @@ pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> 
         if event.kind == EventKind::Delete && event.value.is_none() {
             return None;
         }
-        let value = event.value.filter(|_| event.kind == EventKind::Put);
+        let value = if event.kind == EventKind::Put { event.value } else { None };
         match value.and_then(|value| log.writer(&event.key, value)) {
             Some((_, false)) => None,
             Some((writer, true)) => {

@@ -356,7 +356,7 @@ impl<'a> Completion<'a> {
         because.splice(at..at, self.because);
         if !is_cycle && !self.ids.is_empty() {
             // Each swap needs the one before it, so their proof reaches back to the first write.
-            let source = source.filter(|_| old.operations.len() > OPERATIONS_MAX);
+            let source = if old.operations.len() > OPERATIONS_MAX { source } else { None };
             let is_early = |one: &&Operation| source.is_some_and(|source| precedes(one, source));
             let (early, late): (Vec<_>, Vec<_>) = old.operations.iter().partition(is_early);
             if !early.is_empty() {

@@ -149,7 +149,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
     if request.series.is_child && runs.len() > 1 {
         return Err(Failure::Usage("this store gets a run for each workload; name one workload".to_owned()));
     }
-    let top = request.output.out.as_deref().filter(|_| runs.len() > 1);
+    let top = if runs.len() > 1 { request.output.out.as_deref() } else { None };
     let are_several = runs.len() > 1;
     let mut all = Results::default();
     let mut verdicts = Vec::new();

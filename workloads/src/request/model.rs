@@ -32,7 +32,7 @@ pub(crate) fn rename_levels(words: &mut [OsString]) {
         |word: &str| levels::named(word).is_some_and(|level| levels::names().any(|old| old == level));
     for at in 0..words.iter().position(|word| word == "--").unwrap_or(words.len()) {
         let Some(rest) = words[at].to_str().and_then(|word| word.strip_prefix("--model")) else { continue };
-        let next = words.get(at + 1).and_then(|word| word.to_str()).filter(|_| rest.is_empty());
+        let next = if rest.is_empty() { words.get(at + 1).and_then(|word| word.to_str()) } else { None };
         if rest.strip_prefix('=').or(next).is_some_and(is_level) && (at == 0 || words[at - 1] != "--arg") {
             words[at] = format!("--level{rest}").into();
         }

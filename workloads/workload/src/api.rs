@@ -181,7 +181,7 @@ impl Api {
                     exchanges.push(Exchange { request, answer, rev });
                 }
                 Step::Watch { watch, from_start } => {
-                    let first = exchanges.first().filter(|_| from_start);
+                    let first = if from_start { exchanges.first() } else { None };
                     watches.create(watch, first.map_or(newest + 1, |first| first.rev), client).await?;
                 }
                 Step::Cancel(id) => watches.cancel(id),

@@ -69,7 +69,7 @@ impl Generator for KvGenerator {
                 // Half of the reads at past revisions.
                 let choice = self.rng.random_range(0..2 * LOOKS_AT_ONCE);
                 let looks = (1..=seen.revision).contains(&range.revision) && choice < LOOKS_AT_ONCE;
-                let dark = seen.dark(choice).filter(|_| looks);
+                let dark = if looks { seen.dark(choice) } else { None };
                 Request::Range(dark.map_or(range, |revision| all(&self.places.space, revision)))
             }
             380..680 => {

@@ -248,7 +248,7 @@ impl<'a> Set<'a> {
             }
             stable.retain(|value| {
                 let element = &self.elements[value];
-                let known = element.known().filter(|_| element.marked_by != Some(read.id));
+                let known = if element.marked_by != Some(read.id) { element.known() } else { None };
                 latencies.extend(known.map(|(at, _)| read.invoked.t.saturating_sub(at.t)));
                 known.is_none()
             });

@@ -49,7 +49,7 @@ pub(super) fn unread(history: &History) -> Vec<Condition> {
     for operation in operations {
         for (quoted, value) in operation.value.fields().into_iter().flatten() {
             let name = plain(quoted);
-            let known = known(spec, &operation.f).filter(|_| !has_options || spec == Spec::Bank);
+            let known = if !has_options || spec == Spec::Bank { known(spec, &operation.f) } else { None };
             // A line with a whole call has the answer in the place of the argument.
             let is_answer = || {
                 operation.f != "transfer"

@@ -244,7 +244,7 @@ impl Application<'_> {
     }
 
     fn put(&mut self, put: &PutRequest) -> Response {
-        let prev = self.store.get(&put.key).filter(|_| put.prev_kv);
+        let prev = if put.prev_kv { self.store.get(&put.key) } else { None };
         let prev = prev.map(|pair| pair.to_key_value(&put.key, false));
         self.writes = true;
         self.store.write(&put.key, self.begin + 1, Some(Arc::from(put.value.as_str())));

@@ -134,7 +134,7 @@ pub(super) async fn begin(
     let aimed = aim(&scene, planned, event.as_ref().map(|event| event.node));
     let is_aimed = aimed.is_some();
     scene.named = aimed.unwrap_or(scene.named);
-    let leader = scene.view.leader.filter(|_| scene.fault.ends_with("-leader"));
+    let leader = if scene.fault.ends_with("-leader") { scene.view.leader } else { None };
     if let Some(node) = scene.named.first().copied().or(leader) {
         held.set_latest(node);
     }

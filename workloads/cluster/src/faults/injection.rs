@@ -165,7 +165,7 @@ impl Scene {
         free.shuffle(&mut self.rng);
         let is_file = self.family == Family::File;
         let node = free.into_iter().min_by_key(|&node| {
-            let of_files = held.file_hits.get(&node).copied().filter(|_| is_file);
+            let of_files = if is_file { held.file_hits.get(&node).copied() } else { None };
             (of_files, held.hits.get(&(self.fault.clone(), node)).copied())
         })?;
         *held.hits.entry((self.fault.clone(), node)).or_default() += 1;

@@ -15,7 +15,7 @@ impl SystemFile {
         let variables = self.common_variables();
         let server =
             self.own_server().and_then(|server| Some((&*server.program, server.install(&variables)?)));
-        let server = server.filter(|_| self.wrong_server().is_some());
+        let server = if self.wrong_server().is_some() { server } else { None };
         let unmet = self.requires.iter().filter(|requirement| !self.meets(requirement));
         let own =
             unmet.map(|requirement| (&*requirement.name, requirement.command(self.folder(), &variables)));

@@ -57,7 +57,7 @@ impl Locks {
 impl Sender for Locks {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
         let (key, kind) = (self.keys.pick(rng).0, self.weights.draw(rng));
-        let holders = self.holders.get_mut(&key.to_string()).filter(|_| kind == "release");
+        let holders = if kind == "release" { self.holders.get_mut(&key.to_string()) } else { None };
         match holders.and_then(Vec::pop) {
             Some(holder) => request("release", key, holder),
             None => self.acquire(key),

@@ -41,7 +41,7 @@ impl Topology {
             Topology::Grid => {
                 let width = (1..).find(|width| width * width >= nodes).unwrap_or(1);
                 let right = (at % width + 1 < width).then_some(at + 1);
-                let left = at.checked_sub(1).filter(|_| !at.is_multiple_of(width));
+                let left = if at.is_multiple_of(width) { None } else { at.checked_sub(1) };
                 [Some(at + width), at.checked_sub(width), right, left].into_iter().flatten().collect()
             }
             Topology::Line => Topology::Tree(1).around(at, nodes),

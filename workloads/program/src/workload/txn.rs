@@ -71,7 +71,7 @@ impl Sender for Txn {
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {
-        let key = request.body["txn"][0][1].as_u64().filter(|_| !request.read_only);
+        let key = if request.read_only { None } else { request.body["txn"][0][1].as_u64() };
         if let Some(is_acknowledged) = key.and_then(|key| self.last_keys.get_mut(&key)) {
             *is_acknowledged = true;
         }

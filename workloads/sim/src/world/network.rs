@@ -24,7 +24,7 @@ impl World {
             let fate = if cut { " (lost: the link is cut)" } else { "" };
             format!("{}{fate}", diagram::arrow(from, to, packet))
         });
-        let node = self.members[to].node().filter(|_| !cut);
+        let node = if cut { None } else { self.members[to].node() };
         let stored = node.is_some_and(|node| node.receive(NodeId(from as u64 + 1), packet));
         if image {
             self.report_image(from, to, stored);

@@ -109,7 +109,7 @@ impl World {
             return Err(format!("the backup of {id} at entry {index} has other {part} than its state"));
         }
         self.check_newcomers(at)?;
-        let raft = self.members[at].raft().filter(|_| self.members[at].takes_part());
+        let raft = if self.members[at].takes_part() { self.members[at].raft() } else { None };
         raft.map_or(Ok(()), |raft| self.observer.saw(&raft.view())).map_err(|broken| broken.to_string())
     }
 

@@ -177,9 +177,9 @@ impl BenchJob {
         let recorder = Arc::new(Recorder::create_with_level(&file, &header, origin, started.level())?);
         let is_eventual = keys.is_some()
             && started.level().and_then(QuorumLevel::named).is_some_and(QuorumLevel::allows_lag);
-        let recorded = generator.requests.clone().filter(|_| keys.is_some());
+        let recorded = if keys.is_some() { generator.requests.clone() } else { None };
         recorded.iter().for_each(|requests| requests.lock().record(Arc::clone(&recorder)));
-        let own_keys = own_keys.filter(|_| recorded.is_none());
+        let own_keys = if recorded.is_none() { own_keys } else { None };
         let nodes = started.running.nodes();
         let new = if generator.adapters().is_some() { Trace::without_revisions } else { Trace::new };
         generator.bench.plan.trace = own_keys.map(|keys| Arc::new(new(Arc::clone(&recorder), keys)));

@@ -135,7 +135,7 @@ impl Watches {
         let is_progress = response.events.is_empty() && !response.created && !response.canceled;
         // The refusal of a watch has no id. Requests are answered in order.
         let requested = self.watches.iter().find(|watch| watch.state == State::Requested);
-        let refused = requested.filter(|_| response.created && response.canceled);
+        let refused = if response.created && response.canceled { requested } else { None };
         let id = refused.map_or(response.watch_id, |watch| watch.log.watch.id);
         for watch in &mut self.watches {
             let is_addressed = id == watch.log.watch.id;

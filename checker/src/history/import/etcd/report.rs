@@ -251,7 +251,7 @@ impl ReportedCall {
     /// Returns the steps that ran, each with its result, or all steps if there was no response.
     fn steps(&self) -> impl Iterator<Item = (&TxnOp, Option<&RangeAnswer>)> {
         let txn = self.input.txn.as_ref();
-        let ran = self.output.txn.as_ref().filter(|_| self.is_answered());
+        let ran = if self.is_answered() { self.output.txn.as_ref() } else { None };
         let branches =
             [false, true].into_iter().filter(move |branch| ran.is_none_or(|ran| ran.failure == *branch));
         let steps = branches.flat_map(move |branch| txn.map_or(&[][..], |txn| txn.branch(branch)));

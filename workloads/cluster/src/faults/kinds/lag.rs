@@ -53,7 +53,7 @@ impl Definition for Lag {
 
     async fn inject(scene: &mut Scene, laggard: Laggard) -> Result<Option<Injection>, FaultError> {
         let any = NodeIndex(scene.rng.random_range(0..scene.testbed.nodes().len()));
-        let leader = scene.view.leader.filter(|_| laggard == Laggard::Leader);
+        let leader = if laggard == Laggard::Leader { scene.view.leader } else { None };
         let node = scene.named.first().copied().or(leader).unwrap_or(any);
         let peers = scene.testbed.indexes().filter(|peer| *peer != node);
         let course = Course {

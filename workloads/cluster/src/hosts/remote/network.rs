@@ -145,7 +145,7 @@ impl Network {
             let cuts_ipv6 = end.host.agent().facts.cuts_ipv6 || end.host.address().is_ipv6();
             let mut rules = BTreeSet::new();
             for (link, block) in all.links.iter().filter(|(link, _)| link.to.0 == to) {
-                let port = end.ports.first().copied().filter(|_| *block == Block::ClientPort);
+                let port = if *block == Block::ClientPort { end.ports.first().copied() } else { None };
                 let addresses = senders[link.from.0].iter().filter(|from| cuts_ipv6 || from.is_ipv4());
                 let is_payload_only = *block == Block::Payload && end.host.agent().powers().matches_payload;
                 rules.extend(addresses.map(|&from| Rule { from, port, is_payload_only }));

@@ -41,7 +41,7 @@ impl Throttle {
         static OWNER: OnceLock<(String, Option<Cleanup>)> = OnceLock::new();
         let own = || {
             let prefix = format!("{PREFIX}{}", mark_prefix());
-            let root = root().filter(|_| nix::unistd::geteuid().is_root());
+            let root = if nix::unistd::geteuid().is_root() { root() } else { None };
             let cleanup = root.map(|root| Cleanup::new(REMOVE, root.join(&prefix)));
             (prefix, cleanup)
         };

@@ -100,7 +100,7 @@ fn simpler_requests(request: &Request, faults: &[&Break]) -> Vec<Request> {
 
 /// The conditions that a sleep may have stood for: a failover, or the answer to an open request.
 fn conditions(time: Span, before: &[Step], faults: &[&Break]) -> impl Iterator<Item = Step> {
-    let failover = serving_node(faults).filter(|_| time.most >= TIMER_MS);
+    let failover = if time.most >= TIMER_MS { serving_node(faults) } else { None };
     let since_answer = before.iter().rev().take_while(|step| !matches!(step, Step::Answer { .. }));
     let mut open = since_answer.filter_map(|step| match step {
         Step::Request(request) if request.pace == Pace::Open => Some(request),
