@@ -6,8 +6,8 @@ what the reader does with the block. Other blocks are ignored.
 
   <!-- run -->         Runs each `$ ` command of a console block. `cd` lasts until the end of the page. Options after `run`:
                          exit=N  the exit status of the block's last command; all others must end with 0
-                         loose   for output that differs between runs, such as a witness on real time: more than half of the
-                                 shown lines must begin with the same two words as a real line
+                         loose   for output that differs between runs. The witness of an anomaly and the names of drawn rounds and
+                                 faults are not compared. Every other shown line must be among the real ones, word for word
                          slow    runs only with --slow; later blocks that need its results must be `slow` too
   <!-- save FILE -->   Saves the block as FILE.
   <!-- edit FILE -->   Applies a `diff` block to FILE. Its old lines must occur there exactly once.
@@ -39,6 +39,9 @@ COMMAND_SECONDS = 900
 
 BLOCK = re.compile(r"^<!-- (run|save|edit|shows)\b(.*?)-->\n+```\w*\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
+# The first line of an anomaly in a run or a search, and the indented lines below it.
+WITNESS = re.compile(r"^(ANOMALY [^;\n]*|[a-z-]+:(?= .*\n    )).*\n(?:(?:  .*|\.\.\.)\n)*", re.MULTILINE)
+DRAWN = re.compile(r"^((?:rounds|faults) +)\d+ [\w-]+(?:, \d+ [\w-]+)*", re.MULTILINE)
 MASKS = [
     (re.compile(r"[\w.~:+-]*(?:/[\w.:+-]*[\w+-])+/?"), "PATH"),
     (re.compile(r"\b(?=[a-f]*\d)[0-9a-f]{8,}\b"), "0"),
@@ -71,11 +74,13 @@ def matches(shown: list[str], real: list[str]) -> bool:
 
 
 def matches_loosely(shown: list[str], real: list[str]) -> bool:
-    def beginnings(lines: list[str]) -> list[list[str]]:
-        return [masked(line).split()[:2] for line in lines if line.strip() not in ("", OMITTED)]
+    real = without_chance(real)
+    return all(matches([OMITTED, line, OMITTED], real) for line in without_chance(shown))
 
-    wanted, found = beginnings(shown), beginnings(real)
-    return 2 * sum(beginning in found for beginning in wanted) > len(wanted)
+
+def without_chance(lines: list[str]) -> list[str]:
+    text = "".join(line + "\n" for line in lines)
+    return DRAWN.sub(r"\1", WITNESS.sub(r"\1\n", text)).splitlines()
 
 
 def rewritten(shown: list[str], real: list[str]) -> list[str]:
