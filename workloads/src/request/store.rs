@@ -51,7 +51,7 @@ pub struct Store {
     #[serde(with = "text")]
     pub adapter: Option<PathBuf>,
     /// Set an environment variable of the --program, or replace one in the [environment] of the --store or --system-file.
-    /// Every ready store takes PROGRAMS=FOLDER, VERSION=SERIES and CONFIG=FILE.
+    /// A ready store takes VERSION=SERIES, and a server also PROGRAMS=FOLDER and CONFIG=FILE.
     #[arg(long, value_name = "NAME=VALUE", requires = "subject", conflicts_with = "compose_file", value_parser = variable)]
     #[serde(with = "text")]
     pub env: Vec<(String, String)>,

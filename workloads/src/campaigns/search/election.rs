@@ -1,6 +1,6 @@
-//! Learns from the messages of a calm run how the nodes of a program choose a leader.
+//! Learns from the messages of its first runs how the nodes of a program choose a leader.
 
-use program::Journaled;
+use program::{Fate, Journaled};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -18,8 +18,16 @@ pub(super) struct Election {
     pub(super) heartbeat: String,
     /// The answer to that.
     pub(super) acknowledgement: String,
-    /// From the first message to the first heartbeat.
+    /// From the first message, or from the loss of the leader, to the first heartbeat of the next one.
     pub(super) took: Duration,
+}
+
+/// The traffic of a store while one node leads.
+pub(super) struct Reign {
+    pub(super) leader: String,
+    pub(super) heartbeat: String,
+    acknowledgement: String,
+    types: BTreeSet<String>,
 }
 
 /// The messages between the nodes, each with its type.
@@ -37,9 +45,9 @@ pub(super) fn has_centre(journal: &[Journaled], nodes: &[String]) -> bool {
     nodes.iter().any(|node| of_node(node) * 10 > late.len() * 8)
 }
 
-impl Election {
-    /// `None` if the messages show no single leader, or no election before it.
-    pub(super) fn of(journal: &[Journaled], nodes: &[String]) -> Option<Election> {
+impl Reign {
+    /// `None` if the messages show no single leader.
+    pub(super) fn of(journal: &[Journaled], nodes: &[String]) -> Option<Reign> {
         let typed = between(journal, nodes);
         let count = |name: &str| typed.iter().filter(|(other, _)| *other == name).count();
 
@@ -53,26 +61,59 @@ impl Election {
                 .then_some(leader)
         };
         let names: BTreeSet<&str> = late.iter().map(|(name, _)| *name).collect();
-        let of_leader = names.into_iter().filter_map(|name| Some((name, sole_sender(name)?)));
+        let of_leader = names.iter().filter_map(|name| Some((*name, sole_sender(name)?)));
         let (heartbeat, leader) = of_leader.max_by_key(|(name, _)| count(name))?;
 
         let to_leader: BTreeSet<&str> =
             late.iter().filter(|(_, entry)| entry.to == *leader).map(|(name, _)| *name).collect();
         let acknowledgement =
             to_leader.into_iter().min_by_key(|name| count(name).abs_diff(count(heartbeat)))?;
+        Some(Reign {
+            leader: leader.clone(),
+            heartbeat: heartbeat.to_owned(),
+            acknowledgement: acknowledgement.to_owned(),
+            types: names.into_iter().map(str::to_owned).collect(),
+        })
+    }
 
-        let takeover = typed.iter().position(|(name, entry)| *name == heartbeat && entry.from == *leader)?;
+    fn election(&self, [campaign, ballot]: [&str; 2], [first, last]: [&Journaled; 2]) -> Election {
+        Election {
+            campaign: campaign.to_owned(),
+            ballot: ballot.to_owned(),
+            heartbeat: self.heartbeat.clone(),
+            acknowledgement: self.acknowledgement.clone(),
+            took: Duration::from_micros(last.sent.saturating_sub(first.sent)),
+        }
+    }
+
+    /// The election of a successor, in a run that has cut the leader off. Messages that bring the followers up to date may precede the
+    /// first heartbeat, so the first unusual types count.
+    pub(super) fn succession(&self, journal: &[Journaled], nodes: &[String]) -> Option<Election> {
+        let typed = between(journal, nodes);
+        let typed = &typed[typed.iter().position(|(_, entry)| entry.fate == Fate::Cut)?..];
+        let takeover =
+            typed.iter().position(|(name, entry)| *name == self.heartbeat && entry.from != self.leader)?;
+        let successor = &typed[takeover].1.from;
+        let mut unusual = typed[..takeover].iter().filter(|(name, _)| !self.types.contains(*name));
+        let (campaign, _) = unusual.find(|(_, entry)| entry.from == *successor)?;
+        let (ballot, _) = unusual.find(|(name, entry)| name != campaign && entry.to == *successor)?;
+        Some(self.election([campaign, ballot], [typed[0].1, typed[takeover].1]))
+    }
+}
+
+impl Election {
+    /// `None` if the messages show no single leader, or no election before it.
+    pub(super) fn of(journal: &[Journaled], nodes: &[String]) -> Option<Election> {
+        let reign = Reign::of(journal, nodes)?;
+        let Reign { leader, heartbeat, .. } = &reign;
+        let typed = between(journal, nodes);
+        let count = |name: &str| typed.iter().filter(|(other, _)| *other == name).count();
+        let takeover = typed.iter().position(|(name, entry)| name == heartbeat && entry.from == *leader)?;
         let mut before =
             typed[..takeover].iter().rev().filter(|(name, _)| count(name) * RARITY < count(heartbeat));
         let (ballot, _) = before.find(|(_, entry)| entry.to == *leader)?;
         let (campaign, _) = before.find(|(name, entry)| name != ballot && entry.from == *leader)?;
-        Some(Election {
-            campaign: (*campaign).to_owned(),
-            ballot: (*ballot).to_owned(),
-            heartbeat: heartbeat.to_owned(),
-            acknowledgement: acknowledgement.to_owned(),
-            took: Duration::from_micros(typed[takeover].1.sent.saturating_sub(journal[0].sent)),
-        })
+        Some(reign.election([campaign, ballot], [&journal[0], typed[takeover].1]))
     }
 }
 
@@ -82,15 +123,18 @@ mod tests {
     use serde_json::json;
 
     /// Each word is a sender, a type and a receiver.
-    fn learn(words: &str) -> Option<[String; 4]> {
+    fn journal(words: &str) -> Vec<Journaled> {
         let entry = |word: &str| {
             let (name, to) = word[1..].split_at(word.len() - 2);
             let message = json!({"body": {"type": name}});
             let entry = json!({"sent": 0, "ended": 0, "from": word[..1], "to": to, "fate": "delivered", "message": message});
             serde_json::from_value(entry).unwrap()
         };
-        let journal: Vec<Journaled> = words.split_whitespace().map(entry).collect();
-        let election = Election::of(&journal, &["1", "2", "3"].map(String::from))?;
+        words.split_whitespace().map(entry).collect()
+    }
+
+    fn learn(words: &str) -> Option<[String; 4]> {
+        let election = Election::of(&journal(words), &["1", "2", "3"].map(String::from))?;
         Some([election.campaign, election.ballot, election.heartbeat, election.acknowledgement])
     }
 
@@ -101,5 +145,19 @@ mod tests {
         assert_eq!(learn(&elected).unwrap(), ["prepare", "promise", "accept", "accepted"]);
         assert_eq!(learn(&steady), None, "a fixed primary");
         assert_eq!(learn(&"1gossip2 1gossip3 2gossip1 3gossip1 ".repeat(10)), None);
+    }
+
+    #[test]
+    fn appointed_leader_has_an_elected_successor() {
+        let nodes = ["1", "2", "3"].map(String::from);
+        let reign = Reign::of(&journal(&"1commit2 1commit3 2ok1 3ok1 ".repeat(10)), &nodes).unwrap();
+        let after_cut = |words| {
+            let mut journal = journal(words);
+            journal[0].fate = Fate::Cut;
+            reign.succession(&journal, &nodes).map(|election| [election.campaign, election.ballot])
+        };
+        let view_change = "1commit2 2ok1 2change3 3change2 3log2 2start3 3fetch2 2state3 2commit3";
+        assert_eq!(after_cut(view_change).unwrap(), ["change", "log"]);
+        assert_eq!(after_cut("1commit2 2ping1 1commit3"), None, "a fixed primary");
     }
 }

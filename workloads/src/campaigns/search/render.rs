@@ -157,7 +157,7 @@ impl Outcome {
             rows.insert(1, ("situations", text));
         }
         if covered.leader_changes > 0 {
-            rows.push(("leaders", format!("{} changes seen", covered.leader_changes)));
+            rows.push(("leaders", format!("at least {} changes", covered.leader_changes)));
         }
         let gaps: Vec<&str> =
             covered.assertions.iter().filter(|(_, held)| **held == 0).map(|(name, _)| &**name).collect();

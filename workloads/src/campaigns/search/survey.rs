@@ -3,12 +3,15 @@
 
 use super::budget::Pace;
 use super::doubt::{has_doubt, malformed, shows_wrong_answer};
-use super::election::{Election, has_centre};
+use super::election::{Election, Reign, has_centre};
 use super::kinds::Habits;
 use super::outcome::Outcome;
 use super::say;
+use crate::campaigns::turns::{Turn, set_turns};
 use crate::cluster::faults::Family;
+use crate::cluster::testbed::gate::Point;
 use crate::failure::Failure;
+use crate::generator::Rate;
 use crate::report::{Conclusion, DoubtKind, Results, RunResults, figures};
 use crate::request::Request;
 use crate::run::runner::Stop;
@@ -16,6 +19,8 @@ use crate::run::setup::rounds::{Choice, Space, calm};
 use crate::run::trial::{self, Order, Pool, Trial, Width};
 use checker::sort::SharedSort;
 use harness::duration;
+use harness::scenario::{Await, Break, Step};
+use program::Journaled;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,6 +32,11 @@ const LENGTHS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(6), 
 const GUESS_TIMES: u32 = 3;
 /// Further numbers of nodes for a program that elects no leader. Its messages may then take several hops.
 const LARGE_SIZES: [usize; 2] = [7, 9];
+/// A fixed primary gets no successor, so the wait for one takes only this share of the search's time, within these limits.
+const SUCCESSION_SHARE: f64 = 0.05;
+const SUCCESSION_TIME: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(15)];
+/// Some stores elect a leader only for a request.
+const RATE_OF_SUCCESSION: u64 = 30;
 
 pub(super) struct Survey<'a> {
     pub(super) request: &'a Request,
@@ -79,20 +89,60 @@ impl Survey<'_> {
         Ok((Calm { length, took, pace: Pace::of(took, length, self.request.clock.virtual_time) }, habits))
     }
 
-    /// Learns from the messages of a program whether and how it chooses a leader.
-    fn observe(&mut self, served: &[(Order<usize>, RunResults)], habits: &mut Habits) {
+    /// Learns from the messages of a program whether and how it chooses a leader. Returns the reign of a leader that was not elected.
+    fn observe(&mut self, served: &[(Order<usize>, RunResults)], habits: &mut Habits) -> Option<Reign> {
         let mut has_leader = !self.space.shows_messages;
+        let mut reign = None;
         for (order, results) in served {
-            let (journal, _) = program::read_journal(&order.out.join("nodes"), |_| true).unwrap_or_default();
-            let nodes: Vec<String> = results.nodes.iter().map(|node| node.name.clone()).collect();
+            let (journal, nodes) = traffic(&order.out, results);
             habits.election = habits.election.take().or_else(|| Election::of(&journal, &nodes));
             has_leader |= habits.election.is_some() || has_centre(&journal, &nodes);
+            reign = reign.or_else(|| Reign::of(&journal, &nodes));
             habits.add_types(results);
         }
         if !has_leader {
             self.space.forget_leader();
             self.outcome.lacks_leader = true;
         }
+        if has_leader && habits.election.is_none() { reign } else { None }
+    }
+
+    /// Cuts a leader off to see an election. Viewstamped Replication and many kinds of Paxos begin with an appointed leader.
+    fn provoke_election(&mut self, reign: &Reign, habits: &mut Habits) {
+        let patience = self.end.saturating_duration_since(Instant::now()).mul_f64(SUCCESSION_SHARE);
+        let patience = Duration::from_secs(patience.as_secs()).min(SUCCESSION_TIME[1]);
+        let may_cut = self.space.members.len() >= 3
+            && self.space.faults.contains("partition-one".parse().expect("it is in the catalogue"));
+        if !may_cut
+            || patience < SUCCESSION_TIME[0]
+            || self.request.has_steps()
+            || self.outcome.new_findings() > 0
+        {
+            return;
+        }
+        let takeover = Await::message(Point::BeforeSend, Some(&reign.heartbeat));
+        let mut turn = Turn::of(Step::recovery());
+        turn.step(Break::isolate(&*reign.leader));
+        turn.step(takeover.at(&*format!("!{}", reign.leader)).within(patience).optional());
+        turn.step(Step::heal("all"));
+        turn.step(Step::recovery());
+        let mut order = self.order("election", 0, patience, ());
+        order.request.load.rate = self.request.load.rate.or(Rate::new(RATE_OF_SUCCESSION));
+        set_turns(&mut order.request, &[turn]);
+        let mut order = Some(order);
+        let Some((Order { out, .. }, trial)) = Pool::new(self.width, self.stop).next(|| order.take()) else {
+            return;
+        };
+        if let Ok(Trial { results, .. }) = trial {
+            let (journal, nodes) = traffic(&out, &results);
+            habits.election = reign.succession(&journal, &nodes);
+            tracing::debug!(?habits.election, "after the loss of the leader");
+            habits.add_types(&results);
+            if self.outcome.add_finding(&results, &out) {
+                return;
+            }
+        }
+        trial::remove(&out);
     }
 
     fn order<T>(&self, name: &str, workload: usize, length: Duration, tag: T) -> Order<T> {
@@ -158,8 +208,12 @@ impl Survey<'_> {
             }
             if !served.is_empty() || self.stop.is_stopped() {
                 failure.iter().for_each(|(_, folder, _)| trial::remove(folder));
-                self.observe(&served, habits);
-                return self.accept(served).map(|()| (length, longest));
+                let reign = self.observe(&served, habits);
+                self.accept(served)?;
+                if let Some(reign) = reign {
+                    self.provoke_election(&reign, habits);
+                }
+                return Ok((length, longest));
             }
             // A store that has answered some workloads is not just slow to start. One that has not may need the time.
             if !answered.is_empty() {
@@ -221,6 +275,12 @@ impl Survey<'_> {
         }
         Ok(())
     }
+}
+
+/// The messages of a run, and the names of its nodes.
+fn traffic(run: &Path, results: &Results) -> (Vec<Journaled>, Vec<String>) {
+    let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
+    (journal, results.nodes.iter().map(|node| node.name.clone()).collect())
 }
 
 /// Whether the store speaks the workload of this run, rightly or not.

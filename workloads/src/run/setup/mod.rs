@@ -32,13 +32,12 @@ pub(crate) use effects::{Resolved, check_command, check_search};
 pub(crate) use etcd::EtcdApi;
 pub(crate) use faults::{faults_of, named_faults_of};
 pub(crate) use open::{fresh_seed, kind, open, open_here, own_prefix, set_variables, system};
+#[cfg(test)]
 pub(crate) use open::{open_on, program_of};
-#[cfg(test)]
-#[cfg(test)]
-#[cfg(test)]
 #[cfg(test)]
 pub(crate) use program::protocol_workloads;
 pub(crate) use repeat::command;
+#[cfg(test)]
 pub(crate) use repeat::with_pinned_defaults;
 pub(crate) use rights::choose_rights_of_pods;
 pub(crate) use setting::{Run, Setting};
@@ -47,4 +46,5 @@ pub(crate) use steps::{end_with_steps, steps_of, suite_of};
 #[cfg(test)]
 pub(crate) use store::Draft;
 pub(crate) use store::{Instead, StoreUnderTest};
+#[cfg(test)]
 pub(crate) use system::{system_before_upgrade, system_of};

@@ -35,6 +35,7 @@ pub(super) fn chapters(stage: &Stage<'_>) -> Vec<Chapter> {
             .push([Takeover::CaughtUp, Takeover::Forced].map(|takeover| comeback(stage, takeover)).into());
         chapters.push(far_behind(stage));
         chapters.push(vec![replaced_requests()]);
+        chapters.extend(stage.election.map(|election| vec![forgotten_promise(stage, &election.ballot)]));
         chapters.extend(stage.space.shows_calls.then(|| vec![torn_catch_up(stage)]));
         chapters.push(relayed.into_iter().map(repeated_after_snapshot).collect());
     } else {
@@ -94,6 +95,16 @@ fn deposed(mishap: Mishap) -> Situation {
 /// The clients of a deposed leader still wait when its successor replaces their requests.
 fn replaced_requests() -> Situation {
     vec![Act::new(First, Minority, Work::Assorted), rival(Work::Burst), opening()]
+}
+
+/// The shared node has promised to follow a rival. After a crash it must still refuse the old leader.
+fn forgotten_promise(stage: &Stage<'_>, ballot: &str) -> Situation {
+    vec![
+        opening(),
+        Act::new(Second, Majority, Work::None).until(Stop::Hold(stage.of_type(ballot))),
+        Act::new(First, Majority, Work::Write).after(stage.crash(Victim::Shared)),
+        Act::new(Second, Majority, Work::Read).releasing(Late::BeforeWork),
+    ]
 }
 
 /// The second recovery reads what the first one has left.
