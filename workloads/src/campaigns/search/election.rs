@@ -1,7 +1,9 @@
 //! Learns from the messages of its first runs how the nodes of a program choose a leader.
 
+use crate::report::Results;
 use program::{Fate, Journaled};
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 /// A type belongs to elections if the leader's own type is so many times as frequent.
@@ -18,6 +20,8 @@ pub(super) struct Election {
     pub(super) heartbeat: String,
     /// The answer to that.
     pub(super) acknowledgement: String,
+    /// The leader sends it in place of the heartbeat while it has no requests.
+    pub(super) keep_alive: Option<String>,
     /// From the first message, or from the loss of the leader, to the first heartbeat of the next one.
     pub(super) took: Duration,
 }
@@ -28,6 +32,12 @@ pub(super) struct Reign {
     pub(super) heartbeat: String,
     acknowledgement: String,
     types: BTreeSet<String>,
+}
+
+/// The messages of a run, and the names of its nodes.
+pub(super) fn traffic(run: &Path, results: &Results) -> (Vec<Journaled>, Vec<String>) {
+    let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
+    (journal, results.nodes.iter().map(|node| node.name.clone()).collect())
 }
 
 /// The messages between the nodes, each with its type.
@@ -45,6 +55,19 @@ pub(super) fn has_centre(journal: &[Journaled], nodes: &[String]) -> bool {
     nodes.iter().any(|node| of_node(node) * 10 > late.len() * 8)
 }
 
+/// The most frequent type that only one node sends, to all others; and that node.
+fn broadcast<'a>(typed: &[(&'a str, &'a Journaled)], nodes: &[String]) -> Option<(&'a str, &'a String)> {
+    let of_type = |name| typed.iter().filter(move |(other, _)| *other == name).map(|(_, entry)| *entry);
+    let with_sole_sender = |name| {
+        let sender = &of_type(name).next()?.from;
+        let receivers: BTreeSet<&String> = of_type(name).map(|entry| &entry.to).collect();
+        (of_type(name).all(|entry| entry.from == *sender) && receivers.len() + 1 >= nodes.len())
+            .then_some((name, sender))
+    };
+    let names: BTreeSet<&str> = typed.iter().map(|(name, _)| *name).collect();
+    names.into_iter().filter_map(with_sole_sender).max_by_key(|(name, _)| of_type(name).count())
+}
+
 impl Reign {
     /// `None` if the messages show no single leader.
     pub(super) fn of(journal: &[Journaled], nodes: &[String]) -> Option<Reign> {
@@ -53,16 +76,7 @@ impl Reign {
 
         // The first half may have had other leaders.
         let late = &typed[typed.len() / 2..];
-        let sole_sender = |name: &str| {
-            let of_type = || late.iter().filter(|(other, _)| *other == name).map(|(_, entry)| entry);
-            let leader = &of_type().next()?.from;
-            let receivers: BTreeSet<&String> = of_type().map(|entry| &entry.to).collect();
-            (of_type().all(|entry| entry.from == *leader) && receivers.len() + 1 >= nodes.len())
-                .then_some(leader)
-        };
-        let names: BTreeSet<&str> = late.iter().map(|(name, _)| *name).collect();
-        let of_leader = names.iter().filter_map(|name| Some((*name, sole_sender(name)?)));
-        let (heartbeat, leader) = of_leader.max_by_key(|(name, _)| count(name))?;
+        let (heartbeat, leader) = broadcast(late, nodes)?;
 
         let to_leader: BTreeSet<&str> =
             late.iter().filter(|(_, entry)| entry.to == *leader).map(|(name, _)| *name).collect();
@@ -72,7 +86,7 @@ impl Reign {
             leader: leader.clone(),
             heartbeat: heartbeat.to_owned(),
             acknowledgement: acknowledgement.to_owned(),
-            types: names.into_iter().map(str::to_owned).collect(),
+            types: late.iter().map(|(name, _)| (*name).to_owned()).collect(),
         })
     }
 
@@ -82,6 +96,7 @@ impl Reign {
             ballot: ballot.to_owned(),
             heartbeat: self.heartbeat.clone(),
             acknowledgement: self.acknowledgement.clone(),
+            keep_alive: None,
             took: Duration::from_micros(last.sent.saturating_sub(first.sent)),
         }
     }
@@ -114,6 +129,20 @@ impl Election {
         let (ballot, _) = before.find(|(_, entry)| entry.to == *leader)?;
         let (campaign, _) = before.find(|(name, entry)| name != ballot && entry.from == *leader)?;
         Some(reign.election([campaign, ballot], [&journal[0], typed[takeover].1]))
+    }
+
+    /// The type that shows who leads, also without requests.
+    pub(super) fn sign_of_leader(&self) -> &str {
+        self.keep_alive.as_ref().unwrap_or(&self.heartbeat)
+    }
+
+    /// Looks for a keep-alive in the longest stretch of a run that has neither heartbeats nor campaigns.
+    pub(super) fn with_keep_alive(self, journal: &[Journaled], nodes: &[String]) -> Option<Election> {
+        let typed = between(journal, nodes);
+        let stretches = typed.split(|(name, _)| *name == self.heartbeat || *name == self.campaign);
+        let idle = stretches.max_by_key(|stretch| stretch.len())?;
+        let (name, _) = broadcast(&idle[idle.len() / 2..], nodes)?;
+        Some(Election { keep_alive: Some(name.to_owned()), ..self })
     }
 }
 
@@ -159,5 +188,18 @@ mod tests {
         let view_change = "1commit2 2ok1 2change3 3change2 3log2 2start3 3fetch2 2state3 2commit3";
         assert_eq!(after_cut(view_change).unwrap(), ["change", "log"]);
         assert_eq!(after_cut("1commit2 2ping1 1commit3"), None, "a fixed primary");
+    }
+
+    #[test]
+    fn idle_leader_is_known_by_its_keep_alive() {
+        let nodes = ["1", "2", "3"].map(String::from);
+        let busy = format!("1prepare2 2promise1 {}", "1accept2 1accept3 2ok1 3ok1 ".repeat(10));
+        let sign = |idle: &str| {
+            let election = Election::of(&journal(&busy), &nodes).unwrap();
+            election.with_keep_alive(&journal(&format!("{busy}{}", idle.repeat(9))), &nodes)?.keep_alive
+        };
+        assert_eq!(sign("1beat2 1beat3 2seen1 3seen1 ").as_deref(), Some("beat"));
+        assert_eq!(sign("1ping2 1ping3 2ping1 2ping3 "), None);
+        assert_eq!(sign(""), None);
     }
 }

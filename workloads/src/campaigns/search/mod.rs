@@ -71,9 +71,9 @@ impl Search {
         .run();
         self.space.demand_restart();
         outcome.named = Named::of(&self.space);
-        let habits = surveyed.as_ref().map(|(_, habits)| habits.clone()).unwrap_or_default();
+        let mut habits = surveyed.as_ref().map(|(_, habits)| habits.clone()).unwrap_or_default();
         match surveyed {
-            Ok((calm, habits)) if outcome.new_findings() == 0 || self.keeps_going => {
+            Ok((calm, _)) if outcome.new_findings() == 0 || self.keeps_going => {
                 let Search { time_limit, keeps_going, tries_virtual_time, .. } = self;
                 let user = &self.request;
                 let setting = Setting {
@@ -85,7 +85,7 @@ impl Search {
                     keeps_going,
                     tries_virtual_time,
                 };
-                Schedule::new(setting, &mut self.space, outcome, Planner::new(user, habits), calm)
+                habits = Schedule::new(setting, &mut self.space, outcome, Planner::new(user, habits), calm)
                     .run(self.width);
                 // A probe may have shown that the store cannot get a family.
                 outcome.named = Named::of(&self.space);
@@ -112,6 +112,11 @@ impl Search {
         for name in missed {
             self.space
                 .leave_out(name, "not drawn in this time, or without effect in a round that got a verdict");
+        }
+        let covered = &mut outcome.coverage;
+        if situations::were_futile([covered.situations, covered.reached_situations]) {
+            let gap = "faults in a chosen order: nearly all situations waited in vain for the store; write a scenario, see docs/scenarios.md";
+            covered.left_out.insert(gap.to_owned(), 1);
         }
         let has_own_length = self.request.faults.fault_time.or(self.request.faults.rough).is_some();
         if !has_own_length

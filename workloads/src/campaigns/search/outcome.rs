@@ -2,9 +2,10 @@
 
 use super::growth::{Growth, Step};
 use super::named::{Counts, Named};
+use super::situations;
 use crate::campaigns::shrink::scenario::Reliability;
 use crate::report::{self, Check, Conclusion, Fact, Results, RunResults, figures};
-use crate::run::runner::{ASSERTIONS, SITUATIONS};
+use crate::run::runner::ASSERTIONS;
 use checker::isolation::levels::STRONGEST;
 use harness::scenario::SOME_SKIPPED;
 use serde::{Deserialize, Serialize};
@@ -408,8 +409,7 @@ impl Coverage {
     }
 
     pub(super) fn add_situations(&mut self, results: &Results) {
-        let [played, reached] = SITUATIONS
-            .map(|key| results.checks.iter().filter_map(|check| check.counts.get(key)).sum::<u64>());
+        let [played, reached] = situations::counts(results);
         self.situations += played;
         self.reached_situations += reached;
     }

@@ -2,7 +2,7 @@
 
 use super::budget::Budget;
 use super::doubt::{NoVerdict, has_doubt, lacks_evidence};
-use super::kinds::{Kind, Planner};
+use super::kinds::{Habits, Kind, Planner};
 use super::novelty::Tried;
 use super::outcome::Outcome;
 use super::survey::{Calm, calm_run};
@@ -124,8 +124,8 @@ impl<'a> Schedule<'a> {
         }
     }
 
-    /// Returns at the time limit, or at the first new finding.
-    pub(super) fn run(mut self, width: Width) {
+    /// Returns at the time limit, or at the first new finding, with all that the rounds have shown of the messages.
+    pub(super) fn run(mut self, width: Width) -> Habits {
         let Setting { stop, start, time_limit, keeps_going, .. } = self.setting;
         let mut pool = Pool::new(width, stop);
         pool.await_accusations();
@@ -169,6 +169,7 @@ impl<'a> Schedule<'a> {
         if lacks_textbook || self.planner.is_textbook_open(self.space) {
             self.space.leave_out("some basic situations", reason);
         }
+        self.planner.into_habits()
     }
 
     fn next_order(&mut self) -> Option<Order<Job>> {
@@ -360,6 +361,7 @@ impl<'a> Schedule<'a> {
             self.budget.note(took, request.time_limit());
         } else if round.kind == Kind::Situations {
             self.budget.note_situations(took, round.situations);
+            self.planner.revise_election(round.seed, &results, out);
         }
         self.planner.learn(request, &results, out);
         if lacks_evidence(&results) {

@@ -3,7 +3,7 @@
 
 use super::budget::Pace;
 use super::doubt::{has_doubt, malformed, shows_wrong_answer};
-use super::election::{Election, Reign, has_centre};
+use super::election::{Election, Reign, has_centre, traffic};
 use super::kinds::Habits;
 use super::outcome::Outcome;
 use super::say;
@@ -20,7 +20,6 @@ use crate::run::trial::{self, Order, Pool, Trial, Width};
 use checker::sort::SharedSort;
 use harness::duration;
 use harness::scenario::{Await, Break, Step};
-use program::Journaled;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -275,12 +274,6 @@ impl Survey<'_> {
         }
         Ok(())
     }
-}
-
-/// The messages of a run, and the names of its nodes.
-fn traffic(run: &Path, results: &Results) -> (Vec<Journaled>, Vec<String>) {
-    let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
-    (journal, results.nodes.iter().map(|node| node.name.clone()).collect())
 }
 
 /// Whether the store speaks the workload of this run, rightly or not.

@@ -67,7 +67,7 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
         if let Some(focus) = earlier
             && before_earlier.contains(position)
         {
-            line += &format!("; then {} is answered", focus.operation.id);
+            line += &format!("; the last message before the answer to {}", focus.operation.id);
         }
         line
     };

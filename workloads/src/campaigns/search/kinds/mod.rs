@@ -4,9 +4,9 @@ mod crash_points;
 mod dice;
 mod rude;
 
-use super::election::Election;
+use super::election::{Election, traffic};
 use super::point::Point;
-use super::situations::{Situations, Stage};
+use super::situations::{self, Situations, Stage};
 use crate::campaigns::turns::{Turn, set_turns};
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::generator::Rate;
@@ -34,6 +34,8 @@ const TOUR_EVERY: u64 = 3;
 const RATE_OF_SITUATIONS: u64 = 5;
 /// A textbook for more types of messages would take the whole search.
 const TYPES_MAX: usize = 16;
+/// A shorter round may lose all its situations by chance.
+const SITUATIONS_TO_JUDGE: u64 = 8;
 const RATE_OF_CRASH_POINTS: u64 = 50;
 const RATE_OF_RUDE: u64 = 40;
 /// The moment at which a power loss is most likely to lose a write.
@@ -97,6 +99,8 @@ pub(super) struct Planner<'a> {
     has_virtual_situations: bool,
     /// `None` if the store gets none.
     situations: Option<Situations>,
+    /// The seeds of the rounds of situations that were written for the present election; `None` once one has shown that it fits.
+    unconfirmed: Option<BTreeSet<u64>>,
     crash_points: CrashPoints,
     rounds: BTreeMap<Kind, u64>,
     /// Rounds that had only this fault.
@@ -123,6 +127,7 @@ impl<'a> Planner<'a> {
             runs_on_virtual_time: user.clock.virtual_time,
             has_virtual_situations: user.clock.virtual_time,
             situations: (!has_own_pace(user)).then(Situations::default),
+            unconfirmed: Some(BTreeSet::new()),
             crash_points,
             rounds,
             alone,
@@ -142,6 +147,33 @@ impl<'a> Planner<'a> {
         self.habits.add_types(results);
         self.crash_points.learn_calls(round, folder);
         self.crash_points.learn_sends(round, results);
+    }
+
+    /// Situations find their leader by the messages that it sent under load. If hardly any got through, the textbook begins anew: with the
+    /// messages of an idle leader, or else without a leader.
+    pub(super) fn revise_election(&mut self, seed: u64, results: &Results, folder: &Path) {
+        let [played, reached] = situations::counts(results);
+        if played < SITUATIONS_TO_JUDGE
+            || !self.unconfirmed.as_ref().is_some_and(|seeds| seeds.contains(&seed))
+        {
+            return;
+        }
+        self.unconfirmed = None;
+        if situations::were_futile([played, reached])
+            && let Some(election) = self.habits.election.take()
+        {
+            if election.keep_alive.is_none() {
+                let (journal, nodes) = traffic(folder, results);
+                self.habits.election = election.with_keep_alive(&journal, &nodes);
+            }
+            tracing::debug!(?self.habits.election, "after a round of situations in vain");
+            self.situations = Some(Situations::default());
+            self.unconfirmed = Some(BTreeSet::new());
+        }
+    }
+
+    pub(super) fn into_habits(self) -> Habits {
+        self.habits
     }
 
     /// The number of nodes whose textbook has made the least progress, if one has situations left.
@@ -198,6 +230,9 @@ impl<'a> Planner<'a> {
             round,
             &[&[Turn::of(Step::recovery())], &situations[..], &[Turn::of(Step::abort("all"))]].concat(),
         );
+        if let Some(seeds) = &mut self.unconfirmed {
+            seeds.extend(round.seed);
+        }
         Some(situations.len())
     }
 
@@ -376,7 +411,7 @@ mod tests {
 
     fn election() -> Election {
         let [campaign, ballot, heartbeat, acknowledgement] = ["a\"", "b", "c", "d"].map(String::from);
-        Election { campaign, ballot, heartbeat, acknowledgement, took: Duration::ZERO }
+        Election { campaign, ballot, heartbeat, acknowledgement, keep_alive: None, took: Duration::ZERO }
     }
 
     /// The kinds of some rounds, whose steps must be well formed and within the promise.

@@ -15,6 +15,8 @@ mod textbook;
 mod write;
 
 use crate::campaigns::turns::Turn;
+use crate::report::Results;
+use crate::run::runner::SITUATIONS;
 use crate::run::setup::scenario_file::BYTES_MAX;
 use act::Situation;
 use draw::Visited;
@@ -92,6 +94,16 @@ impl Situations {
         progress.is_complete |= unplayed.is_empty();
         round
     }
+}
+
+/// The number of situations in a run, and of those that reached every step.
+pub(super) fn counts(results: &Results) -> [u64; 2] {
+    SITUATIONS.map(|name| results.checks.iter().filter_map(|check| check.counts.get(name)).sum())
+}
+
+/// Takes the numbers of [`counts`]. About half of the situations reach every step if they fit the store.
+pub(super) fn were_futile([played, reached]: [u64; 2]) -> bool {
+    reached * 8 < played
 }
 
 /// The first situation of each chapter, then the second, so that even a short search asks each question.

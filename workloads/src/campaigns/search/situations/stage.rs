@@ -75,7 +75,9 @@ impl Stage<'_> {
         let (direction, is_electoral) = match self.election {
             Some(election) if name == election.campaign => (Direction::FromActor, true),
             Some(election) if name == election.ballot => (Direction::ToActor, true),
-            Some(election) if name == election.heartbeat => (Direction::FromActor, false),
+            Some(election) if name == election.heartbeat || name == election.sign_of_leader() => {
+                (Direction::FromActor, false)
+            }
             Some(election) if name == election.acknowledgement => (Direction::ToActor, false),
             Some(_) | None => (Direction::Both, false),
         };

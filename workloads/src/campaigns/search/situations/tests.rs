@@ -47,7 +47,8 @@ fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> V
         ..Space::default()
     };
     let [campaign, ballot, heartbeat, acknowledgement, _] = TYPES.map(String::from);
-    let election = Election { campaign, ballot, heartbeat, acknowledgement, took: Duration::ZERO };
+    let election =
+        Election { campaign, ballot, heartbeat, acknowledgement, keep_alive: None, took: Duration::ZERO };
     let stage = Stage {
         space: &space,
         election: (has_leader && shows_messages).then_some(&election),

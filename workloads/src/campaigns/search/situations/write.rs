@@ -55,7 +55,7 @@ impl Writer<'_> {
         let is_follower = campaign.is_some_and(|act| act.side == Side::First);
         let leader = if is_follower { &self.cast.shared } else { self.cast.actor(Side::First) };
         let event = match self.stage.election {
-            Some(election) => self.send(&election.heartbeat),
+            Some(election) => self.send(election.sign_of_leader()),
             None => Await::leader().within(self.stage.patience()),
         };
         self.script.step(self.cast.bind(event, leader, &[Side::First, Side::Second]));
@@ -148,7 +148,7 @@ impl Writer<'_> {
             Some(election) => {
                 // An earlier leader still sends heartbeats when it comes back, so only those after a campaign count.
                 self.script.step(self.send(&election.campaign).at(majority.clone()).optional());
-                self.send(&election.heartbeat).at(majority.clone()).peers(majority)
+                self.send(election.sign_of_leader()).at(majority.clone()).peers(majority)
             }
             None => Await::leader().within(self.stage.patience()),
         };
@@ -170,7 +170,7 @@ impl Writer<'_> {
         if act.is_campaign() && is_minority(act.company) && self.stage.minority() > 1 {
             rivals = self.cast.company(act.side, act.company).split_off(1);
         }
-        for name in [&election.campaign, &election.heartbeat] {
+        for name in [&election.campaign, &election.heartbeat].into_iter().chain(&election.keep_alive) {
             self.script.step(
                 Break::intercept(Handling::Drop, Some(name), rivals.clone(), "all")
                     .named(SILENCED)
@@ -181,7 +181,7 @@ impl Writer<'_> {
             self.await_stop(act)?;
         } else {
             self.script.step(self.send(&election.campaign).at(actor).optional());
-            let leads = self.send(&election.heartbeat).at(actor);
+            let leads = self.send(election.sign_of_leader()).at(actor);
             if takeover == Takeover::CaughtUp {
                 // The silenced nodes raise their terms too, so this may take several elections.
                 self.script.step(leads.within(self.stage.patience() * 3));
