@@ -81,8 +81,8 @@ fn took_effect(fault: &Fault) -> bool {
 
 /// Describes the faults that had ended at a time. Any of them may be the cause, so none is singled out among different ones.
 fn after(faults: &[Fault], t: u64) -> String {
-    let earlier: Vec<&Fault> =
-        faults.iter().filter(|fault| fault.start.t < t && took_effect(fault)).collect();
+    let has_hit = |fault: &Fault| took_effect(fault) && fault.proof["missed"].is_null();
+    let earlier: Vec<&Fault> = faults.iter().filter(|fault| fault.start.t < t && has_hit(fault)).collect();
     match earlier.as_slice() {
         [] => "no fault active".to_owned(),
         [.., last] if earlier.iter().all(|fault| fault.f == last.f) => {
@@ -130,8 +130,9 @@ mod tests {
             fault(0, "clock", vec!["failed".into()]),
             fault(1, "partition", vec![]),
             fault(2, "pause", vec![]),
+            Fault { proof: serde_json::json!({"missed": "no message"}), ..fault(3, "message", vec![]) },
         ];
         let want = ["no fault active", "after the partition (fault 1)", "after 2 faults"];
-        assert_eq!([5, 15, 25].map(|t| after(&faults, t)), want);
+        assert_eq!([5, 15, 35].map(|t| after(&faults, t)), want);
     }
 }

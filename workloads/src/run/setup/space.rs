@@ -148,7 +148,11 @@ fn add_faults(
             "allow them with --overlap 3, or with `overlap = 3` in a system file",
         );
     }
-    let beyond = "beyond the store's promise; name them with --faults, or under `faults` in a system file";
+    let beyond = if is_named {
+        "beyond the store's promise; name them with --faults, or under `faults` in a system file"
+    } else {
+        "not among the default faults of a search; name them with --faults, or under `faults` in a system file"
+    };
     // No key or flag gives a store the faults of another kind of store.
     let is_foreign = |fault: &Fault| {
         let is_of_servers = |need: &Need| *need == Need::ClientPackets && tested.properties().is_routed;
