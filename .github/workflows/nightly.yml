@@ -49,7 +49,7 @@ jobs:
           apt-get install -y iptables iproute2
       - if: matrix.part == 'lints'
         run: rustup component add clippy
-      - if: contains(matrix.needs, 'etcd')
+      - if: contains(matrix.needs, 'etcd') || matrix.part == 'confirm'
         run: |
           for version in 3.4.7 3.4.23 3.5.0 3.5.1 3.5.16 3.5.30; do
             mkdir -p "$RUNNER_TEMP/etcd/$version"
