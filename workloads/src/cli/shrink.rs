@@ -4,7 +4,7 @@ use super::{Failure, interrupt, print};
 use crate::campaigns::shrink::exact::{Shrunk, Task};
 use crate::campaigns::shrink::run::{self, Effort};
 use crate::cluster::faults::PlanFile;
-use crate::report::{self, Conclusion, Results};
+use crate::report::{self, Conclusion, Priority, Results, Screen};
 use crate::run::runner::{SCENARIO, Stop};
 use crate::run::{replay, trial};
 use crate::words::quote;
@@ -78,7 +78,14 @@ fn describe(
     whole: &Results,
     dir: &Path,
 ) -> String {
-    let reasons = results.reasons.iter().take(3).map(|reason| format!("anomaly  {reason}"));
+    let mut screen = Screen::default();
+    for reason in results.reasons.iter().take(3) {
+        screen.always(report::inert_line(&format!("anomaly  {reason}")));
+    }
+    if let Some((.., anomaly)) = results.clearest_anomaly() {
+        screen.add_witness(&anomaly.text.lines().map(report::inert_line).collect::<Vec<_>>().join("\n"));
+    }
+    screen.add_story(&report::story(results, folder));
     let rows = [
         String::new(),
         format!("faults      {} of {}", results.faults.len(), whole.faults.len()),
@@ -93,11 +100,8 @@ fn describe(
         format!("repeat      assay run --replay {}", quote(&folder.to_string_lossy())),
         format!("scenario    {}, which {}", dir.join(SCENARIO).display(), reliability.sentence()),
     ];
-    reasons
-        .chain(report::story(results, folder))
-        .chain(rows)
-        .map(|line| report::inert_line(&line) + "\n")
-        .collect()
+    screen.add(Priority::Always, rows.iter().map(|row| report::inert_line(row)));
+    screen.text(false)
 }
 
 /// Resolves the symbolic links in a path, and returns it relative to the current folder if it lies there.

@@ -30,8 +30,8 @@ const TROUBLE: [&str; 7] = ["warn", "error", "panic", "assert", "truncat", "snap
 const GRAVE: [&str; 4] = ["fatal", "panic:", "panicked", "corrupt"];
 /// A line reports a change of leader if it has a role and a change. Many lines only name the leader.
 const ROLES: [&str; 3] = ["leader", "primary", "master"];
-const CHANGES: [&str; 10] =
-    ["becam", "becom", "new ", " elect", "chang", "promot", "switch", "step", "now ", "transfer"];
+const CHANGES: [&str; 9] =
+    ["becam", "becom", " elect", "chang", "promot", "switch", "step", "now ", "transfer"];
 const TAKEOVERS: [&str; 4] = [" elected", "won election", "won the election", "failover"];
 
 /// Of two lines, the lighter one is left out first.
@@ -51,11 +51,14 @@ impl Weight {
     fn of(line: &str) -> Weight {
         let line = line.to_ascii_lowercase();
         let has = |parts: &[&str]| parts.iter().any(|part| line.contains(part));
+        // After the role, "new" describes something else, such as an entry.
+        let has_new_role =
+            || line.split_once("new ").is_some_and(|(_, rest)| ROLES.iter().any(|role| rest.contains(role)));
         if has(&["antithesis_assert", "assay_agree"]) {
             Weight::Assertion
         } else if has(&GRAVE) {
             Weight::Grave
-        } else if has(&ROLES) && has(&CHANGES) || has(&TAKEOVERS) {
+        } else if has(&ROLES) && has(&CHANGES) || has_new_role() || has(&TAKEOVERS) {
             Weight::NewLeader
         } else if has(&TROUBLE) {
             Weight::Trouble
@@ -260,6 +263,12 @@ mod tests {
         let anomaly = Anomaly { operations: (0..writes.len() as u32).collect(), ..Anomaly::default() };
         let lines = log_excerpt(&results, &anomaly, Some(&history), dir.path());
         lines.iter().map(|line| super::super::logs::shown(&line.text)).collect()
+    }
+
+    #[test]
+    fn new_entry_is_no_new_leader() {
+        assert!(reports_new_leader("new metadata leader: n2"));
+        assert!(!reports_new_leader("master n2 sends 3 new entries"));
     }
 
     #[test]

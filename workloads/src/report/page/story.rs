@@ -46,9 +46,13 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
     // The mistake often lies in the answer before the wrong one, such as a write that was acknowledged too early.
     let earlier = foci.iter().rfind(|focus| focus.operation.ended().is_some() && !focus.operation.is_info());
     let before_earlier = latest(&|event| earlier.is_some_and(|focus| is_heard(event, focus)), 1);
+    // A write is mostly lost in the first fault after it, however many follow.
+    let next_fault =
+        earlier.and_then(|focus| events.iter().position(|event| is_fault(event) && event.at >= focus.to));
     let by_priority = [
         latest(&is_late, 1),
         before_earlier.clone(),
+        Vec::from_iter(next_fault),
         latest(&is_takeover, 2),
         latest(&|event| is_heard(event, &last), 2),
         latest(&is_fault, EVENTS_MAX),

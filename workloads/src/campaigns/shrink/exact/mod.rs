@@ -29,6 +29,8 @@ use trials::{Run, Trials};
 const EXECUTED_MAX: usize = 400;
 /// The number of seeds that confirm the result.
 const CONFIRMATIONS: u32 = 10;
+/// A reliable scenario passes under at most so many of them.
+const PASSES_MAX: u32 = 1;
 /// The number of seeds under which a repeated draft is tried without its repetitions, for the report.
 const SINGLE_TRIES: u32 = 5;
 /// The last run is executed up to three times, and then compared with others.
@@ -96,13 +98,27 @@ impl Task<'_> {
             start = first_failing(trials, &with_load)?;
         }
         let shrunk = start.and_then(|(draft, runs)| {
-            let (draft, reliability) = self.reduce(Reducer { trials, drafts: vec![draft] }, &runs);
+            let (draft, reliability) = self.reduce_reliably(trials, draft, &runs);
             self.conclude(trials, draft, reliability).transpose()
         });
         StatusLine::clear();
         shrunk.unwrap_or_else(|| {
             Err(Failure::Unknown("no part of it failed reliably on virtual time".to_owned()))
         })
+    }
+
+    /// Among many tries, one removes a useful step by luck. If the result shows that, a second reduction demands more seeds.
+    fn reduce_reliably(&self, trials: &mut Trials<'_>, draft: Draft, runs: &[Run]) -> (Draft, Reliability) {
+        let passes = |tried: &Reliability| tried.runs - tried.failures;
+        let (first, of_first) = self.reduce(Reducer { trials, drafts: vec![draft.clone()] }, runs);
+        if passes(&of_first) <= PASSES_MAX
+            || Instant::now() + trials.pace * (CONFIRMATIONS + LAST_EXECUTIONS) > self.end
+        {
+            return (first, of_first);
+        }
+        trials.seeds *= 2;
+        let (second, of_second) = self.reduce(Reducer { trials, drafts: vec![draft] }, runs);
+        if of_second.failures > of_first.failures { (second, of_second) } else { (first, of_first) }
     }
 
     fn reduce(&self, mut reducer: Reducer<'_, '_>, runs: &[Run]) -> (Draft, Reliability) {

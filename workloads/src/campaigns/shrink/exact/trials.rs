@@ -13,7 +13,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// The number of consecutive seeds under which a draft must fail.
 const SEEDS: u32 = 3;
 
 /// A run that has ended by itself. Its files go with it, unless it is kept.
@@ -61,6 +60,8 @@ pub(super) struct Trials<'a> {
     pool: Pool<()>,
     status: StatusLine,
     pub(super) count: u64,
+    /// The number of consecutive seeds under which a draft must fail.
+    pub(super) seeds: u32,
     /// The real time of the latest run that has shown the finding.
     pub(super) pace: Duration,
     /// Why the store seems to need real time; `None` once it has served a run.
@@ -81,7 +82,7 @@ impl<'a> Trials<'a> {
         let obstacle =
             Some(Failure::Unknown("the store has not served soon enough on virtual time".to_owned()));
         let (status, count, pace, rejected) = Default::default();
-        Ok(Trials { finding, folder, pool, status, count, pace, obstacle, rejected })
+        Ok(Trials { finding, folder, pool, status, count, seeds: SEEDS, pace, obstacle, rejected })
     }
 
     /// No run goes on after this time. A later call may give more.
@@ -147,11 +148,12 @@ impl<'a> Trials<'a> {
         if self.rejected.contains(&text) {
             return None;
         }
+        let seeds = 0..self.seeds;
         let failure = |_| {
             let run = self.run_draft(draft)?;
             (self.shows_finding(&run) && (draft.is_optional || run.is_on_course())).then_some(run)
         };
-        let runs: Option<Vec<Run>> = (0..SEEDS).map(failure).collect();
+        let runs: Option<Vec<Run>> = seeds.map(failure).collect();
         if runs.is_none() && !self.is_over() {
             self.rejected.insert(text);
         }
