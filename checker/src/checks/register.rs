@@ -132,7 +132,7 @@ impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for RegisterCheck<'_> {
         let value = self.starts(part).into_iter().find(legal)?;
         Some(not_observed_why(format!(
             "the initial value of register {name}: every answer is right if it was {value}, and some are wrong if the \
-             register was absent; set it with --initial {}",
+             register was absent; record a first write of it or, if all registers began with that value, set it with --initial {}",
             argument(value)
         )))
     }

@@ -31,6 +31,63 @@ fn nothing_has_many_names() {
 }
 
 #[test]
+fn wrapped_absence_hides_no_loss() {
+    for error in [
+        "nats: key not found",
+        "rpc error: code = NotFound desc = key not found",
+        "zk: node does not exist",
+        "KeeperErrorCode = NoNode for /x",
+        "mongo: no documents in result",
+    ] {
+        let gone = format!("1,get,x,,{error}");
+        let text = |change: &str| table("key,value,error", &["1,put,x,a,", "1,get,x,a,", change, &gone]);
+        judge(&text("1,del,x,,"), Valid);
+        judge(&text("1,put,x,b,"), Unknown("means that the key was absent"));
+    }
+}
+
+#[test]
+fn refusals_are_checked_as_errors_and_as_states() {
+    for column in ["error", "status"] {
+        let text = |cas: &str| {
+            table(&format!("key,expected,value,{column}"), &["1,put,x,,1,ok", cas, "1,get,x,,1,ok"])
+        };
+        judge(&text("2,cas,x,2,3,precondition_failed"), Valid);
+        judge(&text("2,cas,x,1,3,precondition_failed"), Broken(NotLinearizable));
+        judge(&text("2,cas,y,1,3,key_does_not_exist"), Valid);
+        judge(&text("2,cas,x,1,3,key_does_not_exist"), Broken(NotLinearizable));
+    }
+}
+
+#[test]
+fn metadata_in_answers_accuses_no_store() {
+    for [written, read, wrong] in [
+        ["{:n 5}", "{:_id 1 :n 5}", "{:_id 1 :n 6}"],
+        ["5", "{:data 5 :_stamp 2}", "{:data 6 :_stamp 2}"],
+        ["[nil 5]", "[2 5]", "[2 6]"],
+    ] {
+        let written = format!("[0 {written}]");
+        let text = |found: &str| {
+            calls(&[("0", "write", &written, &written), ("1", "read", "[0 nil]", &format!("[0 {found}]"))])
+        };
+        judge(&text(read), Unknown("adds metadata"));
+        judge(&text(wrong), Broken(PhantomValue));
+    }
+}
+
+#[test]
+fn error_replies_and_zero_counts_accuse_no_store() {
+    let text = |read: &str| table("key,value,result", &["1,SET,x,a,OK", read, "1,GET,x,,a"]);
+    judge(&text("2,GET,x,,CLUSTERDOWN The cluster is down"), Unknown("are errors"));
+    judge(&text("2,GET,x,,some garbage"), Broken(PhantomValue));
+    let text = |count: &str| {
+        calls(&[("0", "write", "1", "{:rows 1}"), ("0", "write", "2", count), ("1", "read", "nil", "1")])
+    };
+    judge(&text("{:rows 0}"), Unknown("were refused"));
+    judge(&text("{:rows 1}"), Broken(NotLinearizable));
+}
+
+#[test]
 fn answers_tell_what_was_refused() {
     for refusal in ["NOT_STORED", "CONFLICT", "VersionMismatch"] {
         let second = format!("2,set,x,b,{refusal}");

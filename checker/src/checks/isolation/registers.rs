@@ -31,8 +31,8 @@ pub(in crate::checks) fn registers(context: Context<'_>, mut registers: Register
     {
         let key = &registers.txns.keys[*key as usize];
         result.verdict = not_observed(format!(
-            "the initial value of {key}: {value} was read, and no transaction had written it; if {key} held it at the beginning, set \
-             it with --initial {}",
+            "the initial value of {key}: {value} was read, and no transaction had written it; record a first write or, \
+             if all keys began with that value, set it with --initial {}",
             argument(*value)
         ));
     }

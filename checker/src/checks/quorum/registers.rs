@@ -301,7 +301,8 @@ impl RegisterFindings<'_> {
         if let Some(value) = first.filter(|value| Some(*value) != usual) {
             self.doubt.get_or_insert_with(|| {
                 format!(
-                    "the initial value of register {key}: {value} was read before any write of it; set it with --initial {}",
+                    "the initial value of register {key}: {value} was read before any write of it; record a first write or, \
+                     if all registers began with that value, set it with --initial {}",
                     argument(value)
                 )
             });

@@ -50,6 +50,8 @@ fn has_word(name: &str, list: &str) -> bool {
 
 pub(super) fn effect(name: &str) -> Effect {
     match () {
+        // The check of Jepsen's Kafka histories allows this after every `assign`.
+        () if name == "seek-to-beginning?" => Effect::Metadata,
         () if is_expectation(name) || is_absence(name) || has_word(name, GUARDS) => Effect::Guard,
         () if has_word(name, EXPIRIES) => Effect::Expiry,
         () if is_among(&letters(leaf(name)), LICENCES) => Effect::Licence,

@@ -20,6 +20,8 @@ pub(super) fn normalize(operation: &mut Operation, spec: Spec) {
     }
     let name = match (spec, operation.f.as_str()) {
         (Spec::Counter | Spec::LinearizableCounter | Spec::Set, "get") => "read",
+        (Spec::Strings, "write") => "put",
+        (Spec::Strings, "read") => "get",
         (Spec::Register, "insert") => "write",
         (Spec::Register, "remove") => "delete",
         (_, "insert" | "broadcast") => "add",

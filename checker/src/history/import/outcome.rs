@@ -86,6 +86,7 @@ pub(super) fn ended(fields: &Fields<'_>, f: &str) -> (Kind, Option<String>) {
             let word = plain(status);
             match named(&word) {
                 _ if is_absence(&word, key) && (READS.contains(&f) || f == "delete") => Kind::Ok,
+                _ if is_refusal(&word) => return (Kind::Fail, Some(word.into_owned())),
                 _ if is_absence(&word, key) && is_conditional => Kind::Fail,
                 Some(Named::Ok) => Kind::Ok,
                 Some(Named::Fail) => Kind::Fail,

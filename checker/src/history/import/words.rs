@@ -193,7 +193,7 @@ pub(super) fn is_refusal(text: &str) -> bool {
         "nodeexists",
     ];
     let letters = letters(text);
-    REFUSALS.iter().any(|known| letters.contains(known))
+    REFUSALS.iter().any(|known| letters.contains(known)) || letters == "keydoesnotexist"
 }
 
 /// Returns whether an error says that the expected version was wrong.
@@ -241,7 +241,7 @@ pub(super) fn is_absence(text: &str, key: &str) -> bool {
     ];
     const NULL: [&str; 3] = ["nil", "null", "none"];
     /// Words that only say what is missing, or who says it.
-    const ABOUT: [&str; 38] = [
+    const ABOUT: [&str; 39] = [
         "option",
         "optional",
         "a",
@@ -252,6 +252,7 @@ pub(super) fn is_absence(text: &str, key: &str) -> bool {
         "data",
         "doc",
         "document",
+        "documents",
         "element",
         "entry",
         "err",
@@ -295,6 +296,13 @@ pub(super) fn is_absence(text: &str, key: &str) -> bool {
         "no" => tokens.len() > 1,
         rest => NOTHING.contains(&rest) || NULL.contains(&rest),
     }
+}
+
+/// Returns whether one clause of an error says that there was nothing. Libraries wrap such a clause in their names and codes.
+pub(super) fn may_be_absence(text: &str, key: &str) -> bool {
+    let mut clauses = text.split([':', '=', ';', ',', '(', ')']).map(str::trim);
+    // A null within an error is one of its empty fields.
+    clauses.any(|clause| tokens(clause).len() > 1 && is_absence(clause, key))
 }
 
 fn tokens_of_key(key: &str) -> Vec<String> {

@@ -140,7 +140,7 @@ fn as_refusals(history: &History) -> impl Iterator<Item = Reading> {
         // Other numbers tell revisions, lengths and tokens.
         let may_refuse = match answer.as_str() {
             Some(word) => named(word) != Some(Named::Ok) && !word.bytes().any(|byte| byte.is_ascii_digit()),
-            None => answer.as_i64() == Some(0),
+            None => answer.as_i64() == Some(0) || counts_nothing(answer),
         };
         if may_refuse && refusals.len() < REFUSALS_MAX && !refusals.contains(answer) {
             refusals.push(answer.clone());
@@ -168,6 +168,12 @@ fn as_refusals(history: &History) -> impl Iterator<Item = Reading> {
             remedy: "record them as `fail`".to_owned(),
         }
     })
+}
+
+/// Whether an answer has counts, and all are zero, as in `{"matchedCount": 0}`.
+fn counts_nothing(answer: &Json) -> bool {
+    let counts = answer.fields().into_iter().flatten().filter_map(|(_, value)| value.parse::<u64>().ok());
+    counts.max() == Some(0)
 }
 
 /// Reads returned what was written in another encoding: as JSON or Python's bytes in a text, with a line end, in an object,

@@ -4,6 +4,7 @@
 //! leaves out what was not understood, that is no proof.
 
 mod answers;
+mod metadata;
 mod objects;
 mod outcomes;
 mod reading;
@@ -27,6 +28,7 @@ pub(crate) fn possible(history: &History) -> impl Iterator<Item = Reading> {
         objects::all(history)
             .chain(outcomes::all(history))
             .chain(answers::all(history))
+            .chain(metadata::all(history))
             .chain(start::of_texts(history))
     };
     is_open.then(all).into_iter().flatten()
@@ -37,5 +39,6 @@ pub(crate) fn stricter(history: &History) -> impl Iterator<Item = Reading> {
     outcomes::as_success(history)
         .into_iter()
         .chain(outcomes::as_mismatches(history))
+        .chain(outcomes::as_absences(history))
         .chain(objects::by_container(history))
 }

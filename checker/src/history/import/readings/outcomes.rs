@@ -3,14 +3,14 @@
 use rustc_hash::FxHashMap;
 
 use super::super::hints::UNKNOWN_STATUS;
-use super::super::words::letters;
+use super::super::words::{letters, may_be_absence};
 use super::reading::Reading;
 use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
 use crate::workloads::Spec;
 
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
-    as_failed_timeouts(history).chain(as_reentrant(history))
+    as_failed_timeouts(history).chain(as_reentrant(history)).chain(as_error_replies(history))
 }
 
 /// Calls that ended with a timeout took effect, although they were recorded as failed.
@@ -42,6 +42,62 @@ fn as_failed_timeouts(history: &History) -> impl Iterator<Item = Reading> {
             }
         })
         .into_iter()
+}
+
+/// Answers such as `LOADING the dataset` are errors: the protocols of Redis and memcached begin these with a code in capitals.
+fn as_error_replies(history: &History) -> Option<Reading> {
+    let is_reply = |value: &Json| {
+        let code = value.as_str().and_then(|text| text.trim_start_matches('-').split_once(' '));
+        code.is_some_and(|(code, _)| {
+            code.len() > 2 && code.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
+        })
+    };
+    let reply = history.operations().iter().filter_map(Operation::answer).find(|answer| is_reply(answer))?;
+    if history
+        .operations()
+        .iter()
+        .any(|call| !matches!(call.f.as_str(), "read" | "get") && is_reply(&call.value))
+    {
+        return None;
+    }
+    let mut other = history.clone();
+    for call in other.operations_mut().iter_mut().filter(|call| call.answer().is_some_and(is_reply)) {
+        call.outcome = Outcome::Info { at: call.returned(), error: None };
+    }
+    Some(Reading {
+        history: other,
+        assumes: format!("answers such as {reply} are errors"),
+        remedy: "record them in the field `error`".to_owned(),
+    })
+}
+
+/// Errors such as `zk: node does not exist` are about the key. They may also be about a server or a session.
+pub(super) fn as_absences(history: &History) -> Option<Reading> {
+    if !history.origin().is_foreign() || !matches!(history.spec(), Spec::Register | Spec::Strings) {
+        return None;
+    }
+    let absence = |call: &Operation| match (&call.outcome, call.f.as_str()) {
+        (Outcome::Info { at: Some(at), error: Some(error) }, "read" | "get" | "cas") => {
+            let text = if error.text.is_empty() { &error.kind } else { &error.text };
+            may_be_absence(text, call.key.as_deref().unwrap_or_default()).then(|| (*at, text.clone()))
+        }
+        _ => None,
+    };
+    let (_, example) = history.operations().iter().find_map(absence)?;
+    let mut other = history.clone();
+    for call in other.operations_mut() {
+        let Some((at, text)) = absence(call) else { continue };
+        call.outcome = if call.f == "cas" {
+            Outcome::Fail { at, error: OpError { kind: "key_does_not_exist".to_owned(), text } }
+        } else {
+            Outcome::Ok { at, value: Json::default(), rev: None }
+        };
+    }
+    Some(Reading {
+        history: other,
+        assumes: format!("`{example}` means that the key was absent"),
+        remedy: "record it as `key_does_not_exist`, or else name it in --map outcome.fail=".to_owned(),
+    })
 }
 
 /// A lock may be acquired again by its holder.
