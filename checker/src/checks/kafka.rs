@@ -50,9 +50,26 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         Verdict::Valid if forgets_commits(context, &logs) => not_observed(
             "that commits are kept: `list_committed_offsets` never returned an offset that was committed",
         ),
+        Verdict::Valid if logs.values().any(|log| loses_commit(context, log)) => not_observed(
+            "that commits are kept: a node listed a committed offset of a log before a fault, and none after it",
+        ),
         verdict => verdict,
     };
     Ok(builder.end("comparison of offsets", verdict))
+}
+
+/// A listing may be old, so this is no anomaly. But a store that has lost its commits looks the same.
+fn loses_commit(context: Context<'_>, log: &Log) -> bool {
+    let mut first_listings = BTreeMap::new();
+    log.committed.iter().any(|(id, offset)| {
+        let listing = context.operation(*id);
+        if *offset > Some(0) {
+            first_listings.entry(&listing.node).or_insert(listing.returned());
+        }
+        let Some(Some(first)) = first_listings.get(&listing.node) else { return false };
+        offset.is_none()
+            && context.history.faults().iter().any(|fault| (*first..listing.invoked).contains(&fault.start))
+    })
 }
 
 /// Whether no answer shows a commit, although many could have.

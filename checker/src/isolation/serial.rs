@@ -103,8 +103,16 @@ pub fn serial(registers: &Registers, versions: &Versions, order: &[(Txn, Txn)], 
         let pairs = (0..finals.len()).flat_map(|one| (one + 1..finals.len()).map(move |other| (one, other)));
         state.open.extend(pairs.map(|(one, other)| (*key, one as u32, other as u32)));
     }
-    let mut tries = TRIES_MAX;
-    search(state, &keys, &mut tries, budget)
+    if let Err(no) = state.force(&keys, budget) {
+        return no;
+    }
+    let mut tries = [TRIES_MAX; 2];
+    let found = search(state.clone(), &keys, &mut tries[0], budget);
+    // A guess can only prove that there is an order.
+    let is_guessed = found == Serial::Unknown(None)
+        && state.guess_by_time(registers, &keys, budget)
+        && search(state, &keys, &mut tries[1], budget) == Serial::Yes;
+    if is_guessed { Serial::Yes } else { found }
 }
 
 type Finals = BTreeMap<Key, Vec<FinalVersion>>;
@@ -187,6 +195,18 @@ impl Precedence {
             Some(txn) => Err([txn, second.writer]),
             None => Ok(()),
         }
+    }
+
+    /// Orders the undecided writes as real time does, which fits a primary whose replicas lag. Returns whether that closes no cycle.
+    fn guess_by_time(&mut self, registers: &Registers, keys: &Finals, budget: &Budget) -> bool {
+        let span = |version: &FinalVersion| registers.txns.span(version.writer);
+        self.open.clone().into_iter().all(|(key, one, other)| {
+            let [one, other] = [one, other].map(|at| &keys[&key][at as usize]);
+            budget.go_on().is_ok()
+                && [(one, other), (other, one)].into_iter().all(|(first, second)| {
+                    span(first).returned >= span(second).invoked || self.put(first, second).is_ok()
+                })
+        })
     }
 
     /// Tests one plausible order: transactions that more others must follow come first, and earlier ones among equals.

@@ -92,6 +92,27 @@ fn too_many_transactions_for_the_order_search() {
 }
 
 #[test]
+fn primary_with_lagging_replicas_is_serializable() {
+    let mut states: Vec<State> = vec![[None; KEYS.len()]];
+    let txn = |at: u64| {
+        let key = (at * at / 7) as usize % KEYS.len();
+        let mut state = states[at as usize];
+        let acts = if at % 3 == 2 {
+            let old = states[at.saturating_sub(40) as usize];
+            [key, (key + 1) % KEYS.len()].map(|key| Act::Read(key, old[key])).into()
+        } else {
+            state[key] = Some(at as i64);
+            vec![Act::Write(key, at as i64)]
+        };
+        states.push(state);
+        Txn { process: at % 5, invoked: 10 * at, returned: 10 * at + 5, acts }
+    };
+    let history = history(&(0..200).map(txn).collect::<Vec<_>>());
+    let report = check(&history, &Options { ok_min: 0, model: named("serializable"), ..Options::default() });
+    assert_eq!(report.verdict, Verdict::Valid);
+}
+
+#[test]
 fn writes_that_no_read_orders_need_no_search() {
     let write = |at: u64| {
         let acts = vec![Act::Write(at as usize % KEYS.len(), at as i64 + 1)];

@@ -1,5 +1,6 @@
 //! Workload-specific guarantees: one illegal history for each anomaly, and legal ones that are then changed.
 
+use checker::history::event::What;
 use checker::watch::{Event, EventKind, PreviousState, Response, StopReason, WatchOutcome, WatchRequest};
 use checker::{AnomalyKind as Kind, render};
 use serde_json::{Value, json};
@@ -442,6 +443,12 @@ fn logs_keep_messages_and_offsets() {
         end(&mut log, right);
         log.assert_valid();
     }
+    let mut forgetful = log();
+    forgetful.did(0, "list_committed_offsets", "a", Value::Null, json!(3), 0);
+    forgetful.push(What::NemesisStart { f: "kill".into(), fault: 0, value: Value::Null, proof: json!(true) });
+    forgetful.did(0, "list_committed_offsets", "a", Value::Null, Value::Null, 0);
+    end(&mut forgetful, json!([[0, 7], [3, 8]]));
+    forgetful.assert_unknown("that commits are kept");
     let text = found(&mut log(), json!([[0, 7]]), Kind::LostElement);
     assert!(text.contains("`send a 8` of process 1"), "{text}");
     found(&mut log(), json!([[0, 7], [3, 9]]), Kind::DuplicateOffset);

@@ -173,10 +173,12 @@ fn doubt(findings: &Findings, explain: &Explainer<'_>, why: Option<Stop>) -> Why
         Some(stop) => explain.context.budget.why(stop, Progress { part: String::new(), done: 0, of }),
         None => {
             let time = if findings.real_time { "" } else { ", and real time does not tell it" };
-            let what = format!(
-                "the order of versions, which serializability depends on; orders of up to {TXNS_MAX} transactions are tried, \
-                 of {of} here{time}"
-            );
+            let limit = if explain.ids.len() > TXNS_MAX {
+                format!("orders of up to {TXNS_MAX} transactions are tried, of {of} here")
+            } else {
+                "the reads allow too many orders to try, unlike those of lists".to_owned()
+            };
+            let what = format!("the order of versions, which serializability depends on; {limit}{time}");
             Why::NotObserved { what }
         }
     }
