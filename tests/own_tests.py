@@ -128,6 +128,25 @@ def test_with_bytes(cluster):
 
 def test_with_bytes_that_are_no_text(cluster):
     cluster.record("write", "x", bytes([255]), "n1", lambda: None)
+
+
+def test_with_a_call_that_is_not_awaited(cluster):
+    async def put():
+        pass
+
+    cluster.record("write", "x", 1, "n1", put)
+
+
+def test_with_a_timeout_among_the_errors_without_effect(start_cluster):
+    cluster = start_cluster("--system-file", "store.toml", "--own-client", unknown=(TimeoutError,), no_effect=(OSError,))
+
+    def time_out():
+        ask(cluster, "n1", "write x 2")
+        raise TimeoutError
+
+    cluster.record("write", "x", 1, "n1", lambda: ask(cluster, "n1", "write x 1"))
+    cluster.record("write", "x", 2, "n1", time_out)
+    cluster.record("read", "x", None, "n1", lambda: ask(cluster, "n1", "read x"))
 """
 
 
@@ -139,7 +158,7 @@ class Python(Project):
         (self.folder / "test_more.py").write_text(PYTHON_TESTS)
         pytest = ["venv/bin/pytest", "--show-capture=no"]
         self.succeeds(*pytest, "test_store.py", "test_more.py::test_with_a_thread_during_a_step", "test_more.py::test_with_bytes")
-        self.succeeds(*pytest, "test_more.py::test_that_expects_an_anomaly")
+        self.succeeds(*pytest, "test_more.py::test_that_expects_an_anomaly", "test_more.py::test_with_a_timeout_among_the_errors_without_effect")
         for name, words in [
             ("test_that_drops_the_verdict", ["has not looked at this verdict", "stale read"]),
             ("test_that_asserts_the_verdict", ["1 failed in", "anomaly"]),
@@ -147,6 +166,7 @@ class Python(Project):
             ("test_without_a_verdict", ["1 failed in", "stale read", "report.html"]),
             ("test_with_a_mistake_in_a_thread", ["1 failed", "KeyError('typo')"]),
             ("test_with_a_wrong_step_in_a_thread", ["1 failed", "leeder"]),
+            ("test_with_a_call_that_is_not_awaited", ["1 failed", "wait for its result"]),
             ("test_with_bytes_that_are_no_text", ["1 failed in", "no text in UTF-8"]),
         ]:
             with self.subTest(name):

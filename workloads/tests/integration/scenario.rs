@@ -72,6 +72,14 @@ fn each_step_needs_its_own_proof() {
             "which missed",
         ),
         (format!(r#"{{ drop = "renamed" }}, {false_assert}"#), 3, "missed the store"),
+        (
+            format!(
+                r#"{{ pause = "n3", for = "10ms" }}, {{ drop = "renamed", optional = true }}, {false_assert}"#
+            ),
+            3,
+            "does not hold",
+        ),
+        (r#"{ run = "echo 1", on = "n1", assert = { value = 1 } }"#.to_owned(), 0, "valid"),
         (format!("{never}, {false_assert}"), 0, "whose situation was skipped"),
         (r#"{ run = "missing-client | grep .", on = "n1", assert = "fail" }"#.to_owned(), 3, "could not run"),
     ] {
@@ -188,6 +196,34 @@ fn own_client_must_read_a_value_from_before_the_fault() {
     assert!(answer["reasons"].to_string().contains("no value from before"), "{answer}");
     assert_eq!(session.assay.wait().unwrap().code(), Some(3));
     dir.run("run --replay store/latest").refuses("only that test can repeat it");
+}
+
+#[test]
+fn own_client_must_be_served_after_the_faults_and_not_without_servers() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    dir.run("init --tests store.toml").exits(0);
+    let restart = json!({"kill": "n2", "for": "10ms"});
+    for (fault, outcome, reason) in [
+        (&restart, "info", "n2 served none of 2 requests"),
+        (&restart, "fail", "none of 2 writes succeeded"),
+        (&json!({"kill": "all"}), "ok", "while no server ran"),
+    ] {
+        let mut session = Session::begin(&dir, "run --system-file store.toml --scenario - --own-client");
+        session.record("write", json!(1), Value::Null);
+        assert_eq!(session.ask(fault.clone())["ok"], true);
+        for value in [2, 3] {
+            let id =
+                session.ask(json!({"invoke": "write", "key": "y", "value": value, "to": "n2"}))["id"].take();
+            session.ask(json!({"complete": id, "outcome": outcome}));
+        }
+        session.record("read", Value::Null, json!(1));
+        let answer = session.ask(json!({"verdict": true}));
+        assert!(answer["reasons"].to_string().contains(reason), "{answer}");
+        assert_eq!(session.assay.wait().unwrap().code(), Some(3));
+    }
 }
 
 #[test]

@@ -14,10 +14,25 @@ const FAILED: &str = "command";
 const NOT_EXECUTED: [&str; 2] = ["126", "127"];
 /// The diagnostics of dash, bash and busybox for a script that does not fit the machine. In a pipeline or a condition, such a
 /// mistake leaves no exit status of its own.
-const DIAGNOSTICS: [&str; 5] =
-    [": not found", ": command not found", ": parameter not set", ": unbound variable", ": bad substitution"];
-/// Programs that start another one, and report in their own name if it is missing.
-const WRAPPERS: [&str; 6] = ["timeout: ", "env: ", "nice: ", "nohup: ", "xargs: ", "stdbuf: "];
+const DIAGNOSTICS: [&str; 6] = [
+    ": not found",
+    ": command not found",
+    ": parameter not set",
+    ": unbound variable",
+    ": bad substitution",
+    ": unexpected operator",
+];
+/// Programs that report in their own name if their script, program or input is missing.
+const WRAPPERS: [&str; 8] =
+    ["bash: ", "grep: ", "timeout: ", "env: ", "nice: ", "nohup: ", "xargs: ", "stdbuf: "];
+/// How Python, dash, Node.js and Perl report a missing script or library.
+const MISSING_CODE: [&str; 5] = [
+    ": can't open file '",
+    "ModuleNotFoundError: ",
+    "sh: 0: cannot open ",
+    "Error: Cannot find module ",
+    "Can't open perl script ",
+];
 /// Length of the end of the output that an error quotes, in lines.
 const QUOTED_LINES: usize = 3;
 
@@ -67,6 +82,7 @@ fn completion(output: &str) -> Completion {
     let lines: Vec<&str> = output.trim().lines().collect();
     let is_diagnostic = |line: &&&str| {
         line.starts_with("sh: ") && DIAGNOSTICS.iter().any(|ending| line.to_lowercase().ends_with(ending))
+            || MISSING_CODE.iter().any(|words| line.contains(words))
             || WRAPPERS.iter().any(|name| line.starts_with(name))
                 && line.ends_with(": No such file or directory")
     };
@@ -112,6 +128,10 @@ mod tests {
             ("test \"$(missing-client get)\" = 1", NOT_RUN),
             ("ls \"$MISSPELT\"", NOT_RUN),
             ("/dev/null", NOT_RUN),
+            ("python3 missing.py", NOT_RUN),
+            ("sh missing.sh", NOT_RUN),
+            ("grep ERROR missing.log", NOT_RUN),
+            ("ls missing.log", "fail"),
         ] {
             let script = format!("exec 2>&1; {}", with_status(command));
             let output = Command::new("sh").args(["-euc", &script]).env("LC_ALL", "C").output().unwrap();

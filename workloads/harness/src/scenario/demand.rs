@@ -91,7 +91,12 @@ impl Demand {
             (Answer::Returns(Value::Object(fields)), Completion::Ok(result, _)) => includes(result, fields),
             // A read of etcd's API has its revision and its version beside the value.
             (Answer::Returns(value), Completion::Ok(result, _)) => {
-                value == result.get("value").unwrap_or(result)
+                let result = result.get("value").unwrap_or(result);
+                // The output of a command is always text.
+                value == result
+                    || result
+                        .as_str()
+                        .is_some_and(|text| text.parse::<Value>().is_ok_and(|parsed| parsed == *value))
             }
             (Answer::Returns(_), Completion::Fail(_) | Completion::Info(_)) => false,
         }

@@ -139,6 +139,13 @@ impl Director<'_> {
         !matches!(self.testbed.state(node).await, ProcessState::Running { .. } | ProcessState::Paused { .. })
     }
 
+    /// Whether no server runs before a further step starts it. A fault that is not prompt may do that by itself.
+    pub(super) async fn keeps_all_down(&self) -> bool {
+        self.starts.is_empty()
+            && self.faults.iter().all(|applied| applied.in_force.fault().is_prompt())
+            && self.ended_nodes().await.len() == self.testbed.nodes().len()
+    }
+
     async fn ended_nodes(&self) -> Vec<NodeIndex> {
         let mut ended = Vec::new();
         for node in self.testbed.indexes() {

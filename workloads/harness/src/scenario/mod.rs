@@ -21,6 +21,7 @@ mod play;
 mod print;
 mod read_back;
 mod requests;
+mod service;
 pub mod shrink;
 mod step;
 mod trail;

@@ -128,9 +128,11 @@ impl Played {
                 Necessity::OptionalFile => _ = self.skipped.insert(SOME_SKIPPED.to_owned()),
             }
         }
-        for violation in self.violations.split_off(founded) {
-            self.skipped.insert(format!("{violation}; a fault before it has missed the store"));
-        }
+        // Such a violation accuses no store, but it has ended the steps.
+        let unfounded = self.violations.split_off(founded).into_iter();
+        self.doubts.splice(..0, unfounded.map(|violation| {
+            format!("{violation}. That may be no mistake, since a fault before it has missed the store; see steps.txt")
+        }));
         self
     }
 

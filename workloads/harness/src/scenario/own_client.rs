@@ -2,6 +2,7 @@
 
 use super::fields::Mistake;
 use super::read_back::ReadBack;
+use super::service::Service;
 use super::step::Invocation;
 use crate::Completion;
 use checker::History;
@@ -33,7 +34,8 @@ pub(super) struct OwnClient {
     lacks_session: bool,
     /// Whether a written value or an added element was a list or an object.
     has_nested_values: bool,
-    pub(super) read_back: ReadBack,
+    read_back: ReadBack,
+    service: Service,
 }
 
 struct Open {
@@ -62,7 +64,17 @@ impl OwnClient {
             lacks_session: false,
             has_nested_values: false,
             read_back: ReadBack::of_spec(promise.spec),
+            service: Service::default(),
         }
+    }
+
+    pub(super) fn on_fault(&mut self) {
+        self.read_back.on_fault();
+        self.service.on_fault(self.invoked);
+    }
+
+    pub(super) fn set_all_down(&mut self, are_all_down: bool) {
+        self.service.all_down = are_all_down.then_some(self.invoked);
     }
 
     /// Refuses an operation that does not fit the workload, or whose session is busy.
@@ -150,6 +162,8 @@ impl OwnClient {
     pub(super) fn complete(&mut self, id: u64, completion: Completion) -> io::Result<()> {
         let Open { invocation, process, position } =
             self.open.remove(&id).expect("the completion was checked");
+        let completion = invocation.as_recorded(completion);
+        self.service.on_completion(id, &invocation, &completion);
         let is_ok = matches!(completion, Completion::Ok(..));
         if let Completion::Ok(result, _) = &completion {
             self.read_back.on_success(position, &invocation, result);
@@ -164,7 +178,7 @@ impl OwnClient {
                 self.sessions.remove(name);
             }
         }
-        let event = invocation.as_recorded(completion).into_event(process, &invocation.f, invocation.key);
+        let event = completion.into_event(process, &invocation.f, invocation.key);
         self.recorder.append(event).map(drop)
     }
 
@@ -184,7 +198,7 @@ impl OwnClient {
                 "the level {level} judges the order within sessions, and {lack}; give each `invoke` the name of its client as `session`"
             )
         });
-        Ok(self.read_back.lack().into_iter().chain(of_sessions).collect())
+        Ok(self.read_back.lack().into_iter().chain(self.service.lack()).chain(of_sessions).collect())
     }
 }
 
@@ -198,6 +212,13 @@ impl Invocation {
     fn as_recorded(&self, mut completion: Completion) -> Completion {
         match (&*self.f, &mut completion) {
             ("cas", Completion::Ok(swapped @ Value::Null, _)) => *swapped = true.into(),
+            // Libraries say so for a refusal, but also if the key existed before.
+            ("write", Completion::Ok(Value::Bool(false), _)) if self.value != false => {
+                return Completion::Info(OpError {
+                    kind: "refused".to_owned(),
+                    text: "answered false".to_owned(),
+                });
+            }
             ("txn", Completion::Ok(steps, _)) => keys_to_text(steps),
             _ => {}
         }

@@ -267,9 +267,17 @@ impl Play<'_> {
     /// Returns the fields of the answer to a test.
     async fn perform(&mut self, place: &str, step: &Step) -> Value {
         let had_faults = !self.director.faults.is_empty();
+        let may_change_servers =
+            self.scenario.vocabulary.has_own_client && matches!(step, Step::Break(_) | Step::End(..));
+        if may_change_servers {
+            self.own_client.lock().set_all_down(false);
+        }
         let result = self.dispatch(step).await;
+        if may_change_servers && self.director.keeps_all_down().await {
+            self.own_client.lock().set_all_down(true);
+        }
         if had_faults || matches!(step, Step::Break(_)) {
-            self.own_client.lock().read_back.on_fault();
+            self.own_client.lock().on_fault();
         }
         self.played.steps += u64::from(result.is_ok());
         let begun = std::mem::take(&mut self.director.begun);
@@ -363,8 +371,9 @@ impl Play<'_> {
     /// Ends all faults and open requests. The summary of the nemesis has the faults that could not be undone.
     async fn tidy_up(&mut self) {
         let director = &mut self.director;
+        self.own_client.lock().set_all_down(false);
         if !director.faults.is_empty() {
-            self.own_client.lock().read_back.on_fault();
+            self.own_client.lock().on_fault();
         }
         director.let_go().await;
         let _ = director.await_launches().await;

@@ -33,7 +33,7 @@ pub(super) struct ReadBack {
 
 impl Invocation {
     /// Each object that it touches, and whether it only reads that.
-    fn objects(&self) -> Vec<(String, bool)> {
+    pub(super) fn objects(&self) -> Vec<(String, bool)> {
         match self.value.as_array() {
             Some(steps) if self.f == "txn" => steps
                 .iter()
