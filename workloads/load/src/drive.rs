@@ -133,8 +133,8 @@ pub(super) fn drive_part(
     let workers = plan.workers.max(1);
     let connections = plan.connections.max(workers);
     let transport = |number| {
-        let own =
-            (0..connections).filter(|at| at % workers == number).map(|at| part.index * connections + at);
+        // Few clients use only the first connections of each part, so these must lead to different endpoints.
+        let own = (0..connections).filter(|at| at % workers == number).map(|at| at * part.of + part.index);
         let endpoints = own.map(|at| plan.endpoints[at % plan.endpoints.len()].clone()).collect();
         let (number, all) = (number * part.of + part.index, workers * part.of);
         let source = Source::new(Arc::clone(&plan.workload), Arc::clone(&space), plan.seed, number, all);

@@ -168,12 +168,14 @@ impl Slo {
         self.parts.iter().any(|part| part.period == Period::DuringFaults)
     }
 
-    /// The length of the intervals that tells an outage to a tenth of its limit, as far as that is affordable.
+    /// The length of the intervals that tells an outage to a tenth of its limit, as far as that is affordable. An interval also blurs the
+    /// end of the warm-up, and the borders of a fault.
     #[doc(hidden)]
     pub fn interval(&self) -> Option<Duration> {
         let limit_ms = |part: &Objective| if let Bound::Outage(ms) = part.bound { Some(ms) } else { None };
-        let shortest_ms = self.parts.iter().filter_map(limit_ms).reduce(f64::min)?;
-        let fitting = [250, 100, 50].into_iter().find(|ms| f64::from(*ms) * 20.0 <= shortest_ms);
+        let shortest_ms = self.parts.iter().filter_map(limit_ms).fold(f64::INFINITY, f64::min);
+        let lengths_ms: &[u32] = if self.needs_faults() { &[100, 50] } else { &[250, 100, 50] };
+        let fitting = lengths_ms.iter().copied().find(|ms| f64::from(*ms) * 20.0 <= shortest_ms);
         Some(Duration::from_millis(fitting.unwrap_or(25_u32).into()))
     }
 }

@@ -56,10 +56,14 @@ pub(super) fn rate(least: f64, sample: &Sample<'_>, results: &BenchResults) -> D
     if length_s == 0.0 {
         return Decision::new(Outcome::Undecided, "the run had no such time; raise --time-limit");
     }
+    let is_whole_open_loop = results.target_per_s.is_some() && sample.objective.period == Period::Whole;
+    // The rows also have the backlog of the warm-up.
+    let ok = if is_whole_open_loop { ok.min(sample.count - sample.failed) } else { ok };
     let per_s = ok as f64 / length_s;
     let mut decision = Decision::new(Outcome::Missed, format!("{per_s:.1} operations succeeded per second"));
     let due_per_s = match (results.target_per_s, sample.objective.period, &sample.objective.kind) {
-        (Some(all), Period::Whole, None) => Some(all),
+        // Random arrivals may fall short of their rate.
+        (Some(all), Period::Whole, None) => Some(all.min(sample.count as f64 / length_s)),
         (Some(_), Period::Whole, Some(_)) => Some(sample.count as f64 / length_s),
         _ => None,
     };
@@ -115,6 +119,15 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
         format!("at least {least_ms} ms")
     };
     let mut decision = Decision::new(outcome, format!("the longest time without a success was {length}"));
+    // The rows do not tell which kind was waiting, and a rare one is mostly not asked for.
+    let slowest_ms = sample.response.at_ms(sample.count);
+    if outcome != Outcome::Met
+        && sample.failed + sample.left_out == 0
+        && slowest_ms + ms(2.0 * row_s) < limit_ms
+    {
+        decision = Decision::new(Outcome::Met, format!("each operation succeeded within {slowest_ms:.0} ms"));
+    }
+    let outcome = decision.outcome;
     if limit_ms > ms(results.measured_s) {
         decision.outcome = Outcome::Undecided;
         decision.remarks.push("the load is too short to miss this limit, so raise --time-limit".to_owned());
@@ -126,6 +139,24 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
         decision.remarks.push("that is too near to the limit to tell".to_owned());
     }
     decision
+}
+
+/// A closed loop sends little to a store that has stopped for good, so no share of its operations shows that.
+pub(super) fn final_outage(patience_s: f64, results: &BenchResults) -> Option<Decision> {
+    let silent = &results.rows[results.rows.iter().rposition(|row| row.ok > 0)? + 1..];
+    let silent_s: f64 = silent.iter().filter(|row| !row.outside).map(|row| row.length_s).sum();
+    if results.target_per_s.is_some()
+        || silent_s <= results.measured_s * SLOW_END_SHARE
+        || silent.iter().all(|row| row.failed == 0)
+    {
+        return None;
+    }
+    let figure = format!("no operation succeeded in the last {silent_s:.1} s of the load");
+    Some(if silent_s >= patience_s {
+        Decision::new(Outcome::Missed, figure)
+    } else {
+        Decision::new(Outcome::Undecided, format!("{figure}, so raise --time-limit"))
+    })
 }
 
 /// Whether an open loop has ended enough operations within its time. `tolerated_ms` is a response time that the user allows.

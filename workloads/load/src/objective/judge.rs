@@ -1,9 +1,9 @@
 //! Decides whether a benchmark has met its objectives. The decision follows from the measurement alone.
 
 use super::decision::{Decision, Despite, Measurement, Outcome};
-use super::periods::Periods;
+use super::periods::{Periods, patience_s};
 use super::sample::{Cell, Sample};
-use super::syntax::{Bound, Objective};
+use super::syntax::{Bound, Objective, Period};
 use super::{counts, implied, response_time};
 use crate::files::visit_hlog;
 use serde::Serialize;
@@ -57,7 +57,14 @@ pub(super) fn judge(
     let of_errors = implied::errors(written, results);
     let mut samples: Vec<Sample<'_>> =
         written.iter().chain(&of_errors).map(|objective| Sample::new(objective, results, &periods)).collect();
-    visit(&mut |cell| samples.iter_mut().for_each(|sample| sample.offer(cell)))?;
+    let narrow = periods.without_margins();
+    let mut cores: Vec<Option<Sample<'_>>> = written
+        .iter()
+        .map(|one| (one.period == Period::DuringFaults).then(|| Sample::new(one, results, &narrow)))
+        .collect();
+    visit(&mut |cell| {
+        samples.iter_mut().chain(cores.iter_mut().flatten()).for_each(|sample| sample.offer(cell))
+    })?;
 
     let mut all = Vec::new();
     let mut add = |objective: &str, decision: Decision, is_implied| {
@@ -75,8 +82,12 @@ pub(super) fn judge(
         all.push(Judged { objective: objective.to_owned(), outcome, sentence, is_implied });
     };
     let (of_written, of_implied) = samples.split_at(written.len());
-    for sample in of_written {
-        add(&sample.objective.text, decide(sample, measurement), false);
+    for (sample, core) in of_written.iter().zip(&cores) {
+        let miss = core
+            .as_ref()
+            .map(|core| decide(core, measurement))
+            .filter(|core| core.outcome == Outcome::Missed);
+        add(&sample.objective.text, miss.unwrap_or_else(|| decide(sample, measurement)), false);
     }
     for sample in of_implied.iter().filter(|sample| sample.failed > 0 || sample.objective.kind.is_none()) {
         let mut decision = decide(sample, measurement);
@@ -88,7 +99,8 @@ pub(super) fn judge(
     if let Some(rate) = implied::rate(written, results) {
         add("the due rate", counts::keeps_up(rate, implied::tolerated_ms(written), results), true);
     }
-    if let Some(decision) = periods.recovery() {
+    if let Some(decision) = periods.recovery().or_else(|| counts::final_outage(patience_s(written), results))
+    {
         add("recovery", decision, true);
     }
     Ok(all)

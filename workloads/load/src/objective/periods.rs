@@ -13,16 +13,20 @@ const LEAD_S: f64 = 0.25;
 const EXPECTED_MIN: f64 = 0.01;
 
 /// A fault with its recovery. Times are in s from the start of the load.
+#[derive(Clone)]
 struct Span {
     name: String,
     /// When the fault may have had its first effect.
     start_s: f64,
     /// The recovery, or else the next fault.
     until_s: f64,
+    /// Both without their margins.
+    core_s: [f64; 2],
     /// The time without faults in which the store did not recover; `None` if it did.
     in_vain_s: Option<f64>,
 }
 
+#[derive(Clone)]
 pub(super) struct Periods {
     /// In the order of their starts.
     spans: Vec<Span>,
@@ -53,10 +57,12 @@ impl Periods {
                 (None, None) => only_successes_from_s(&results.rows, end_s, horizon_s),
                 (None, Some(_)) => None,
             };
+            let until_s = recovered_s.unwrap_or(next_s.max(end_s));
             Span {
                 name: format!("the {} at {:.1} s", fault.fault, fault.start_s),
                 start_s: fault.start_s - measurement.proofs_s.get(&fault.number).unwrap_or(&0.0) - LEAD_S,
-                until_s: recovered_s.unwrap_or(next_s.max(end_s)),
+                until_s,
+                core_s: [fault.start_s, recovery_s.map_or(until_s, |recovery_s| end_s + recovery_s)],
                 in_vain_s: recovered_s.is_none().then(|| (horizon_s - end_s).max(0.0)),
             }
         });
@@ -68,6 +74,15 @@ impl Periods {
             .map(|recovered_s| recovered_s.midpoint(load_end_s))
             .filter(|from_s| fails_from(*from_s, &timeline, &results.rows, expected));
         Periods { spans, patience_s: patience_s(written), relapse_s }
+    }
+
+    /// The margins keep a fault's effects out of the other period, but their healthy operations dilute a short fault.
+    pub(super) fn without_margins(&self) -> Periods {
+        let mut narrow = self.clone();
+        for span in &mut narrow.spans {
+            [span.start_s, span.until_s] = span.core_s;
+        }
+        narrow
     }
 
     /// An operation that ends in this row has met a fault if it took at least this time, in ns. That is 0 for a row during a fault.

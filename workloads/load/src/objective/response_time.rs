@@ -98,7 +98,14 @@ pub(super) fn mean(limit_ms: f64, sample: &Sample<'_>, measurement: Measurement<
 
 fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
     let &Figure { ref name, measured, without_lag, without_queue, of_successes, is_open } = figure;
-    let most = if is_open { f64::INFINITY } else { measured };
+    // The clients of a closed loop repeat a quick failure at once, so a short outage can supply most of the times.
+    let is_diluted =
+        measurement.results.target_per_s.is_none() && (sample.failed - sample.unanswered) * 2 > sample.count;
+    let most = match () {
+        () if is_open => f64::INFINITY,
+        () if is_diluted => of_successes.max(measured),
+        () => measured,
+    };
     let outcome = Outcome::below(without_lag.min(measured), most, limit_ms);
     let is_bound = is_open
         && sample.unanswered > 0
@@ -110,6 +117,9 @@ fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Meas
     match outcome {
         Outcome::Undecided if measured >= limit_ms => remark(format!(
             "it may be {without_lag:.3} ms without the generator's lag, so free the machine, or lower the rate"
+        )),
+        Outcome::Undecided if !is_open => remark(format!(
+            "most of them failed, and without these it may be {of_successes:.3} ms, so use --rate"
         )),
         Outcome::Undecided if is_of_events(sample) => {
             remark(format!("{} of them never came", sample.unanswered))

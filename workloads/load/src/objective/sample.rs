@@ -87,7 +87,7 @@ impl<'a> Sample<'a> {
             self.failed += own_part((op.failed - earlier).min(count(measured)));
         }
         self.count += count(response);
-        if matches!(self.objective.bound, Bound::Percentile(..) | Bound::Mean(_)) {
+        if matches!(self.objective.bound, Bound::Percentile(..) | Bound::Mean(_) | Bound::Outage(_)) {
             self.response.extend(response.iter().copied());
             // Service times serve as lower bounds, so a part of a cell gets the shortest ones.
             let mut wanted = count(response);

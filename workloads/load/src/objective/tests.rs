@@ -15,12 +15,13 @@ const DEADLINE_MS: u64 = 1000;
 /// Ten seconds after one of warm-up, each with 50 puts and 50 gets. `operation` takes the second, the kind and the number within them. It
 /// gives the lag and the service time in ms, and whether the operation succeeds.
 fn judged(text: &str, operation: impl Fn(u64, u8, u64) -> (u64, u64, bool)) -> Vec<Judged> {
-    judged_with(text, &[], operation)
+    judged_with(text, &[], |_| {}, operation)
 }
 
 fn judged_with(
     text: &str,
     flaws: &[Flaw],
+    adjust: fn(&mut BenchResults),
     operation: impl Fn(u64, u8, u64) -> (u64, u64, bool),
 ) -> Vec<Judged> {
     let dir = tempfile::tempdir().unwrap();
@@ -44,6 +45,7 @@ fn judged_with(
     results.target_per_s = Some(100.0);
     results.faults =
         vec![Outage { start_s: 4.5, end_s: Some(5.5), recovery_s: Some(1.0), ..Outage::default() }];
+    adjust(&mut results);
     let timeline = &Timeline::of_rows(&results.rows[1..], |_| 100.0);
     let measurement = Measurement {
         results: &results,
@@ -164,6 +166,36 @@ fn store_that_never_recovers_has_missed() {
 }
 
 #[test]
+fn closed_loop_hides_neither_a_dead_nor_a_slow_store() {
+    let closed = |results: &mut BenchResults| {
+        results.target_per_s = None;
+        results.faults.clear();
+    };
+    for (last_second, expected) in [(10, Met), (7, Undecided), (4, Missed)] {
+        let all = judged_with("errors<90%", &[], closed, |second, _, _| (0, 1, second <= last_second));
+        assert_eq!(all.iter().map(|one| one.outcome).max(), Some(expected), "{all:?}");
+    }
+    let operation = |_, _, number| if number < 48 { (0, 1, false) } else { (0, 100, true) };
+    assert_eq!(judged_with("p90<50ms", &[], closed, operation)[0].outcome, Undecided);
+}
+
+#[test]
+fn margins_do_not_dilute_a_fault() {
+    let adjust = |results: &mut BenchResults| results.faults[0].start_s = 5.0;
+    let all = judged_with("errors{during-faults}<40%", &[], adjust, |second, _, _| (0, 1, second != 5));
+    assert_eq!(all[0].outcome, Missed, "{all:?}");
+}
+
+#[test]
+fn operations_that_were_not_due_accuse_no_store() {
+    let rare_puts =
+        |results: &mut BenchResults| results.rows[2..9].iter_mut().for_each(|row| _ = row.ops.remove("put"));
+    for (text, expected) in [("outage{put}<3s", Met), ("rate>90", Undecided)] {
+        assert_eq!(judged_with(text, &[], rare_puts, |_, _, _| (0, 1, true))[0].outcome, expected, "{text}");
+    }
+}
+
+#[test]
 fn one_good_second_is_no_recovery() {
     let all = judged("errors<9%", |second, _, number| (0, 1, second < 9 || number >= 20));
     assert_eq!([all[0].outcome, all[all.len() - 1].outcome], [Met, Undecided], "{all:?}");
@@ -181,7 +213,8 @@ fn flaw_excuses_only_what_it_can_explain() {
         (FlawKind::Overhead, "errors<1%", Missed),
         (FlawKind::Other, "errors<1%", Undecided),
     ] {
-        let all = judged_with(text, &[Flaw::new(kind, "a flaw")], |_, _, number| (0, 500, number > 0));
+        let all =
+            judged_with(text, &[Flaw::new(kind, "a flaw")], |_| {}, |_, _, number| (0, 500, number > 0));
         assert_eq!(all[0].outcome, expected, "{all:?}");
     }
 }

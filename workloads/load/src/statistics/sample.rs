@@ -127,8 +127,10 @@ impl Run {
         let mut seconds: Vec<(f64, Vec<(u64, u64)>)> = Vec::new();
         for row in results.rows.iter().filter(|row| !row.outside) {
             let responses = tags.iter().filter(|(tag, _)| tag.ends_with("-response"));
-            let at = responses.flat_map(|(_, intervals)| intervals);
-            let here = at.filter(|(start, _)| (start - row.t_s).abs() < row.length_s / 2.0);
+            let here = responses.flat_map(|(_, intervals)| {
+                let first = intervals.partition_point(|(start, _)| *start <= row.t_s - row.length_s / 2.0);
+                intervals[first..].iter().take_while(|(start, _)| *start < row.t_s + row.length_s / 2.0)
+            });
             let counts = here.flat_map(|(_, histogram)| {
                 let values = histogram.iter_recorded();
                 values.map(|value| (value.value_iterated_to(), value.count_at_value())).collect::<Vec<_>>()

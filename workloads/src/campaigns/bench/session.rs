@@ -199,7 +199,7 @@ impl<'a> Session<'a> {
 
 fn describe(row: &Row) -> String {
     format!(
-        "{:>5.0} s {:>9.0}/s {:>7} failed  response p50 {:>8.2} p99 {:>8.2} max {:>8.2} ms  service p99 {:>8.2} ms  backlog {}{}",
+        "{:>6.2} s {:>9.0}/s {:>7} failed  response p50 {:>8.2} p99 {:>8.2} max {:>8.2} ms  service p99 {:>8.2} ms  backlog {}{}",
         row.t_s,
         row.ok as f64 / row.length_s,
         row.failed,

@@ -115,7 +115,9 @@ fn rate(all: &[Operation], least: f64, has_kind: bool) -> RangeInclusive<Outcome
     } else {
         1000.0 / EVERY as f64
     };
-    let outcome = match per_s(all.iter().filter(|one| one.is_ok() && one.end() < END).count()) {
+    let successes = || all.iter().filter(|one| one.is_ok());
+    let in_time = successes().filter(|one| one.end() < END).count();
+    let outcome = match per_s(in_time.min(successes().filter(|one| one.due >= WARMUP).count())) {
         served if served >= least => Met,
         _ if due_per_s < least => Undecided,
         _ => Missed,
