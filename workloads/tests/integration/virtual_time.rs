@@ -120,6 +120,7 @@ fn failing_run_shrinks_to_a_scenario_that_the_mended_store_passes() {
     let mut shrink = Command::new(env!("CARGO_BIN_EXE_assay"));
     let output = shrink.current_dir(&folder.0).args(["shrink", "found"]).env("FIRST", "").output().unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("failed in 10 of 10 runs"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("  process "), "no witness: {output:?}");
     let scenario = folder.read("found/scenario.toml");
     assert!(
         ["rate =", "seed =", "sleep =", "optional ="].iter().all(|key| !scenario.contains(key)),
@@ -128,6 +129,21 @@ fn failing_run_shrinks_to_a_scenario_that_the_mended_store_passes() {
     let run = "--virtual-time --program ./node.py --scenario found/scenario.toml --seed 77";
     folder.expect(run, "", 1, "lost-element");
     folder.expect(&format!("{run} --env SYNC=1"), "", 0, "valid");
+}
+
+#[test]
+fn passing_errors_do_not_end_the_wait_for_a_lagging_node() {
+    const LAGS: &str = r#"
+def lagging(message, dumps=json.dumps, begun=time.time()):
+    age = time.time() - begun
+    if isinstance(message, dict) and message["body"]["type"] == "read_ok" and age < 50:
+        message["body"].update({"type": "error", "code": 11} if 35 < age < 38 else {"value": []})
+    return dumps(message)
+json.dumps = lagging
+"#;
+    let Some(folder) = Folder::new() else { return };
+    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 2s --rate 40 --seed 1";
+    folder.expect(run, LAGS, 0, "valid");
 }
 
 #[test]

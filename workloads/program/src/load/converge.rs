@@ -8,7 +8,7 @@ use crate::workload::Request;
 use futures_util::future::join_all;
 use harness::{Clients, Completion, Load};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -36,6 +36,8 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_ma
     let mut patience = clients.settings.waits.data(limit);
     // A node that alternates between known states makes no progress.
     let mut seen = BTreeSet::new();
+    // A node that lags and fails one try would still lag in the final reads.
+    let mut latest = BTreeMap::new();
     let mut pause = TRY_EVERY.0;
     loop {
         let all = join_all((0..nodes).map(|node| read(clients, node, &reads))).await;
@@ -47,12 +49,14 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration, is_ma
                 patience.note_progress();
             }
         }
+        latest.extend(all.iter().enumerate().filter_map(|(node, result)| Some((node, result.clone().ok()?))));
+        let known: Vec<Vec<Value>> = latest.values().cloned().collect();
         let answers: Vec<Vec<Value>> = all.into_iter().flatten().collect();
         let converged = load.with_workload(|workload| workload.has_converged(&answers)) == Some(true);
         let done = converged && answers.len() == able;
         if done
             || able == 0
-            || patience.is_over(load.with_workload(|workload| workload.would_accuse(&answers)))
+            || patience.is_over(load.with_workload(|workload| workload.would_accuse(&known)))
             || clients.settings.stop.run_until_cancelled(sleep(pause)).await.is_none()
         {
             return;
@@ -71,13 +75,16 @@ pub(crate) async fn read_back(clients: &Clients<Requests>, limit: Duration) -> O
     let mut patience = clients.settings.waits.data(limit);
     for (node, name) in clients.settings.nodes.iter().enumerate() {
         let mut pause = TRY_EVERY.0;
+        let mut has_answered = false;
         loop {
-            match read(clients, node, &reads).await {
+            let answer = read(clients, node, &reads).await;
+            has_answered |= answer.is_ok();
+            match answer {
                 Ok(found) if found.iter().all(holds_data) => break,
                 Ok(_) if patience.is_over(true) => {
                     return Some(format!("{name} does not show all writes after healing; {IF_IT_LAGS}"));
                 }
-                Err(kind) if patience.is_over(false) => {
+                Err(kind) if patience.is_over(has_answered) => {
                     return Some(format!(
                         "{name} did not answer the reads of the writes after healing: {kind}"
                     ));

@@ -18,6 +18,8 @@ const REPEAT_PAUSE: Duration = Duration::from_millis(2);
 pub(crate) const NOT_DRAINED: &str =
     "a queue could not be drained after the faults: `dequeue` kept failing, or never found it empty";
 
+const NOT_RELEASED: &str = "a lock could not be freed after the faults: `release` kept failing";
+
 const CONSUMER_IS_SILENT: &str = "a queue lacks elements after the faults, and a client that may have prefetched them did not answer `dequeue`";
 
 /// Time between two rounds through all consumers.
@@ -95,7 +97,7 @@ pub(crate) async fn drain(
                     }
                 }
                 if progress.elapsed() >= 2 * limit || clients.settings.stop.is_cancelled() {
-                    return Ok(Some(NOT_DRAINED));
+                    return Ok(Some(if request.f == "release" { NOT_RELEASED } else { NOT_DRAINED }));
                 }
             }
         }
