@@ -23,7 +23,7 @@ pub(super) struct CompareArgs {
     /// Accepted probability of a false alarm.
     #[arg(long, value_name = "P", default_value_t = 0.01)]
     alpha: f64,
-    /// Exit with 1 if throughput, latency or the errors of any operation are worse by this share, such as 5%.
+    /// Exit with 1 if the overall throughput or latency, or the errors of one kind of operation, are worse by this share, such as 5%.
     #[arg(long, value_name = "SHARE", value_parser = share)]
     fail_on_regression: Option<f64>,
     /// Exit with 3 if anything is undecided, and with 1 if anything is worse.

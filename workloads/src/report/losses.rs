@@ -19,9 +19,15 @@ pub(super) fn describe(check: &Check) -> Option<String> {
     if lost == 0 && excused == 0 {
         return None;
     }
+    if lost == 0 {
+        let unit = if check.name == "counter" { "in the acknowledged amount" } else { "acknowledged writes" };
+        return Some(format!(
+            "unanswered requests would hide a loss of up to {excused} of {acknowledged} {unit}"
+        ));
+    }
     let lost = match check.name.as_str() {
         "counter" => format!("lost {lost} of an acknowledged amount of {acknowledged}"),
-        _ if lost > 0 && check.anomalies.is_empty() => {
+        _ if check.anomalies.is_empty() => {
             format!("the final reads lack {lost} of {acknowledged} acknowledged writes")
         }
         _ => format!("lost {lost} of {acknowledged} acknowledged writes"),
@@ -76,7 +82,7 @@ mod tests {
                 "counter",
                 0,
                 4,
-                Some("lost 0 of an acknowledged amount of 50; unanswered requests excuse up to 4 more"),
+                Some("unanswered requests would hide a loss of up to 4 of 50 in the acknowledged amount"),
             ),
         ] {
             let counts = [("acknowledged", 50), ("lost", lost), ("excused", excused)];

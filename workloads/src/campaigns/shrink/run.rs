@@ -431,7 +431,9 @@ impl Shrinker {
         for reason in results.reasons.iter().take(3) {
             text.push_str(&format!("anomaly  {reason}\n"));
         }
-        let kept = if best.turns.is_empty() {
+        let kept = if best.turns.is_empty() && whole.lines.is_empty() && !results.faults.is_empty() {
+            format!("faults      all {} of the scenario", results.faults.len())
+        } else if best.turns.is_empty() {
             let colon = if faults.is_empty() { "" } else { ": " };
             format!("faults      {} of {}{colon}{}", faults.len(), whole.lines.len(), faults.join(", "))
         } else {

@@ -135,7 +135,10 @@ fn quote(error: &OpError) -> String {
 /// Describes the requests of one node, of one function, or of all, if most of them failed.
 fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Rank, String)> {
     let mut groups: BTreeMap<(Option<&str>, Option<&str>), Vec<&Operation>> = BTreeMap::new();
-    for operation in operations {
+    // The check of the model reports its own failure.
+    for operation in
+        operations.iter().filter(|operation| operation.f != checker::user_model::GENERATOR_FAILED)
+    {
         for key in
             BTreeSet::from([(None, None), (operation.node.as_deref(), None), (None, Some(&*operation.f))])
         {
@@ -150,8 +153,11 @@ fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Ran
     groups.retain(|_, group| failed(group) >= FAILED_MIN && failed(group) * 2 >= group.len());
     let part = groups.iter().find(|((node, f), _)| working.contains(&(node.is_some(), f.is_some())));
     let ((node, f), group) = part.or(groups.get_key_value(&(None, None)))?;
-    let (last, error) =
-        group.iter().rev().find_map(|operation| Some((operation, lack_of_service(operation)?)))?;
+    let failures = || group.iter().filter_map(|operation| Some((operation, lack_of_service(operation)?)));
+    // The very last requests may have met the first fault.
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    failures().for_each(|(_, error)| *counts.entry(&error.kind).or_default() += 1);
+    let (last, error) = failures().max_by_key(|(_, error)| counts[&*error.kind])?;
     let logs = format!("nodes/{}*.log", last.node.as_deref().unwrap_or_default());
     // The requests after the load have more time, so a slow store serves them too.
     let is_prompt = |operation: &Operation| {
@@ -179,7 +185,7 @@ fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Ran
     let to = node.map(|node| format!(" to {node}")).unwrap_or_default();
     let is_partial = f.is_some() && error.kind == "unavailable" && failed(group) < group.len();
     let sentence = format!(
-        "without any fault, {} of {} {requests}{to} failed, the last with {}; {remedy}",
+        "without any fault, {} of {} {requests}{to} failed, most often with {}; {remedy}",
         failed(group),
         group.len(),
         quote(error)
@@ -285,7 +291,7 @@ pub(super) mod tests {
     #[test]
     fn the_cause_comes_before_its_consequences() {
         for (reason, wanted) in [
-            (first_reason("crash", |_, _, _| true), "60 of 60 requests failed, the last with `crash`"),
+            (first_reason("crash", |_, _, _| true), "60 of 60 requests failed, most often with `crash`"),
             (first_reason("deadline", |_, _, _| true), "raise --deadline"),
             (first_reason("deadline", |_, _, f| f == "add"), "each `add` gets an answer"),
             (first_reason("unavailable", |_, node, _| node != "n1"), "requests to n2 failed"),

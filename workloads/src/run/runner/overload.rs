@@ -20,8 +20,8 @@ fn explain_on(results: &mut Results, runnable_threads: usize, cores: usize) {
         matches!(doubt.kind, DoubtKind::HardlyServed | DoubtKind::HardlyAnyWrite | DoubtKind::NotSettled);
     if *reason == doubt.sentence && is_lack_of_service {
         *reason += &format!(
-            ". But first: the machine was overloaded, with {runnable_threads} runnable threads on {cores} cores, so stop \
-             other work or lower --rate"
+            ". The machine was overloaded, with {runnable_threads} runnable threads on {cores} cores; if requests timed out, \
+             first stop other work or lower --rate"
         );
         doubt.sentence.clone_from(reason);
     }

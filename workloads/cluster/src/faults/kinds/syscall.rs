@@ -150,11 +150,13 @@ async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Res
             return Ok(json!({node.to_string(): {"pid": armed.pid, tracer: told}}));
         }
         if start.elapsed() > scene.patience() {
-            let state = scene.testbed.state(node).await;
+            let remedy = if matches!(scene.testbed.state(node).await, crate::ProcessState::Running { .. }) {
+                "`assay events` lists the calls that the store makes"
+            } else {
+                "its process does not run"
+            };
             let files = armed.files.len();
-            return Err(FaultError::NotProved(format!(
-                "no such call on {files} files of {node} ({state:?})"
-            )));
+            return Err(FaultError::NotProved(format!("no such call on {files} files of {node}; {remedy}")));
         }
         sleep(Duration::from_millis(20)).await;
     }

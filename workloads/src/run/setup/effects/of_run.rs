@@ -176,7 +176,7 @@ const RULES: &[Rule] = &[
             run.scope.lacks(WorkloadName::takes_level)
                 && run.scope.of_protocol.iter().all(|one| one.levels.is_empty())
         })
-        .because("it is for transactions, sets, counters and `bank`"),
+        .because("it is for `lin-kv`, transactions, sets, counters and `bank`"),
     Rule::harmless("--consistency-models --max-txn-length")
         .when(|run| run.scope.lacks(WorkloadName::has_levels))
         .because("it is for the workloads `txn-list-append` and `txn-rw-register`"),
