@@ -30,6 +30,10 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
     let history = History::load(&dir.join(&workload.history)).ok()?;
     let mut foci = Focus::of(anomaly, Some(&history));
     foci.shared_sort_by(|one, other| one.to.total_cmp(&other.to));
+    // A request without an answer may time out long after the wrong answer.
+    if let Some(answered) = foci.iter().rposition(|focus| !focus.operation.is_info()) {
+        foci.truncate(answered + 1);
+    }
     let last = foci.pop()?;
     let mut events =
         causes(&[(anomaly, Some(&history))], results, &roles([&history].into_iter()), dir).pop()?.events;
