@@ -16,6 +16,8 @@ use crate::witness::aside;
 
 /// Number of answers without a committed offset, after commits, from which on the commits count as unproved.
 const EMPTY_LISTS_MIN: usize = 5;
+/// A node may take so long to list a commit that it has acknowledged.
+const COMMIT_LAG_NS: u64 = 1_000_000_000;
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("offsets");
@@ -51,7 +53,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
             "that commits are kept: `list_committed_offsets` never returned an offset that was committed",
         ),
         Verdict::Valid if logs.values().any(|log| loses_commit(context, log)) => not_observed(
-            "that commits are kept: a node listed a committed offset of a log before a fault, and none after it",
+            "that commits are kept: a node had a committed offset of a log before a fault, and listed none after it",
         ),
         verdict => verdict,
     };
@@ -60,15 +62,24 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
 
 /// A listing may be old, so this is no anomaly. But a store that has lost its commits looks the same.
 fn loses_commit(context: Context<'_>, log: &Log) -> bool {
-    let mut first_listings = BTreeMap::new();
-    log.committed.iter().any(|(id, offset)| {
-        let listing = context.operation(*id);
-        if *offset > Some(0) {
-            first_listings.entry(&listing.node).or_insert(listing.returned());
+    let commits = log.commits.iter().map(|(id, offset)| (id, Some(*offset), COMMIT_LAG_NS));
+    let listings = log.committed.iter().map(|(id, offset)| (id, *offset, 0));
+    // For each node, the time from which it has had a committed offset.
+    let mut since_ns = BTreeMap::new();
+    for (id, offset, lag_ns) in commits.chain(listings) {
+        let call = context.operation(*id);
+        if let Some(end) = call.returned()
+            && call.is_ok()
+            && offset > Some(0)
+        {
+            let since = since_ns.entry(&call.node).or_insert(u64::MAX);
+            *since = end.t.saturating_add(lag_ns).min(*since);
         }
-        let Some(Some(first)) = first_listings.get(&listing.node) else { return false };
-        offset.is_none()
-            && context.history.faults().iter().any(|fault| (*first..listing.invoked).contains(&fault.start))
+    }
+    log.committed.iter().filter(|(_, offset)| offset.is_none()).any(|(id, _)| {
+        let listing = context.operation(*id);
+        let Some(since) = since_ns.get(&listing.node) else { return false };
+        context.history.faults().iter().any(|fault| (*since..listing.invoked.t).contains(&fault.start.t))
     })
 }
 

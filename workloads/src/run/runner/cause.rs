@@ -67,6 +67,12 @@ impl Causes {
     }
 
     pub(super) fn examine(&mut self, operations: &[Operation], faults: &[FaultResult], deadline: Deadline) {
+        let mut failures =
+            operations.iter().filter(|operation| operation.f == checker::user_model::GENERATOR_FAILED);
+        if let Some(error) = failures.find_map(lack_of_service) {
+            // The store has had no request since.
+            return self.diagnoses.push((Rank::Requests, cut(&error.text, QUOTE_CHARS).to_string()));
+        }
         let first_fault_s = faults.first().map_or(f64::INFINITY, FaultResult::act_s);
         let calm = &operations[..operations.partition_point(|operation| start_s(operation) < first_fault_s)];
         self.diagnoses.extend(failing_requests(calm, deadline));
@@ -135,10 +141,7 @@ fn quote(error: &OpError) -> String {
 /// Describes the requests of one node, of one function, or of all, if most of them failed.
 fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Rank, String)> {
     let mut groups: BTreeMap<(Option<&str>, Option<&str>), Vec<&Operation>> = BTreeMap::new();
-    // The check of the model reports its own failure.
-    for operation in
-        operations.iter().filter(|operation| operation.f != checker::user_model::GENERATOR_FAILED)
-    {
+    for operation in operations {
         for key in
             BTreeSet::from([(None, None), (operation.node.as_deref(), None), (None, Some(&*operation.f))])
         {

@@ -12,8 +12,9 @@ use crate::workloads::Spec;
 const PARTS_MAX: usize = 8;
 
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
-    let calls =
-        || history.operations().iter().filter(|_| matches!(history.spec(), Spec::Register | Spec::Strings));
+    let operations =
+        if matches!(history.spec(), Spec::Register | Spec::Strings) { history.operations() } else { &[] };
+    let calls = || operations.iter();
     let writes = calls().filter(|call| matches!(call.f.as_str(), "write" | "put"));
     let written: BTreeSet<String> = writes.flat_map(|write| part_names(&write.value.read())).collect();
     let answers =
