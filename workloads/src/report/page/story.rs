@@ -56,7 +56,7 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
     let by_priority = [
         latest(&is_late, 1),
         before_earlier.clone(),
-        Vec::from_iter(next_fault),
+        next_fault.into_iter().collect(),
         latest(&is_takeover, 2),
         latest(&|event| is_heard(event, &last), 2),
         latest(&is_fault, EVENTS_MAX),
