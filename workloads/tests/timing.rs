@@ -53,6 +53,27 @@ fn response_time_shows_what_service_time_omits() {
     assert!(results.backlog_max > 800, "{}", results.backlog_max);
 }
 
+/// The server has one queue of 500 operations per second, so ten clients wait 20 ms each. Clients that get no core
+/// let the queue run empty and then wait less, which shows in their rate.
+#[test]
+fn both_clients_measure_the_wait_in_a_queue() {
+    let _alone = ALONE.lock();
+    for client in [Client::Raw, Client::Tonic] {
+        let mut runs = std::iter::repeat_with(|| {
+            let server = NullServer::start(Behaviour::Queue { per_s: 500.0, saved: Duration::ZERO }).unwrap();
+            let endpoint = Endpoint::parse(&server.address().to_string()).unwrap();
+            let load = Load::Closed { clients: 10, operations_max: Some(500) };
+            let plan = Plan::new(vec![endpoint], Workload::named("put").unwrap(), load, Duration::from_secs(60));
+            let bench = Bench { plan, warmup: Duration::ZERO, client, watched: Vec::new() };
+            bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap().0
+        });
+        let undisturbed = runs.by_ref().take(TRIES - 1).find(|results| results.per_s > 490.0);
+        let results = undisturbed.or_else(|| runs.next()).unwrap();
+        let p50_ms = results.all.response.p50_ms;
+        assert!(p50_ms > 18.0, "{client}: {p50_ms} ms at {} per s", results.per_s);
+    }
+}
+
 /// Searches for the maximum rate over real sockets, on a server with one queue and known throughput.
 ///
 /// The limit is on the median, and the server catches up after pauses. So other load on the machine delays only the
