@@ -37,6 +37,8 @@ impl Gap {
     pub(crate) const UNORDERED_WRITES: Gap =
         Gap::unpromised("writes not compared, since an earlier write on another node has won");
     pub(crate) const INITIAL_VALUES: Gap = Gap::unpromised("reads of initial values not compared");
+    pub(crate) const UNCOMMITTED_POLLS: Gap =
+        Gap::unpromised("polls of uncommitted transactions not compared");
     /// By function, for the specs that give it no result.
     pub(crate) const ANSWERS: [(&str, Gap); 11] = [
         ("write", Gap::unpromised("answers to write not compared")),
@@ -65,7 +67,8 @@ impl Gap {
         "the writes of some values: reads of one key found several that no transaction wrote, and only one can be its initial value",
     );
 
-    const OTHERS: [Gap; 12] = [
+    const OTHERS: [Gap; 13] = [
+        Gap::UNCOMMITTED_POLLS,
         Gap::BOUNDED_READS,
         Gap::UNORDERED_READS,
         Gap::REMAINING_TIMES,

@@ -5,8 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of, not_observed};
+use super::kafka_transactions;
 use super::linearizable::NamedAnomaly;
 use crate::decode::kafka::{Consumers, Log, Logs, Message, Poll, logs};
+use crate::gap::Gap;
 use crate::history::OpId;
 use crate::history::lint::Problem;
 use crate::render::invocation;
@@ -53,11 +55,42 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
             "that commits are kept: `list_committed_offsets` never returned an offset that was committed",
         ),
         Verdict::Valid if logs.values().any(|log| loses_commit(context, log)) => not_observed(
-            "that commits are kept: a node had a committed offset of a log before a fault, and listed none after it",
+            "that commits are kept: a node had a committed offset of a log before a fault, and listed none after it; store commits as durably as messages",
         ),
+        Verdict::Valid => {
+            let stale = logs.iter().find_map(|(name, log)| stale_final_listing(context, name, log));
+            stale.map_or(Verdict::Valid, not_observed)
+        }
         verdict => verdict,
     };
-    Ok(builder.end("comparison of offsets", verdict))
+    let verdict = verdict.merge(kafka_transactions::check(context, &logs));
+    let mut result = builder.end("comparison of offsets", verdict);
+    let uncommitted = context.history.operations().iter().filter(|call| call.f == "txn" && !call.is_ok());
+    Gap::UNCOMMITTED_POLLS
+        .add_to(&mut result, uncommitted.filter(|call| call.value.mentions("[\"poll\"")).count());
+    Ok(result)
+}
+
+/// Describes a final listing that is behind a commit of its own node, and behind all commits that may have replaced that.
+fn stale_final_listing(context: Context<'_>, name: &str, log: &Log) -> Option<String> {
+    let commits = || log.commits.iter().map(|(id, offset)| (context.operation(*id), *offset));
+    let listings = log.committed.iter().map(|(id, offset)| (context.operation(*id), offset.unwrap_or(0)));
+    listings.filter(|(listing, _)| context.history.is_final(listing)).find_map(|(listing, listed)| {
+        let (own, committed) = commits().rfind(|(commit, _)| {
+            let due_ns = commit.returned().map(|end| end.t.saturating_add(COMMIT_LAG_NS));
+            commit.node == listing.node && due_ns.is_some_and(|due_ns| due_ns < listing.invoked.t)
+        })?;
+        let mut rivals = commits().filter(|(commit, _)| {
+            commit.returned().is_none_or(|end| end.t.saturating_add(COMMIT_LAG_NS) > own.invoked.t)
+        });
+        rivals.all(|(_, offset)| listed < offset).then(|| {
+            format!(
+                "that commits are kept: {} committed offset {committed} of log {name}, but {} lists an older one or none",
+                by(context, own.id),
+                by(context, listing.id)
+            )
+        })
+    })
 }
 
 /// A listing may be old, so this is no anomaly. But a store that has lost its commits looks the same.

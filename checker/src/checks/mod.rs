@@ -15,6 +15,7 @@ mod eventual;
 mod g2;
 mod isolation;
 mod kafka;
+mod kafka_transactions;
 mod later_writes;
 mod lease;
 mod lease_keys;

@@ -56,7 +56,10 @@ pub(super) fn check(context: Context<'_>, again: bool) -> Result<CheckResult, Ve
         context.anomaly(*kind, sentence.clone(), ids)
     });
     let verdict = if verdict.is_valid() { elements.are_shared(context) } else { verdict };
-    let unexplained = elements.unexplained_failure(context, &decoded).filter(|_| verdict.is_valid());
+    let unexplained = elements.unexplained_failure(context, &decoded);
+    let unexplained = unexplained
+        .or_else(|| elements.unlikely_excuse(context, losses.excused))
+        .filter(|_| verdict.is_valid());
     Ok(losses
         .add_to(context, builder.end("count of elements", unexplained.map_or(verdict, Verdict::unknown))))
 }
@@ -171,6 +174,24 @@ impl Elements {
                  the error `empty` then",
                 asked(context, failed.id),
                 if stayed == 1 { "an element".to_owned() } else { format!("{stayed} elements") }
+            ))
+        })
+    }
+
+    /// Returns a doubt if missing elements are excused only by takes that began and ended while all nodes were killed.
+    fn unlikely_excuse(&self, context: Context<'_>, excused: u64) -> Option<Why> {
+        let outages: Vec<_> = context.history.faults().iter().filter(|fault| fault.f == "kill-all").collect();
+        let (unserved, likely): (Vec<_>, Vec<_>) =
+            self.unknown.iter().map(|call| context.operation(call.id)).partition(|take| {
+                let ended = take.ended();
+                outages
+                    .iter()
+                    .any(|outage| outage.start < take.invoked && ended.is_some() && ended < outage.end)
+            });
+        (!unserved.is_empty() && excused > likely.len() as u64).then(|| {
+            not_observed_why(format!(
+                "whether elements were kept: {excused} never came out, and only calls with unknown outcome while all nodes \
+                 were killed excuse that; let the client report a refused connection as a definite error (code 11)"
             ))
         })
     }

@@ -222,6 +222,41 @@ fn workloads_of_jepsens_library_are_known() {
 }
 
 #[test]
+fn transactions_on_logs_are_atomic_and_hide_uncommitted_messages() {
+    let event =
+        |p: u8, kind: &str, steps: &str| format!("{{:process {p} :type :{kind} :f :txn :value [{steps}]}}\n");
+    let poll = |found: &str| event(9, "invoke", "[:poll]") + &event(9, "ok", &format!("[:poll {{{found}}}]"));
+    let both = "1 [[0 10]] 2 [[0 20]]";
+    for (found, want) in [("", Valid), ("2 [[0 20]]", Broken(G1c)), ("1 [[0 10]]", Broken(G1c))] {
+        let events = [
+            event(0, "invoke", "[:send 1 10] [:poll]"),
+            event(1, "invoke", "[:send 2 20] [:poll]"),
+            event(0, "ok", &format!("[:send 1 [0 10]] [:poll {{{found}}}]")),
+            event(1, "ok", "[:send 2 [0 20]] [:poll {1 [[0 10]]}]"),
+            poll(both),
+        ];
+        judge(&events.concat(), want);
+    }
+    for (found, want) in [(both, Valid), ("1 [[0 10]]", Unknown("took effect as a whole"))] {
+        let unanswered = ["invoke", "info"].map(|kind| event(0, kind, "[:send 1 10] [:send 2 20]")).concat();
+        let sent = event(1, "invoke", "[:send 3 30]") + &event(1, "ok", "[:send 3 [0 30]]");
+        judge(&(unanswered + &sent + &poll(&format!("{found} 3 [[0 30]]"))), want);
+    }
+}
+
+#[test]
+fn reads_of_lists_accuse_no_store_under_a_guessed_workload() {
+    for (written, asked, found, want) in [
+        (["[0 1]", "[0 2]"], "[0 nil]", "[0 #{1 2}]", "--spec comments"),
+        (["1", "2"], "nil", "[2 2 2]", "no workload has"),
+        (["1", "2"], "2", "[2 [21 20]]", "no workload has"),
+    ] {
+        let [first, second] = written.map(|value| ("0", "write", value, value));
+        judge(&calls(&[first, second, ("1", "read", asked, found)]), Unknown(want));
+    }
+}
+
+#[test]
 fn reads_in_another_form_than_writes_are_not_compared() {
     for (added, found, want) in [
         ("1", "[\"1\"]", Valid),

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use checker::history::event::What;
 use checker::history::import::file::read_plain;
 use checker::history::recorder::Recorder;
 use checker::verdict::AnomalyKind;
@@ -74,6 +75,20 @@ fn unanswered_dequeues_excuse_elements_but_not_nearly_all() {
         }
         let report = script.report();
         assert_eq!((report.results[0].verdict.name(), counts(&report)), (verdict, want));
+    }
+}
+
+#[test]
+fn dequeues_without_any_server_are_no_evidence_of_delivery() {
+    for (fault, verdict) in [("kill", "valid"), ("kill-all", "unknown")] {
+        let mut script = ten("queue", "enqueue");
+        script.push(What::NemesisStart { f: fault.into(), fault: 0, value: Value::Null, proof: json!({}) });
+        unanswered(&mut script, 4, "dequeue", &Value::Null);
+        script.push(What::NemesisEnd { f: fault.into(), fault: 0, proof: json!({}) });
+        for found in (1..=6).map(Value::from).chain([Value::Null]) {
+            script.did(0, "dequeue", "k", Value::Null, found, 0);
+        }
+        assert_eq!(script.report().results[0].verdict.name(), verdict);
     }
 }
 

@@ -44,6 +44,8 @@ pub(super) struct Survey {
 #[derive(Debug, Default)]
 struct ReadTypes {
     list: bool,
+    /// Whether a list may be a set of plain values: it has no inner list, and is not one value repeated.
+    set: bool,
     map: bool,
     number: bool,
 }
@@ -109,6 +111,8 @@ impl Survey {
             let kind =
                 pair.filter(|_| self.is_keyed()).map_or(value.kind(), |[_, value]| JsonKind::of(value));
             self.reads_found.list |= kind == JsonKind::Array;
+            self.reads_found.set =
+                self.reads_found.set || self.is_keyed() || value.parts().is_some_and(may_be_set);
             self.reads_found.map |= kind == JsonKind::Object;
             self.reads_found.number |= kind == JsonKind::Number;
         }
@@ -214,7 +218,11 @@ impl Survey {
             () if has("append") && only(&["append", "read"]) => guess("log", ""),
             () if only(&["get", "put", "append"]) && !self.put_other => guess("strings", ""),
             () if has("write") && only(&["read", "write"]) && found.list && !self.wrote_list => {
-                guess("set", ", and reads find lists of what was written")
+                if found.set {
+                    guess("set", ", and reads find lists of what was written")
+                } else {
+                    guess("unknown", ", and reads find lists that are no sets")
+                }
             }
             () if only(&["read", "get", "write", "put", "cas", "getset", "delete", "insert", "remove"]) => {
                 guess("register", "")
@@ -234,6 +242,12 @@ impl Survey {
             [first @ .., last] => format!("its functions are {} and {last}{more}", first.join(", ")),
         }
     }
+}
+
+fn may_be_set(elements: Parts<'_>) -> bool {
+    let elements: Vec<_> = elements.collect();
+    let is_repeated = elements.len() > 1 && elements.iter().all(|element| *element == elements[0]);
+    !is_repeated && elements.iter().all(|element| JsonKind::of(element) != JsonKind::Array)
 }
 
 /// Returns the elements of an array of two.

@@ -48,6 +48,8 @@ struct Log {
     position: u64,
     /// The offset after the highest acknowledged one.
     end: u64,
+    /// Whether a node has listed a committed offset.
+    has_commit: bool,
 }
 
 impl Kafka {
@@ -103,6 +105,11 @@ impl Sender for Kafka {
             log.sent.extend(request.value.as_u64());
             log.end = log.end.max(result.as_u64().map_or(0, |offset| offset.saturating_add(1)));
         }
+        if request.f == "list_committed_offsets" {
+            for name in request.value.as_array().into_iter().flatten().filter_map(Value::as_str) {
+                self.logs.entry(name.to_owned()).or_default().has_commit |= result[name].as_i64() > Some(0);
+            }
+        }
         let polled = result.as_object().filter(|_| request.f == "poll").into_iter().flatten();
         for (name, messages) in polled.filter(|(name, _)| request.value.get(name).is_some()) {
             let log = self.logs.entry(name.clone()).or_default();
@@ -121,7 +128,9 @@ impl Sender for Kafka {
             let known_end = self.logs.get(&name).map_or(0, |log| log.end.max(log.position));
             Request { known_end, ..poll_to_end(name.clone(), others.collect()) }
         };
-        self.keys.all().map(read).collect()
+        let committed: Vec<_> =
+            self.logs.iter().filter(|(_, log)| log.has_commit).map(|(name, _)| name).collect();
+        self.keys.all().map(read).chain(committed.chunks(LOGS_MAX).map(|names| list(json!(names)))).collect()
     }
 
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
@@ -129,7 +138,9 @@ impl Sender for Kafka {
             let found = found.as_array().into_iter().flatten().filter_map(|message| message[1].as_u64());
             self.logs.get(&key.to_string()).is_none_or(|log| log.sent.is_subset(&found.collect()))
         };
-        let same = answers.windows(2).all(|pair| pair[0] == pair[1]);
+        // The listings of commits follow the logs. Each node may keep its own.
+        let logs = self.keys.all().count();
+        let same = answers.windows(2).all(|pair| pair[0].iter().take(logs).eq(pair[1].iter().take(logs)));
         Some(same && answers.iter().all(|found| self.keys.all().zip(found).all(complete)))
     }
 }
@@ -213,6 +224,13 @@ mod tests {
         assert_eq!(read.body, poll_body(json!({ "0": 7, "1": 0 })));
         let other = body(json!({ "msgs": { "0": [[7, 2]] } }));
         assert_eq!((read.more)(read, &other), Some(poll_body(json!({ "0": 8, "1": 0 }))));
+    }
+
+    #[test]
+    fn listed_commits_are_read_back() {
+        let mut kafka = (KAFKA.create)(&Default::default());
+        kafka.on_ok(&list(json!(["0", "1"])), &json!({ "1": 4 }));
+        assert_eq!(kafka.final_reads().pop().unwrap().body, list(json!(["1"])).body);
     }
 
     #[test]

@@ -62,8 +62,8 @@ fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
         Spec::Register | Spec::Strings if !Hints::of(history).has_keys && functions(&["put", "get"]) => {
             &["fifo-queue", "unordered-queue", "stack"]
         }
-        // Reads may find several registers.
-        Spec::Register if functions(&["read", "write", "get", "put"]) => &["multi-register"],
+        // Reads may find several registers, or all that was written.
+        Spec::Register if functions(&["read", "write", "get", "put"]) => &["multi-register", "comments"],
         _ => &[],
     };
     others.iter().map(|workload| Reading {
