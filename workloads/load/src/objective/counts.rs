@@ -69,16 +69,28 @@ pub(super) fn rate(least: f64, sample: &Sample<'_>, results: &BenchResults) -> D
     };
     let lag_ms = results.generator.lag.max_ms;
     let delayed = results.target_per_s.unwrap_or_default() * lag_ms / 1000.0;
+    let successes_per_s = (sample.count - sample.failed) as f64 / length_s;
     let doubt = match due_per_s {
         _ if per_s >= least => return Decision { outcome: Outcome::Met, ..decision },
         Some(due) if due < least => format!("only {due:.1} were due per second, so raise --rate"),
         _ if (ok as f64 + delayed) / length_s >= least => {
             format!("the generator was up to {lag_ms:.0} ms late")
         }
+        Some(due)
+            if (per_s + due * unqueued_ms(results) / 1000.0 / length_s).min(successes_per_s) >= least =>
+        {
+            "those still in flight at the end would suffice, so raise --warmup or --time-limit".to_owned()
+        }
         _ => return decision,
     };
     decision.remarks.push(doubt);
     Decision { outcome: Outcome::Undecided, ..decision }
+}
+
+/// The response time of the store without a queue: the lowest median of any row.
+fn unqueued_ms(results: &BenchResults) -> f64 {
+    let medians_ms = results.rows.iter().filter(|row| row.ok > 0).map(|row| row.response.p50_ms);
+    medians_ms.reduce(f64::min).unwrap_or_default()
 }
 
 /// A row does not tell when its successes came, so the length of a silence is known to two rows.
@@ -87,14 +99,23 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
     let mut least_s = 0.0_f64;
     let mut row_s = None;
     let mut end_s = 0.0;
+    let mut longest_with_failure_s = 0.0_f64;
+    let mut has_failure = false;
     for (row, counts) in sample.rows().filter(|(row, _)| !row.outside) {
         // A store that was asked nothing is not silent. The clients of a closed loop always wait, if only for a connection.
         let is_waiting =
             results.target_per_s.is_none() || silent_s > 0.0 || row.in_flight_max > 0 || row.backlog_max > 0;
+        let earlier_s = silent_s;
         silent_s = match counts {
             Some([0, failed]) if is_waiting || failed > 0 => silent_s + row.length_s,
             Some(_) | None => 0.0,
         };
+        // The failure may share its row with the success before the silence, or with that after it.
+        let fails = counts.is_some_and(|[_, failed]| failed > 0);
+        if has_failure || fails {
+            longest_with_failure_s = longest_with_failure_s.max(silent_s).max(earlier_s);
+        }
+        has_failure = fails || has_failure && silent_s > 0.0;
         least_s = least_s.max(silent_s);
         end_s = row.t_s + row.length_s;
         row_s = counts.map(|_| row.length_s).or(row_s);
@@ -120,12 +141,17 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
     };
     let mut decision = Decision::new(outcome, format!("the longest time without a success was {length}"));
     // The rows do not tell which kind was waiting, and a rare one is mostly not asked for.
-    let slowest_ms = sample.response.at_ms(sample.count);
+    let waited_ms = sample.response.at_ms(sample.count).max(ms(longest_with_failure_s)) + ms(2.0 * row_s);
     if outcome != Outcome::Met
-        && sample.failed + sample.left_out == 0
-        && slowest_ms + ms(2.0 * row_s) < limit_ms
+        && (results.target_per_s.is_some() || results.faults.is_empty())
+        && sample.unanswered + sample.left_out == 0
+        && !has_failure
+        && waited_ms < limit_ms
     {
-        decision = Decision::new(Outcome::Met, format!("each operation succeeded within {slowest_ms:.0} ms"));
+        decision = Decision::new(
+            Outcome::Met,
+            format!("no client waited more than {waited_ms:.0} ms for a success"),
+        );
     }
     let outcome = decision.outcome;
     if limit_ms > ms(results.measured_s) {
@@ -166,8 +192,7 @@ pub(super) fn keeps_up(rate: f64, tolerated_ms: f64, results: &BenchResults) -> 
     // The limit for errors judges the failures after the load.
     let after_warmup = results.rows.iter().skip_while(|row| row.outside);
     let ended: u64 = after_warmup.map(|row| row.failed + if row.outside { 0 } else { row.ok }).sum();
-    let medians_ms = results.rows.iter().filter(|row| row.ok > 0).map(|row| row.response.p50_ms);
-    let median_ms = medians_ms.reduce(f64::min).unwrap_or_default();
+    let median_ms = unqueued_ms(results);
     let suffices = |delay_ms: f64| {
         // Even a store without a queue has operations in flight at the end.
         let in_flight = rate * delay_ms / 1000.0;

@@ -49,20 +49,23 @@ impl Periods {
             let end_s = fault.end_s.unwrap_or(f64::INFINITY);
             let horizon_s = next_s.min(load_end_s);
             let recovery_s = timeline.outage(fault.start_s, fault.end_s, &starts_s).recovery_s;
-            let recovered_s = match (recovery_s, results.target_per_s) {
-                (Some(recovery_s), _) => {
-                    Some(end_of_normal_row(&timeline, &results.rows, end_s + recovery_s))
-                }
+            let by_rate_s =
+                recovery_s.map(|recovery_s| end_of_normal_row(&timeline, &results.rows, end_s + recovery_s));
+            let by_successes_s = match results.target_per_s {
                 // The rate of a closed loop may change for good, for example with the leader.
-                (None, None) => only_successes_from_s(&results.rows, end_s, horizon_s),
-                (None, Some(_)) => None,
+                None => only_successes_from_s(&results.rows, end_s, horizon_s),
+                Some(_) => None,
             };
+            let recovered_s = by_rate_s.into_iter().chain(by_successes_s).reduce(f64::min);
             let until_s = recovered_s.unwrap_or(next_s.max(end_s));
             Span {
                 name: format!("the {} at {:.1} s", fault.fault, fault.start_s),
                 start_s: fault.start_s - measurement.proofs_s.get(&fault.number).unwrap_or(&0.0) - LEAD_S,
                 until_s,
-                core_s: [fault.start_s, recovery_s.map_or(until_s, |recovery_s| end_s + recovery_s)],
+                core_s: [
+                    fault.start_s,
+                    recovery_s.map_or(until_s, |recovery_s| until_s.min(end_s + recovery_s)),
+                ],
                 in_vain_s: recovered_s.is_none().then(|| (horizon_s - end_s).max(0.0)),
             }
         });

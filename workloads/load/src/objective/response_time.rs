@@ -76,7 +76,28 @@ pub(super) fn percentile(
         of_successes: response.at_ms(rank(percent, count - failed) + failed - unanswered),
         is_open: slow + cut_short > count - at,
     };
-    decide(&figure, limit_ms, sample, measurement)
+    let mut decision = decide(&figure, limit_ms, sample, measurement);
+    // The clients of a closed loop begin no operation while they wait for a connection.
+    let idle_ms = longest_idle_ms(sample);
+    if decision.outcome == Outcome::Met
+        && at == *count
+        && measurement.results.target_per_s.is_none()
+        && idle_ms >= limit_ms
+    {
+        decision.outcome = Outcome::Undecided;
+        decision.remarks = vec![format!("but no client got an answer for {idle_ms:.0} ms, so use --rate")];
+    }
+    decision
+}
+
+/// The longest time of the sample's period in which no operation of any kind has ended.
+fn longest_idle_ms(sample: &Sample<'_>) -> f64 {
+    let lengths_s = sample.rows().scan(0.0, |idle_s, (row, counts)| {
+        let is_idle = counts.is_some() && !row.outside && row.ok + row.failed == 0;
+        *idle_s = if is_idle { *idle_s + row.length_s } else { 0.0 };
+        Some(*idle_s)
+    });
+    lengths_s.fold(0.0, f64::max) * 1000.0
 }
 
 pub(super) fn mean(limit_ms: f64, sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {

@@ -30,6 +30,7 @@ fn judged_with(
     let mut collected = Collected::new(names, 1.0, 1, 11, 1);
     for second in 0..11 {
         let mut interval = Interval::new(second, 2);
+        interval.in_flight_max = 1;
         for (kind, number) in (0..2).flat_map(|kind| (0..50).map(move |number| (kind, number))) {
             let (lag, service, is_ok) = operation(second, kind, number);
             let failure = if service >= DEADLINE_MS { Failure::Deadline } else { Failure::of_adapter(11) };
@@ -193,6 +194,33 @@ fn operations_that_were_not_due_accuse_no_store() {
     for (text, expected) in [("outage{put}<3s", Met), ("rate>90", Undecided)] {
         assert_eq!(judged_with(text, &[], rare_puts, |_, _, _| (0, 1, true))[0].outcome, expected, "{text}");
     }
+}
+
+#[test]
+fn failure_makes_no_outage_of_a_pause_elsewhere() {
+    let rare_puts =
+        |results: &mut BenchResults| results.rows[4..9].iter_mut().for_each(|row| _ = row.ops.remove("put"));
+    for (failing, expected) in [(1, Met), (3, Missed)] {
+        let all = judged_with("outage{put}<3s", &[], rare_puts, |second, _, number| {
+            (0, 1, second != failing || number > 0)
+        });
+        assert_eq!(all[0].outcome, expected, "{all:?}");
+    }
+}
+
+#[test]
+fn closed_loop_hides_neither_a_wait_for_connections_nor_a_lasting_slowdown() {
+    let stalled = |results: &mut BenchResults| {
+        results.target_per_s = None;
+        results.rows[5..7].iter_mut().for_each(|row| row.ok = 0);
+    };
+    assert_eq!(judged_with("max<1s", &[], stalled, |_, _, _| (0, 1, true))[0].outcome, Undecided);
+    let slowed = |results: &mut BenchResults| {
+        results.target_per_s = None;
+        results.rows[5..10].iter_mut().for_each(|row| row.ok = 4);
+    };
+    let operation = |second, _, _| (0, if second > 4 { 900 } else { 1 }, true);
+    assert_eq!(judged_with("max{outside-faults}<400ms", &[], slowed, operation)[0].outcome, Missed);
 }
 
 #[test]
