@@ -75,6 +75,11 @@ def test_that_drops_the_verdict(cluster):
     cluster.verdict()
 
 
+def test_that_closes_after_a_dropped_verdict(cluster):
+    with pytest.raises(AssertionError, match="has not looked"), cluster:
+        test_that_drops_the_verdict(cluster)
+
+
 def test_that_asserts_the_verdict(cluster):
     test_without_a_verdict(cluster)
     assert cluster.verdict()
@@ -159,6 +164,7 @@ class Python(Project):
         pytest = ["venv/bin/pytest", "--show-capture=no"]
         self.succeeds(*pytest, "test_store.py", "test_more.py::test_with_a_thread_during_a_step", "test_more.py::test_with_bytes")
         self.succeeds(*pytest, "test_more.py::test_that_expects_an_anomaly", "test_more.py::test_with_a_timeout_among_the_errors_without_effect")
+        self.succeeds(*pytest, "test_more.py::test_that_closes_after_a_dropped_verdict")
         for name, words in [
             ("test_that_drops_the_verdict", ["has not looked at this verdict", "stale read"]),
             ("test_that_asserts_the_verdict", ["1 failed in", "anomaly"]),

@@ -63,7 +63,8 @@ fn both_clients_measure_the_wait_in_a_queue() {
             let server = NullServer::start(Behaviour::Queue { per_s: 500.0, saved: Duration::ZERO }).unwrap();
             let endpoint = Endpoint::parse(&server.address().to_string()).unwrap();
             let load = Load::Closed { clients: 10, operations_max: Some(500) };
-            let plan = Plan::new(vec![endpoint], Workload::named("put").unwrap(), load, Duration::from_secs(60));
+            let plan =
+                Plan::new(vec![endpoint], Workload::named("put").unwrap(), load, Duration::from_secs(60));
             let bench = Bench { plan, warmup: Duration::ZERO, client, watched: Vec::new() };
             bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap().0
         });

@@ -227,6 +227,37 @@ fn own_client_must_be_served_after_the_faults_and_not_without_servers() {
 }
 
 #[test]
+fn each_restarted_node_needs_a_value_that_survives_and_must_serve_again() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    dir.run("init --tests store.toml").exits(0);
+    for (killed, refusal, reason) in [
+        (["n2", "n2"], "not the leader", "[]"),
+        (["n1", "n2"], "not the leader", "the restart of n1"),
+        (["n2", "n2"], "connection refused", "n2 served none"),
+    ] {
+        let mut session = Session::begin(&dir, "run --system-file store.toml --scenario - --own-client");
+        let read_at_n2 = |session: &mut Session, mut completion: Value| {
+            completion["complete"] =
+                session.ask(json!({"invoke": "read", "key": "x", "to": "n2"}))["id"].take();
+            assert_eq!(session.ask(completion)["ok"], true);
+        };
+        read_at_n2(&mut session, json!({"outcome": "ok"}));
+        for (value, node) in killed.iter().enumerate() {
+            session.record("write", json!(value), Value::Null);
+            session.ask(json!({"kill": node, "for": "10ms"}));
+        }
+        (0..2).for_each(|_| read_at_n2(&mut session, json!({"outcome": "fail", "text": refusal})));
+        session.record("read", Value::Null, json!(1));
+        let answer = session.ask(json!({"verdict": true}));
+        assert!(answer["reasons"].to_string().contains(reason), "{answer}");
+        session.assay.wait().unwrap();
+    }
+}
+
+#[test]
 fn element_that_is_added_again_is_no_evidence_and_a_row_is_no_element() {
     if without_python() {
         return;

@@ -23,8 +23,21 @@ const DIAGNOSTICS: [&str; 6] = [
     ": unexpected operator",
 ];
 /// Programs that report in their own name if their script, program or input is missing.
-const WRAPPERS: [&str; 8] =
-    ["bash: ", "grep: ", "timeout: ", "env: ", "nice: ", "nohup: ", "xargs: ", "stdbuf: "];
+const WRAPPERS: [&str; 13] = [
+    "bash: ",
+    "grep: ",
+    "cat: ",
+    "head: ",
+    "tail: ",
+    "sed: ",
+    "wc: ",
+    "timeout: ",
+    "env: ",
+    "nice: ",
+    "nohup: ",
+    "xargs: ",
+    "stdbuf: ",
+];
 /// How Python, dash, Node.js and Perl report a missing script or library.
 const MISSING_CODE: [&str; 5] = [
     ": can't open file '",
@@ -131,6 +144,7 @@ mod tests {
             ("python3 missing.py", NOT_RUN),
             ("sh missing.sh", NOT_RUN),
             ("grep ERROR missing.log", NOT_RUN),
+            ("! cat missing.log | grep -q ERROR", NOT_RUN),
             ("ls missing.log", "fail"),
         ] {
             let script = format!("exec 2>&1; {}", with_status(command));

@@ -118,6 +118,10 @@ impl Played {
         for (place, step) in std::mem::take(&mut self.fault_steps) {
             let misses: Option<Vec<&str>> = step.faults.iter().map(|number| miss(*number)).collect();
             let Some(why) = misses.and_then(|mut all| all.pop()) else { continue };
+            // That flag has no effect on steps.
+            let why = &why
+                .replace("raise --fault-time", "give the fault more time")
+                .replace("time or --rate", "time and requests");
             founded = founded.min(step.violations_before);
             self.trail.push(trail::of_missed_fault(&place, matches!(step.need, Necessity::Required), why));
             match step.need {

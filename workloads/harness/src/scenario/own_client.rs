@@ -68,6 +68,10 @@ impl OwnClient {
         }
     }
 
+    pub(super) fn on_first_fault(&mut self, restarted: Vec<String>) {
+        self.read_back.on_first_fault(restarted);
+    }
+
     pub(super) fn on_fault(&mut self) {
         self.read_back.on_fault();
         self.service.on_fault(self.invoked);

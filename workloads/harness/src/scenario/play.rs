@@ -17,7 +17,7 @@ use crate::{Flag, duration};
 use checker::history::recorder::Recorder;
 use cluster::events::Logs;
 use cluster::faults::ordered::Nemesis;
-use cluster::faults::{FaultSet, Sink, Summary};
+use cluster::faults::{Family, FaultSet, Sink, Summary};
 use cluster::netns::Forwarding;
 use cluster::testbed::Testbed;
 use parking_lot::Mutex;
@@ -275,6 +275,17 @@ impl Play<'_> {
         let result = self.dispatch(step).await;
         if may_change_servers && self.director.keeps_all_down().await {
             self.own_client.lock().set_all_down(true);
+        }
+        if let (Step::Break(step), Ok(answer)) = (step, &result)
+            && !had_faults
+        {
+            let restarted = match step.damage.fault(false).family() {
+                Family::Kill | Family::Stop | Family::Vanish | Family::Disk => {
+                    serde_json::from_value(answer["nodes"].clone()).unwrap_or_default()
+                }
+                _keeps_data => Vec::new(),
+            };
+            self.own_client.lock().on_first_fault(restarted);
         }
         if had_faults || matches!(step, Step::Break(_)) {
             self.own_client.lock().on_fault();

@@ -20,6 +20,10 @@ pub(super) struct ReadBack {
     written: BTreeSet<String>,
     /// The objects whose values are from before the last fault. `None` if there was none, or one of them was read since.
     survivors: Option<BTreeSet<String>>,
+    /// The nodes whose restart the survivors have lived through.
+    restarted: BTreeSet<String>,
+    /// For each node that was restarted earlier, whether a value from before one of its restarts was read.
+    has_kept_data: BTreeMap<String, bool>,
     /// The elements of sets that were added since the last fault, and those from before it that were not added again.
     elements: BTreeMap<String, BTreeSet<String>>,
     old_elements: BTreeMap<String, BTreeSet<String>>,
@@ -69,8 +73,12 @@ impl ReadBack {
                 if self.unread.get(&object).is_some_and(|since| position >= *since) {
                     self.unread.remove(&object);
                 }
-                if position >= self.healed && self.may_show_old_data(&object, result) {
-                    self.survivors.take_if(|objects| objects.contains(&object));
+                if position >= self.healed
+                    && self.may_show_old_data(&object, result)
+                    && self.survivors.take_if(|objects| objects.contains(&object)).is_some()
+                {
+                    self.has_kept_data
+                        .extend(std::mem::take(&mut self.restarted).into_iter().map(|node| (node, true)));
                 }
                 let last = self.last_reads.entry((object, invocation.to.clone())).or_default();
                 if position >= last.0 {
@@ -111,6 +119,18 @@ impl ReadBack {
         is_last && !self.is_counter
     }
 
+    /// A fault begins while no other is in force. Call this before [`ReadBack::on_fault`].
+    pub(super) fn on_first_fault(&mut self, restarted: Vec<String>) {
+        if self.survivors.as_ref().is_some_and(BTreeSet::is_empty) {
+            for node in std::mem::take(&mut self.restarted) {
+                self.has_kept_data.entry(node).or_default();
+            }
+        }
+        if !self.written.is_empty() {
+            self.restarted.extend(restarted);
+        }
+    }
+
     /// Earlier reads say nothing about what a fault has done.
     pub(super) fn on_fault(&mut self) {
         self.unread = self.written.iter().map(|object| (object.clone(), self.next)).collect();
@@ -143,7 +163,12 @@ impl ReadBack {
                 shown.join(", ")
             ));
         }
-        let lack = "the test has read no value from before the end of the last fault; read one before a write replaces it";
-        self.survivors.is_some().then(|| lack.to_owned())
+        let fault = match self.survivors {
+            Some(_) => "the end of the last fault".to_owned(),
+            None => format!("the restart of {}", self.has_kept_data.iter().find(|(_, has)| !**has)?.0),
+        };
+        Some(format!(
+            "the test has read no value from before {fault}; write one only before the faults, and read it after them"
+        ))
     }
 }

@@ -255,6 +255,10 @@ impl Director<'_> {
             self.let_go().await;
         }
         self.await_launches().await?;
+        // A server that is still starting has broken no promise. Other commands may be what its start waits for.
+        if demand.force == Force::Assert && self.sighting.is_none() {
+            self.await_starts().await?;
+        }
         let testbed = &**self.testbed;
         let mut answers = Vec::new();
         for node in nodes {

@@ -102,7 +102,7 @@ impl<'a> Director<'a> {
         let shown: Vec<String> = examples.iter().take(OTHERS_SHOWN).map(one).collect();
         let list = self.nemesis.with_names(&shown.join(", "));
         match examples.len() {
-            0 => "no event of its sort came".to_owned(),
+            0 => "no event of its sort came in that time".to_owned(),
             1..=OTHERS_SHOWN => format!("instead came {list}"),
             all => format!("instead came {list}, and {} other kinds", all - OTHERS_SHOWN),
         }
