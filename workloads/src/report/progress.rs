@@ -205,6 +205,14 @@ pub(crate) fn describe(f: &str, value: &Value) -> String {
     let name = fields.get("fault").and_then(Value::as_str).unwrap_or(f);
     match fields.get("groups").or_else(|| fields.get("nodes")) {
         Some(hit) => format!("{name} {}", plain(hit)),
+        None if value["type"].is_string() && value["from"].is_array() => {
+            format!(
+                "{name} of {} from {} to {}",
+                plain(&value["type"]),
+                plain(&value["from"]),
+                plain(&value["to"])
+            )
+        }
         None => name.to_string(),
     }
 }

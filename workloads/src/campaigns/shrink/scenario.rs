@@ -105,7 +105,7 @@ pub(crate) fn write(
         }
     }
     if best.0.failures == 0 {
-        return Err(Failure::Unknown("no try of its steps failed in time".to_owned()));
+        return Err(Failure::Unknown("no steps showed the anomaly within the time for shrinking".to_owned()));
     }
     fs::write(folder.join(SCENARIO), best.1)?;
     Ok(best.0)
