@@ -26,7 +26,10 @@ class Cell:
 def is_possible(cell: Cell) -> bool:
     if cell.mode == "bench":
         # Only the reads and writes of `lin-kv` have --check.
-        return cell.workload == "lin-kv" and cell.row.name not in ("condition-ignored", "removal-denies", "long-values")
+        return cell.workload == "lin-kv" and cell.row.name not in ("condition-ignored", "removal-denies", "long-values", "function-dies")
+    if (cell.mode, cell.row.name) == ("search", "function-dies"):
+        # A known limit, see docs/verdicts.md: only failures between faults count, and a short round has too few.
+        return False
     # As Maelstrom does, `test` demands an answer to each `echo`.
     return (cell.mode, cell.workload) != ("test", "echo") or not (cell.row.kills or cell.row.flags)
 

@@ -60,6 +60,12 @@ def read_only_node(server: Server, request: Json) -> Reply | Json:
     return Reply(error(11)) if server.is_victim() and not is_read(request) else server.serve(request)
 
 
+def function_dies(server: Server, request: Json) -> Reply | Json:
+    """A script or a coordinator is gone after the restart."""
+    is_dead = server.replica.restarts and request["type"] in ("cas", "commit_offsets")
+    return Reply(error(11)) if is_dead else server.serve(request)
+
+
 def unavailable_node(server: Server, request: Json) -> Reply | Json:
     return Reply(error(11)) if server.is_victim() else server.serve(request)
 
@@ -153,6 +159,12 @@ def applied_twice(server: Server, request: Json) -> Reply | Json:
     """A client library retries. An oddity if the workload allows a second delivery."""
     answer = server.serve(request)
     return Reply(answer, shows=is_ok(server.serve(request))) if is_chosen(server, request) else answer
+
+
+def commits_lost(server: Server, request: Json) -> Reply | Json:
+    """Keeps only the early commits."""
+    is_lost = request["type"] == "commit_offsets" and len(server.replica.entries) > 60
+    return Reply(server.replica.pretend(request)) if is_lost else server.serve(request)
 
 
 def read_denies(server: Server, request: Json) -> Reply | Json:

@@ -6,7 +6,7 @@ use super::results::{Check, FaultResult, Results};
 /// A write that was acknowledged up to this long before a fault or after it, in s, may have been lost by that fault.
 const NEAR_S: f64 = 1.0;
 /// The families whose faults can also take older writes.
-const ERASING: [&str; 11] = [
+pub(crate) const ERASING: [&str; 11] = [
     "kill", "kill-all", "stop", "vanish", "disk", "file", "memory", "syscall", "member", "upgrade", "delete",
 ];
 

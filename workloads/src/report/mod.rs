@@ -50,6 +50,7 @@ pub use html::html;
 pub(crate) use inert::line as inert_line;
 pub use junit::{FILE as JUNIT, junit};
 pub use latency::Percentiles;
+pub(crate) use losses::ERASING;
 pub(crate) use page::{
     Across, Head, badge, cut, document, log_excerpt, mark, message_text, shown_line, story,
 };

@@ -174,7 +174,9 @@ fn add_anomaly(screen: &mut Screen, results: &Results) {
 
 /// The untested things that a reader could think `valid` covers.
 fn untested(results: &Results) -> impl Iterator<Item = String> {
-    let without_faults = results.faults.is_empty().then(|| "faults; name some with --faults".to_owned());
+    let has_steps = results.checks.iter().any(|check| check.counts.contains_key("steps"));
+    let remedy = if has_steps { "add a step that injects one" } else { "name some with --faults" };
+    let without_faults = results.faults.is_empty().then(|| format!("faults; {remedy}"));
     let of_notes = results.notes.iter().filter_map(|note| note.strip_prefix(UNTESTED)).map(str::to_owned);
     let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
     let all = results.left_out.iter().cloned().chain(without_faults).chain(of_notes);

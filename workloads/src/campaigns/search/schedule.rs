@@ -129,6 +129,7 @@ impl<'a> Schedule<'a> {
         let Setting { stop, start, time_limit, keeps_going, .. } = self.setting;
         let mut pool = Pool::new(width, stop);
         pool.await_accusations();
+        let mut has_unchecked_round = false;
         let mut lacks_textbook = false;
         let mut status = StatusLine::default();
         while let Some((Order { request, out, tag: job, .. }, trial)) = pool.next(|| self.next_order()) {
@@ -145,6 +146,7 @@ impl<'a> Schedule<'a> {
                 }
                 Job::Round(round) if is_cut_off => {
                     lacks_textbook |= round.is_textbook;
+                    has_unchecked_round = true;
                     false
                 }
                 Job::Probe(variant) => self.add_probe(variant, trial, &out),
@@ -168,6 +170,9 @@ impl<'a> Schedule<'a> {
         self.unprobed.iter().for_each(|variant| variant.leave_out(self.space, reason, None));
         if lacks_textbook || self.planner.is_textbook_open(self.space) {
             self.space.leave_out("some basic situations", reason);
+        }
+        if has_unchecked_round {
+            self.space.leave_out("the answers of the last rounds", "time ran out before their checks");
         }
         self.planner.into_habits()
     }

@@ -131,7 +131,7 @@ pub(super) fn lack_of_service(operation: &Operation) -> Option<&OpError> {
     }
 }
 
-fn quote(error: &OpError) -> String {
+pub(super) fn quote(error: &OpError) -> String {
     match cut(&error.text, QUOTE_CHARS) {
         text if text.is_empty() => format!("`{}`", error.kind),
         text => format!("`{}` ({text:?})", error.kind),
@@ -182,7 +182,7 @@ fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Ran
         ("deadline", ..) => format!("if the store is slow, lower --rate or raise --deadline above {}; if it never answers, see {logs}", duration::format(deadline.limit)),
         ("unavailable" | "abort", Some(_), _) => "every node must serve: let a replica, or its adapter, pass requests on to the leader".to_owned(),
         ("no_leader" | "leader_changed" | "server_timeout" | "too_many_requests", ..) => format!("the store cannot keep up: lower --rate, or give it a quieter machine; see {logs}"),
-        _ => format!("the store or its adapter gives this error by itself, so --faults none shows it sooner; see {logs}"),
+        _ => format!("the store or its adapter gives this error even without a fault; see {logs}"),
     };
     let requests = f.map_or("requests".to_owned(), |f| format!("calls of `{f}`"));
     let to = node.map(|node| format!(" to {node}")).unwrap_or_default();

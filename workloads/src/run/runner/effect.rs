@@ -117,7 +117,7 @@ fn missed_memory(fault: &FaultResult, undo_s: f64, operations: &[Operation]) -> 
     }
     is_usual(fast, slow).then(|| {
         Reach::Missed(format!(
-            "{} served every request with the memory that it had; raise --rate or --fault-time",
+            "{} served every request with the memory that it had; raise --fault-time or --rate",
             hit.join(", ")
         ))
     })
@@ -238,6 +238,13 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, are_steps_reached: b
     let has_only_optional_misses = are_steps_reached && spec.scenario.is_some() && !failed.is_empty();
     if (spec.has_optional_steps() || has_only_optional_misses) && proved.is_empty() {
         report(true, "no fault of the optional steps took effect; see steps.txt".to_owned());
+    }
+    let is_test = spec.scenario.as_ref().is_some_and(|steps| steps.text.is_none());
+    if is_test
+        && spec.faults_to_prepare().into_iter().any(Fault::needs_disks)
+        && !proved.iter().any(Fault::needs_disks)
+    {
+        report(false, "faults of disks: the run has prepared them, but no step has injected one".to_owned());
     }
     let is_untold = |fault: &Fault| !proved.contains(*fault) && !missing.contains(&fault.family());
     for fault in FaultSet::from_iter(skipped).iter().filter(is_untold) {

@@ -15,6 +15,7 @@ mod cause;
 mod collected;
 mod compat;
 mod crashes;
+mod dead_requests;
 mod early_timeout;
 mod effect;
 mod etcd;

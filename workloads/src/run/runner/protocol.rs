@@ -10,7 +10,7 @@ use crate::cluster::Crash;
 use crate::cluster::faults::{Fault, Plan, Planned, Target};
 use crate::cluster::testbed::Testbed;
 use crate::report::{
-    Doubt, DoubtKind, Fact, FaultResult, NodeResult, Progress, RunResults, WorkloadResult, figures,
+    Doubt, DoubtKind, ERASING, Fact, FaultResult, NodeResult, Progress, RunResults, WorkloadResult, figures,
 };
 use crate::words::counted;
 use async_trait::async_trait;
@@ -166,6 +166,13 @@ impl Store for ProtocolStore {
         {
             results.doubt(Doubt::new(DoubtKind::HardlyAnyWrite, format!("{}: {missing}", workload.name)));
         }
+        let faults_ns =
+            history.faults().iter().map(|fault| fault.start.t..fault.end.map_or(u64::MAX, |end| end.t));
+        if results.doubts.is_empty()
+            && let Some(dead) = super::dead_requests::find(history.operations(), faults_ns)
+        {
+            results.doubt(Doubt::new(DoubtKind::NotSettled, format!("{}: {dead}", workload.name)));
+        }
         let at = position(&self.workloads, &workload.name);
         let chosen = &self.workloads[at];
         let what =
@@ -174,6 +181,12 @@ impl Store for ProtocolStore {
             for level in &chosen.levels {
                 results.state(Fact::Level { of: what.into(), level: (*level).into() });
             }
+        }
+        if workload.name == "pn-counter" && history.faults().iter().any(|fault| ERASING.contains(&&*fault.f))
+        {
+            results.note_untested(
+                "durability, since lost additions of `pn-counter` may cancel each other; use `g-counter`",
+            );
         }
         let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {

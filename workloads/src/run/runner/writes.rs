@@ -32,7 +32,7 @@ pub(super) fn missing(history: &History, may_be_brief: bool) -> Option<String> {
 }
 
 /// Whether the operation always writes if it succeeds.
-fn writes(operation: &Operation) -> bool {
+pub(super) fn writes(operation: &Operation) -> bool {
     match operation.f.as_str() {
         "put" | "write" | "add" | "send" | "transfer" | "enqueue" | "acquire" | "lease" | "hold"
         | "campaign" => true,

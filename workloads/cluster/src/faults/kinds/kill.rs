@@ -72,6 +72,8 @@ pub(crate) async fn prove_end(testbed: &Testbed, node: NodeIndex, end: &Ended) -
     // If clients are blocked from a node, its refusals do not arrive either.
     while !testbed.unreachable().await.contains(&node) {
         match testbed.knock(node).await {
+            // A program has no port.
+            Port::Refuses if testbed.hosts().traffic().is_some() => {}
             Port::Refuses => proof["port"] = "refuses".into(),
             Port::Gone => proof["port"] = "gone with its container".into(),
             Port::Unknown => {}

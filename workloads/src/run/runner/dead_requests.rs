@@ -1,0 +1,87 @@
+//! Notices a store that has recovered only in part: one function, or the writes of one key, fail for good. The writes after
+//! healing use only one function and few keys, so they do not show that.
+
+use super::cause::{lack_of_service, quote};
+use checker::history::Operation;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// A store that refuses every second request has so many failures in a row once in a million times.
+const FAILURES_MIN: usize = 20;
+/// A fault is recorded only when it has been proved.
+const LEAD_NS: u64 = 250_000_000;
+
+/// Describes a kind of request that failed to the end. Only failures between faults count, at a node that takes writes again.
+/// `faults_ns` are in the order of their starts.
+pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Range<u64>>) -> Option<String> {
+    let mut faults_ns = faults_ns.peekable();
+    let mut healed_ns = 0;
+    let mut writable_since = BTreeMap::new();
+    let mut served_keys = BTreeSet::new();
+    let mut failures: BTreeMap<_, Vec<&Operation>> = BTreeMap::new();
+    for operation in operations {
+        while let Some(fault) = faults_ns.next_if(|fault| fault.start <= operation.invoked.t) {
+            healed_ns = fault.end.max(healed_ns);
+            writable_since.clear();
+            served_keys.clear();
+        }
+        let Operation { f, key, node, .. } = operation;
+        let kinds = BTreeSet::from([(None, f), (key.as_ref(), f)]);
+        if lack_of_service(operation).is_none() {
+            kinds.iter().for_each(|kind| _ = failures.remove(kind));
+            if operation.invoked.t < healed_ns {
+                continue;
+            }
+            served_keys.insert(key);
+            if let Some(at) = operation.returned()
+                && operation.is_ok()
+                && super::writes::writes(operation)
+            {
+                writable_since.entry(node).or_insert(at);
+            }
+        } else if writable_since.get(node).is_some_and(|since| *since < operation.invoked)
+            // The final reads wait for a shard that serves nothing yet.
+            && served_keys.contains(key)
+&& faults_ns.peek().is_none_or(|next| operation.ended().is_some_and(|at| at.t + LEAD_NS < next.start))
+        {
+            kinds.into_iter().for_each(|kind| failures.entry(kind).or_default().push(operation));
+        }
+    }
+    let ((key, f), failed) = failures.iter().find(|(_, failed)| failed.len() >= FAILURES_MIN)?;
+    let of_key = key.map(|key| format!(" on key {key}")).unwrap_or_default();
+    Some(format!(
+        "the last {} calls of `{f}`{of_key} failed while the store took other writes, at the end with {}; see the nodes' logs",
+        failed.len(),
+        quote(lack_of_service(failed.last()?)?)
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::cause::tests::request;
+    use super::*;
+
+    /// A run of 9 s that is healed at 3 s. `fails` selects requests by their time in ms, function and key.
+    fn found(fails: fn(u64, &str, u64) -> bool) -> String {
+        let operation = |at: u64| {
+            let f = ["read", "write", "cas"][at as usize % 3];
+            let error = fails(at * 10, f, at % 5).then_some("unavailable");
+            Operation { key: Some((at % 5).to_string()), ..request(at * 10, "n1", f, error) }
+        };
+        find(&(0..900).map(operation).collect::<Vec<_>>(), std::iter::once(2_000_000_000..3_000_000_000))
+            .unwrap_or_default()
+    }
+
+    #[test]
+    fn dead_function_or_key_is_named() {
+        assert!(found(|ms, f, _| ms > 2000 && f == "cas").contains("of `cas` failed"));
+        assert!(found(|_, f, key| f == "write" && key == 3).contains("of `write` on key 3"));
+    }
+
+    #[test]
+    fn slow_recovery_is_no_dead_request() {
+        assert_eq!(found(|ms, f, _| ms < 8000 && f == "cas"), "");
+        assert_eq!(found(|ms, f, _| ms < 8980 && f != "read" || f == "cas"), "", "a long failover");
+        assert_eq!(found(|_, _, key| key == 3), "", "a whole shard");
+    }
+}
