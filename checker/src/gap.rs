@@ -39,6 +39,8 @@ impl Gap {
     pub(crate) const INITIAL_VALUES: Gap = Gap::unpromised("reads of initial values not compared");
     pub(crate) const UNCOMMITTED_POLLS: Gap =
         Gap::unpromised("polls of uncommitted transactions not compared");
+    pub(crate) const UNSHARED_COMMITS: Gap =
+        Gap::unpromised("logs whose committed offsets differ between nodes, and were not compared");
     /// By function, for the specs that give it no result.
     pub(crate) const ANSWERS: [(&str, Gap); 11] = [
         ("write", Gap::unpromised("answers to write not compared")),
@@ -67,7 +69,8 @@ impl Gap {
         "the writes of some values: reads of one key found several that no transaction wrote, and only one can be its initial value",
     );
 
-    const OTHERS: [Gap; 13] = [
+    const OTHERS: [Gap; 14] = [
+        Gap::UNSHARED_COMMITS,
         Gap::UNCOMMITTED_POLLS,
         Gap::BOUNDED_READS,
         Gap::UNORDERED_READS,

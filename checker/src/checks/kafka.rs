@@ -68,6 +68,11 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let uncommitted = context.history.operations().iter().filter(|call| call.f == "txn" && !call.is_ok());
     Gap::UNCOMMITTED_POLLS
         .add_to(&mut result, uncommitted.filter(|call| call.value.mentions("[\"poll\"")).count());
+    let differs = |log: &&Log| {
+        let last = log.committed.iter().filter(|(id, _)| context.history.is_final(context.operation(*id)));
+        last.map(|(_, offset)| offset).collect::<BTreeSet<_>>().len() > 1
+    };
+    Gap::UNSHARED_COMMITS.add_to(&mut result, logs.values().filter(differs).count());
     Ok(result)
 }
 

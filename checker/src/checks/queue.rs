@@ -4,7 +4,7 @@
 //! none is missing when the queue is empty at the end (`jepsen.checker/total-queue`). [`Elements`] also names the
 //! anomalies that the exact search finds in ordered queues.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::context::{Context, ResultBuilder, call_of, conclude, exchange, not_observed_why, sound};
@@ -13,7 +13,7 @@ use super::losses::Losses;
 use super::queue_nodes;
 use crate::decode::{self, Decoded};
 use crate::history::lint::Problem;
-use crate::history::{OpId, Outcome};
+use crate::history::{Fault, OpId, Outcome};
 use crate::linearizability::{Call, Part};
 use crate::sort::SharedSort;
 use crate::spec::queue::drains::{DrainOp, Drains};
@@ -178,9 +178,12 @@ impl Elements {
         })
     }
 
-    /// Returns a doubt if missing elements are excused only by takes that began and ended while all nodes were killed.
+    /// Returns a doubt if missing elements are excused only by takes that began and ended while all nodes were down.
     fn unlikely_excuse(&self, context: Context<'_>, excused: u64) -> Option<Why> {
-        let outages: Vec<_> = context.history.faults().iter().filter(|fault| fault.f == "kill-all").collect();
+        let nodes: BTreeSet<_> =
+            context.history.operations().iter().map(|call| call.node.as_deref()).collect();
+        let outages: Vec<_> =
+            context.history.faults().iter().filter(|fault| ends_all(fault, &nodes)).collect();
         let (unserved, likely): (Vec<_>, Vec<_>) =
             self.unknown.iter().map(|call| context.operation(call.id)).partition(|take| {
                 let ended = take.ended();
@@ -191,7 +194,7 @@ impl Elements {
         (!unserved.is_empty() && excused > likely.len() as u64).then(|| {
             not_observed_why(format!(
                 "whether elements were kept: {excused} never came out, and only calls with unknown outcome while all nodes \
-                 were killed excuse that; let the client report a refused connection as a definite error (code 11)"
+                 were down excuse that; let the client report a refused connection as a definite error (code 11)"
             ))
         })
     }
@@ -334,6 +337,16 @@ impl Elements {
             format!("{finding}: after {}, {}", puts.join(" and "), describe_takes(context, last.id));
         Some(NamedAnomaly { kind: AnomalyKind::OutOfOrder, sentence, ids })
     }
+}
+
+/// Returns whether a fault has ended the processes of all these nodes.
+fn ends_all(fault: &Fault, nodes: &BTreeSet<Option<&str>>) -> bool {
+    let ends = ["kill", "stop", "vanish"].contains(&&*fault.f)
+        || fault.value["fault"]
+            .as_str()
+            .is_some_and(|name| name.contains("power-loss") || name.contains("torn"));
+    let hit = fault.value["nodes"].as_array().into_iter().flatten().map(|node| node.as_str()).collect();
+    fault.f == "kill-all" || ends && nodes.is_subset(&hit)
 }
 
 fn lost(context: Context<'_>, value: i64, puts: &[OpId], takes: &[OpId], empty: OpId) -> NamedAnomaly {

@@ -90,13 +90,16 @@ struct RegisterCheck<'a> {
 
 impl RegisterCheck<'_> {
     /// Returns the values that a register may have had at the start, unless that is known. If a failed write explains
-    /// the reads of a value, it is more likely that the write took effect.
+    /// the reads of a value, it is more likely that the write took effect, unless the value is the usual start of 0.
     fn starts(&self, part: &Part<RegisterOp>) -> Vec<i64> {
         if self.is_start_known {
             return Vec::new();
         }
         let values = first_values(&part.calls, self.start).into_iter();
-        values.filter(|value| is_found_before(*value, part, self.failed)).take(STARTS_MAX).collect()
+        values
+            .filter(|value| *value == 0 || is_found_before(*value, part, self.failed))
+            .take(STARTS_MAX)
+            .collect()
     }
 
     /// Returns an anomaly that remains if the register began with a value that no write explains.

@@ -28,7 +28,11 @@ pub fn witness(history: &History, ids: &[OpId], culprits: &[OpId], because: Vec<
     let because = because.into_iter().chain(names(history, &operations)).collect();
     let from = operations.iter().map(|operation| operation.invoked.t).min().unwrap_or(0);
     let to = operations.iter().map(|operation| operation.ended().unwrap_or(operation.invoked).t).max();
-    let faults = history.faults_between(from, to.unwrap_or(from)).cloned().collect();
+    let faults = history
+        .faults_between(from, to.unwrap_or(from))
+        .filter(|fault| has_times(history) || operations.iter().any(|one| is_beside(fault, one)))
+        .cloned()
+        .collect();
     let mut culprits = culprits.to_vec();
     culprits.sort_unstable();
     culprits.dedup();
@@ -64,15 +68,25 @@ fn names(history: &History, operations: &[Operation]) -> Vec<String> {
 pub fn circumstances(history: &History, operation: &Operation) -> String {
     let to = operation.ended().unwrap_or(operation.invoked).t;
     let faults = history.faults_between(operation.invoked.t, to).filter(|fault| took_effect(fault));
+    let faults = faults.filter(|fault| has_times(history) || is_beside(fault, operation));
     let names: Vec<String> = faults.map(|fault| format!("{} (fault {})", fault.f, fault.number)).collect();
-    let timed = !matches!(history.header().clock.as_str(), CLOCK_POSITION | CLOCK_SESSIONS);
-    let at = timed.then(|| format!("at {}", moment(to)));
+    let at = has_times(history).then(|| format!("at {}", moment(to)));
     let under = match names.as_slice() {
         [] if !history.conventions().records_faults && history.faults().is_empty() => None,
         [] => Some(after(history.faults(), operation.invoked.t)),
         names => Some(format!("under {}", names.join(", "))),
     };
     at.into_iter().chain(under).collect::<Vec<_>>().join(", ")
+}
+
+fn has_times(history: &History) -> bool {
+    !matches!(history.header().clock.as_str(), CLOCK_POSITION | CLOCK_SESSIONS)
+}
+
+/// By the order of events, for a history whose times are all 0.
+fn is_beside(fault: &Fault, operation: &Operation) -> bool {
+    fault.start.i < operation.ended().unwrap_or(operation.invoked).i
+        && fault.end.is_none_or(|end| operation.invoked.i < end.i)
 }
 
 fn took_effect(fault: &Fault) -> bool {

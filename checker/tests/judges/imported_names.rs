@@ -257,6 +257,21 @@ fn reads_of_lists_accuse_no_store_under_a_guessed_workload() {
 }
 
 #[test]
+fn failed_write_of_zero_does_not_rule_out_that_start() {
+    for (value, want) in [(0, Unknown("--initial 0")), (7, Broken(FailedOpObserved))] {
+        let failed = format!(
+            "{{:process 5 :type :invoke :f :write :value {value}}}\n{{:process 5 :type :fail :f :write}}\n"
+        );
+        let rest = calls(&[
+            ("1", "read", "nil", &value.to_string()),
+            ("1", "write", "2", "2"),
+            ("1", "read", "nil", "2"),
+        ]);
+        judge(&(failed + &rest), want);
+    }
+}
+
+#[test]
 fn reads_in_another_form_than_writes_are_not_compared() {
     for (added, found, want) in [
         ("1", "[\"1\"]", Valid),

@@ -297,6 +297,7 @@ fn text<'a>(input: impl Read + 'a, path: &Path, mapping: &'a Mapping) -> Result<
         form @ (Form::Edn | Form::Json) => Ok((form, input)),
         // An event may begin with a field `v`, as a header does.
         Form::Assay if !contains(start, b"\"scenario\"") => Ok((Form::Json, input)),
+        Form::JepsenLog if mapping.suits_fixed_columns() => Ok((form, input)),
         form if mapping.suits_fixed_names() => Ok((form, input)),
         form => {
             let why = format!("this is {form}, whose fields have fixed names; leave out --map");

@@ -203,6 +203,11 @@ impl Mapping {
             && Mapping { fields: Vec::new(), versions: Vec::new(), ..self.clone() }.is_empty()
     }
 
+    /// The same for a format whose functions may have any names.
+    pub(super) fn suits_fixed_columns(&self) -> bool {
+        Mapping { functions: Default::default(), ..self.clone() }.suits_fixed_names()
+    }
+
     /// Returns whether `ignore` names a field, at any depth.
     pub(super) fn ignores(&self, name: &str) -> bool {
         self.paths().any(|(role, path)| {

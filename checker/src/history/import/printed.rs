@@ -196,7 +196,8 @@ fn event(columns: &[String], mapping: &Mapping) -> Result<Line, String> {
     let text = Value::from(fields).to_string();
     let mut elements = Elements::new(text.as_bytes(), Notation::Json);
     let event = elements.next_text().map_err(|broken| broken.to_string())?;
-    let parsed = Parsed::new(event.ok_or("the event is empty")?, None, &mut Dialect::new(mapping))
+    let renames = (!mapping.functions.is_empty()).then_some(mapping);
+    let parsed = Parsed::new(event.ok_or("the event is empty")?, renames, &mut Dialect::new(mapping))
         .map_err(|BadLine(why)| why)?;
     parsed.map(|parsed| parsed.line).ok_or_else(|| NO_TYPE.to_owned())
 }
@@ -208,6 +209,15 @@ mod tests {
     fn read(text: &str) -> History {
         assert!(is_printed(text));
         super::read(text.as_bytes(), Path::new("history.txt"), &Mapping::default()).expect("reads")
+    }
+
+    #[test]
+    fn mapping_names_the_functions() {
+        let mut mapping = Mapping::default();
+        mapping.set("function.add=write-set").expect("a setting");
+        let text = "0\t:invoke\t:write-set\t1\n0\t:ok\t:write-set\t1\n";
+        let history = super::read(text.as_bytes(), Path::new("history.txt"), &mapping).expect("reads");
+        assert_eq!(history.operations()[0].f, "add");
     }
 
     #[test]
