@@ -99,23 +99,23 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
     let mut least_s = 0.0_f64;
     let mut row_s = None;
     let mut end_s = 0.0;
-    let mut longest_with_failure_s = 0.0_f64;
-    let mut has_failure = false;
+    let mut longest_since_failure_s = 0.0_f64;
+    let mut since_failure_s = None;
     for (row, counts) in sample.rows().filter(|(row, _)| !row.outside) {
         // A store that was asked nothing is not silent. The clients of a closed loop always wait, if only for a connection.
         let is_waiting =
             results.target_per_s.is_none() || silent_s > 0.0 || row.in_flight_max > 0 || row.backlog_max > 0;
-        let earlier_s = silent_s;
         silent_s = match counts {
             Some([0, failed]) if is_waiting || failed > 0 => silent_s + row.length_s,
             Some(_) | None => 0.0,
         };
-        // The failure may share its row with the success before the silence, or with that after it.
+        // The failure may share its row with the success before the silence.
         let fails = counts.is_some_and(|[_, failed]| failed > 0);
-        if has_failure || fails {
-            longest_with_failure_s = longest_with_failure_s.max(silent_s).max(earlier_s);
-        }
-        has_failure = fails || has_failure && silent_s > 0.0;
+        since_failure_s = match since_failure_s {
+            Some(time_s) if silent_s > 0.0 => Some(time_s + row.length_s),
+            Some(_) | None => fails.then_some(0.0),
+        };
+        longest_since_failure_s = longest_since_failure_s.max(since_failure_s.unwrap_or_default());
         least_s = least_s.max(silent_s);
         end_s = row.t_s + row.length_s;
         row_s = counts.map(|_| row.length_s).or(row_s);
@@ -141,11 +141,11 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
     };
     let mut decision = Decision::new(outcome, format!("the longest time without a success was {length}"));
     // The rows do not tell which kind was waiting, and a rare one is mostly not asked for.
-    let waited_ms = sample.response.at_ms(sample.count).max(ms(longest_with_failure_s)) + ms(2.0 * row_s);
+    let waited_ms = sample.response.at_ms(sample.count) + ms(longest_since_failure_s + 2.0 * row_s);
     if outcome != Outcome::Met
         && (results.target_per_s.is_some() || results.faults.is_empty())
         && sample.unanswered + sample.left_out == 0
-        && !has_failure
+        && since_failure_s.is_none()
         && waited_ms < limit_ms
     {
         decision = Decision::new(

@@ -10,6 +10,9 @@ use serde::Serialize;
 use std::io;
 use std::path::Path;
 
+/// A shorter time without a connection may be a failover of the clients.
+const RECONNECT_MS: f64 = 500.0;
+
 /// The outcome of one objective.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Judged {
@@ -134,6 +137,14 @@ fn decide(sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
             response_time::percentile(percent, limit_ms, sample, measurement)
         }
     };
+    if decision.outcome == Outcome::Met
+        && results.target_per_s.is_none()
+        && let Some(idle_ms) = unmeasured_wait_ms(sample)
+    {
+        decision.outcome = Outcome::Undecided;
+        decision.remarks =
+            vec![format!("but the clients waited {idle_ms:.0} ms for a connection, so use --rate")];
+    }
     if let Some(remedy) = objective.ambiguity() {
         decision.outcome = Outcome::Undecided;
         decision.remarks = vec![remedy.to_owned()];
@@ -143,4 +154,15 @@ fn decide(sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
     }
     decision.figure += &format!(", over {}", sample.describe());
     decision
+}
+
+/// The clients of a closed loop begin no operation without a connection. Returns such a time if the objective is about it.
+fn unmeasured_wait_ms(sample: &Sample<'_>) -> Option<f64> {
+    let limit_ms = match (sample.objective.bound, sample.objective.period) {
+        (Bound::Percentile(percent, limit_ms), _) if percent >= 100.0 => limit_ms,
+        (Bound::Percentile(_, limit_ms) | Bound::Mean(limit_ms), Period::DuringFaults) => limit_ms,
+        (Bound::Errors(_), Period::DuringFaults) => RECONNECT_MS,
+        _ => return None,
+    };
+    Some(sample.longest_idle_ms()).filter(|idle_ms| *idle_ms >= limit_ms)
 }

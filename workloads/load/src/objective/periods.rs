@@ -57,7 +57,13 @@ impl Periods {
                 Some(_) => None,
             };
             let recovered_s = by_rate_s.into_iter().chain(by_successes_s).reduce(f64::min);
-            let until_s = recovered_s.unwrap_or(next_s.max(end_s));
+            let until_s = match (recovered_s, results.target_per_s) {
+                (Some(recovered_s), Some(_)) => {
+                    end_of_backlog_s(measurement.timeline, &results.rows, recovered_s)
+                }
+                (Some(recovered_s), None) => recovered_s,
+                (None, _) => next_s.max(end_s),
+            };
             Span {
                 name: format!("the {} at {:.1} s", fault.fault, fault.start_s),
                 start_s: fault.start_s - measurement.proofs_s.get(&fault.number).unwrap_or(&0.0) - LEAD_S,
@@ -164,6 +170,19 @@ fn end_of_normal_row(timeline: &Timeline, rows: &[Row], recovered_s: f64) -> f64
     };
     let later = &rows[rows.partition_point(|row| end_s(row) <= recovered_s)..];
     later.iter().find(is_normal).map_or(recovered_s, |row| end_s(row).min(recovered_s + 1.0))
+}
+
+/// A store that serves clearly more in each second than is due still works off the backlog of the fault.
+fn end_of_backlog_s(timeline: &Timeline, rows: &[Row], recovered_s: f64) -> f64 {
+    let is_catching_up = |at: &usize| {
+        let from_s = rows[*at].t_s;
+        let second = rows[*at..].iter().take_while(|row| !row.outside && ns(row.t_s) < ns(from_s + 1.0));
+        let ok: u64 = second.map(|row| row.ok).sum();
+        // Requests that end in a second were not all due in it.
+        ok as f64 * NORMAL > timeline.between(ns(from_s), ns(from_s + 1.0)).due + 1.0
+    };
+    let later = rows.partition_point(|row| ns(row.t_s) < ns(recovered_s))..rows.len();
+    later.take_while(is_catching_up).last().map_or(recovered_s, |at| rows[at].t_s + rows[at].length_s)
 }
 
 /// Whether too many of the operations from this time on have failed. Successes after the end of the load count, so a stall is harmless.

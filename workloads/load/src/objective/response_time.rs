@@ -77,27 +77,21 @@ pub(super) fn percentile(
         is_open: slow + cut_short > count - at,
     };
     let mut decision = decide(&figure, limit_ms, sample, measurement);
-    // The clients of a closed loop begin no operation while they wait for a connection.
-    let idle_ms = longest_idle_ms(sample);
-    if decision.outcome == Outcome::Met
-        && at == *count
-        && measurement.results.target_per_s.is_none()
-        && idle_ms >= limit_ms
+    if decision.outcome == Outcome::Met && decision.remarks.is_empty() && slow + failed > count - at {
+        decision
+            .remarks
+            .push(format!("{failed} of them failed, and count only with the time until their error"));
+    }
+    if decision.outcome == Outcome::Missed
+        && measurement.results.backlog_max > 1
+        && service.at_ms(service.len()) < limit_ms
     {
-        decision.outcome = Outcome::Undecided;
-        decision.remarks = vec![format!("but no client got an answer for {idle_ms:.0} ms, so use --rate")];
+        decision.remarks.push(
+            "none took so long once it was sent, so they waited for a connection or for --in-flight"
+                .to_owned(),
+        );
     }
     decision
-}
-
-/// The longest time of the sample's period in which no operation of any kind has ended.
-fn longest_idle_ms(sample: &Sample<'_>) -> f64 {
-    let lengths_s = sample.rows().scan(0.0, |idle_s, (row, counts)| {
-        let is_idle = counts.is_some() && !row.outside && row.ok + row.failed == 0;
-        *idle_s = if is_idle { *idle_s + row.length_s } else { 0.0 };
-        Some(*idle_s)
-    });
-    lengths_s.fold(0.0, f64::max) * 1000.0
 }
 
 pub(super) fn mean(limit_ms: f64, sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {

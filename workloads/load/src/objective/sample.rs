@@ -114,6 +114,16 @@ impl<'a> Sample<'a> {
         })
     }
 
+    /// The longest time of the period without any request under way, in ms.
+    pub(super) fn longest_idle_ms(&self) -> f64 {
+        let lengths_s = self.rows().scan(0.0, |idle_s, (row, counts)| {
+            let is_idle = counts.is_some() && !row.outside && row.ok + row.failed + row.in_flight_max == 0;
+            *idle_s = if is_idle { *idle_s + row.length_s } else { 0.0 };
+            Some(*idle_s)
+        });
+        lengths_s.fold(0.0, f64::max) * 1000.0
+    }
+
     /// For example `500 operations (get, put) outside faults`.
     pub(super) fn describe(&self) -> String {
         let kinds: Vec<&str> = self

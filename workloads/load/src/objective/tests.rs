@@ -200,7 +200,7 @@ fn operations_that_were_not_due_accuse_no_store() {
 fn failure_makes_no_outage_of_a_pause_elsewhere() {
     let rare_puts =
         |results: &mut BenchResults| results.rows[4..9].iter_mut().for_each(|row| _ = row.ops.remove("put"));
-    for (failing, expected) in [(1, Met), (3, Missed)] {
+    for (failing, expected) in [(1, Met), (3, Missed), (9, Met)] {
         let all = judged_with("outage{put}<3s", &[], rare_puts, |second, _, number| {
             (0, 1, second != failing || number > 0)
         });
@@ -212,15 +212,25 @@ fn failure_makes_no_outage_of_a_pause_elsewhere() {
 fn closed_loop_hides_neither_a_wait_for_connections_nor_a_lasting_slowdown() {
     let stalled = |results: &mut BenchResults| {
         results.target_per_s = None;
-        results.rows[5..7].iter_mut().for_each(|row| row.ok = 0);
+        results.rows[5..7].iter_mut().for_each(|row| (row.ok, row.in_flight_max) = (0, 0));
     };
-    assert_eq!(judged_with("max<1s", &[], stalled, |_, _, _| (0, 1, true))[0].outcome, Undecided);
+    for text in ["max<1s", "p50{during-faults}<1s", "errors{during-faults}<50%"] {
+        assert_eq!(judged_with(text, &[], stalled, |_, _, _| (0, 1, true))[0].outcome, Undecided, "{text}");
+    }
     let slowed = |results: &mut BenchResults| {
         results.target_per_s = None;
         results.rows[5..10].iter_mut().for_each(|row| row.ok = 4);
     };
     let operation = |second, _, _| (0, if second > 4 { 900 } else { 1 }, true);
     assert_eq!(judged_with("max{outside-faults}<400ms", &[], slowed, operation)[0].outcome, Missed);
+}
+
+#[test]
+fn backlog_belongs_to_its_fault() {
+    let drains = |results: &mut BenchResults| results.rows[6..9].iter_mut().for_each(|row| row.ok = 140);
+    let operation = |second, _, _| (0, if (5..9).contains(&second) { 900 } else { 1 }, true);
+    let outcome = |adjust| judged_with("max{outside-faults}<100ms", &[], adjust, operation)[0].outcome;
+    assert_eq!([outcome(drains), outcome(|_| {})], [Met, Missed]);
 }
 
 #[test]
