@@ -41,7 +41,7 @@ const WRAPPERS: [&str; 13] = [
 /// How Python, dash, Node.js and Perl report a missing script or library.
 const MISSING_CODE: [&str; 5] = [
     ": can't open file '",
-    "ModuleNotFoundError: ",
+    ": No module named ",
     "sh: 0: cannot open ",
     "Error: Cannot find module ",
     "Can't open perl script ",
@@ -142,6 +142,8 @@ mod tests {
             ("ls \"$MISSPELT\"", NOT_RUN),
             ("/dev/null", NOT_RUN),
             ("python3 missing.py", NOT_RUN),
+            ("python3 -m missing", NOT_RUN),
+            ("python3 -c 'import missing'", NOT_RUN),
             ("sh missing.sh", NOT_RUN),
             ("grep ERROR missing.log", NOT_RUN),
             ("! cat missing.log | grep -q ERROR", NOT_RUN),

@@ -11,6 +11,7 @@ mod demand;
 mod director;
 mod faults;
 mod fields;
+mod lagging;
 mod live;
 mod nodes;
 mod operations;

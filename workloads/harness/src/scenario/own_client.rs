@@ -1,6 +1,7 @@
 //! Records the operations that a test sends with its own client, and refuses those that no check could judge.
 
 use super::fields::Mistake;
+use super::lagging::Lagging;
 use super::read_back::ReadBack;
 use super::service::Service;
 use super::step::Invocation;
@@ -36,6 +37,7 @@ pub(super) struct OwnClient {
     has_nested_values: bool,
     read_back: ReadBack,
     service: Service,
+    lagging: Lagging,
 }
 
 struct Open {
@@ -65,6 +67,7 @@ impl OwnClient {
             has_nested_values: false,
             read_back: ReadBack::of_spec(promise.spec),
             service: Service::default(),
+            lagging: Lagging::default(),
         }
     }
 
@@ -171,6 +174,7 @@ impl OwnClient {
         let is_ok = matches!(completion, Completion::Ok(..));
         if let Completion::Ok(result, _) = &completion {
             self.read_back.on_success(position, &invocation, result);
+            self.lagging.on_success(id, self.invoked, &invocation, result);
         }
         if let Some(name) = &invocation.session {
             let session = self.sessions.get_mut(name).expect("its invocation has added it");
@@ -202,7 +206,14 @@ impl OwnClient {
                 "the level {level} judges the order within sessions, and {lack}; give each `invoke` the name of its client as `session`"
             )
         });
-        Ok(self.read_back.lack().into_iter().chain(self.service.lack()).chain(of_sessions).collect())
+        Ok(self
+            .read_back
+            .lack()
+            .or_else(|| self.lagging.lack())
+            .into_iter()
+            .chain(self.service.lack())
+            .chain(of_sessions)
+            .collect())
     }
 }
 

@@ -49,7 +49,7 @@ impl Invocation {
 }
 
 /// `1` and `"1"` are the same element.
-fn text(element: &Value) -> String {
+pub(super) fn text(element: &Value) -> String {
     element.as_str().map_or_else(|| element.to_string(), str::to_owned)
 }
 
@@ -159,7 +159,7 @@ impl ReadBack {
         let shown: Vec<String> = self.unread.keys().take(KEYS_SHOWN).map(name).collect();
         if !shown.is_empty() {
             return Some(format!(
-                "the test has not read {} since its last write and the end of the last fault; heal, and then read all that it wrote",
+                "the test has not read {} since its last write and the end of the last fault; heal, and then read all that it wrote, without writing",
                 shown.join(", ")
             ));
         }
