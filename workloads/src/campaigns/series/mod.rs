@@ -120,7 +120,13 @@ impl Series {
         let _ = writeln!(io::stderr(), "{}", done.line());
         self.take(done);
         self.duration_s = self.began.elapsed().as_secs_f64();
-        self.write()
+        // These files stay if a later run is refused, or this process is killed.
+        self.doubt(Conclusion::Unknown, format!("the series has not ended; its last run was {name}"));
+        let written = self.write();
+        self.reasons.pop();
+        self.doubts.pop();
+        self.verdict = self.as_results().verdict;
+        written
     }
 
     pub(crate) fn out(&self) -> &Path {
@@ -429,6 +435,17 @@ mod tests {
         let junit = fs::read_to_string(dir.path().join("junit.xml")).unwrap();
         assert!(junit.contains("errors=\"1\"") && junit.contains("name=\"round-6\""), "{junit}");
         assert!(series.screen(false).text(false).ends_with("repeat    assay run --profile soak\n"));
+    }
+
+    #[test]
+    fn files_say_valid_only_after_the_end() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut series = series(dir.path());
+        let summary = || fs::read_to_string(dir.path().join(report::SUMMARY)).unwrap();
+        series.end_run("first", &Results::default(), None).unwrap();
+        assert!(summary().starts_with("## Assay, soak: unknown"), "{}", summary());
+        assert_eq!(series.end().unwrap(), Conclusion::Valid);
+        assert!(summary().starts_with("## Assay, soak: valid"), "{}", summary());
     }
 
     #[test]

@@ -74,7 +74,12 @@ impl Suite {
                 Some(Order { request, out: series.begin_run(&name)?, limit: Duration::MAX, tag: () });
             match Pool::in_foreground(stop).next(|| order.take()) {
                 Some((_, Ok(trial))) => series.end_run(&name, &trial.results, None)?,
-                Some((_, Err(usage @ Failure::Usage(_)))) => return Err(usage),
+                // The run has printed its own message.
+                Some((_, Err(Failure::Usage(_)))) => {
+                    return Err(Failure::Usage(format!(
+                        "the scenario {name} was refused, and the later ones have not run"
+                    )));
+                }
                 Some((_, Err(failure))) => series.doubt(Conclusion::Unknown, format!("{name}: {failure}")),
                 None => {
                     series.doubt(Conclusion::Unknown, format!("the suite was interrupted before {name}"));
