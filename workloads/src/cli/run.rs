@@ -14,7 +14,7 @@ use crate::cluster::netns::Forwarding;
 use crate::failure;
 use crate::output::{print_notes, tell_ci};
 use crate::report::{self, Conclusion, Doubt, DoubtKind, Results, RunResults};
-use crate::request::{Given, Profile, Request};
+use crate::request::{Given, Profile, Request, ScenarioName};
 use crate::run::out;
 use crate::run::runner::{self, Kept, RunError, Stop};
 use crate::run::setup::{
@@ -173,6 +173,14 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
                 &name,
             )?;
             run.spec.out.clone_from(&dir);
+            // The steps that a search has drawn or shrunk have no file but the run's own copy.
+            if request.load.scenario_text.is_some()
+                && (request.series.is_of_search || request.replay.is_some())
+            {
+                let copy = ScenarioName::File(dir.join(runner::SCENARIO));
+                run.spec.command =
+                    setting.command(&request.with(|again| again.load.scenario = Some(copy)), seed);
+            }
             let _ = writeln!(io::stderr(), "seed {seed}, results in {}", dir.display());
             if let Some((earlier, event)) = request.replay.as_ref().zip(request.clock.stop_at) {
                 return virtual_time::stop_replay(&*run.store, &run.spec, earlier, event, &stop).await;

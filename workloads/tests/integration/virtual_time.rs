@@ -127,7 +127,8 @@ fn failing_run_shrinks_to_a_scenario_that_the_mended_store_passes() {
         "{scenario}"
     );
     let run = "--virtual-time --program ./node.py --scenario found/scenario.toml --seed 77";
-    folder.expect(run, "", 1, "lost-element");
+    folder.expect(&format!("{run} --out steps"), "", 1, "lost-element");
+    folder.expect("--replay steps --out again", "", 1, "--scenario again/scenario.toml");
     folder.expect(&format!("{run} --env SYNC=1"), "", 0, "valid");
 }
 

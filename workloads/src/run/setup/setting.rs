@@ -83,10 +83,6 @@ impl Setting {
         let mut repeated = request.clone();
         remove_misleading(&mut repeated, &tested.scope(request)?, &faults);
         let pinned = with_pinned_defaults(&repeated.in_full(), tested, seed);
-        // The steps that a search has drawn or shrunk have no other file.
-        if request.series.is_of_search && request.load.scenario_text.is_some() {
-            repeated.load.scenario = Some(crate::request::ScenarioName::File(out.join(runner::SCENARIO)));
-        }
         let mut spec = RunSpec {
             faults,
             required,
