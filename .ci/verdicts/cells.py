@@ -27,8 +27,9 @@ def is_possible(cell: Cell) -> bool:
     if cell.mode == "bench":
         # Only the reads and writes of `lin-kv` have --check.
         return cell.workload == "lin-kv" and cell.row.name not in ("condition-ignored", "removal-denies", "long-values", "function-dies")
-    if (cell.mode, cell.row.name) == ("search", "function-dies"):
-        # A known limit, see docs/verdicts.md: only failures between faults count, and a short round has too few.
+    if str(cell).startswith(("search-function-dies", "test-read-only-shard-kafka")):
+        # A known limit, see docs/verdicts.md: it takes 20 failures between faults. A short round has fewer, and so has a log of
+        # Maelstrom, which is replaced after 16 messages.
         return False
     # As Maelstrom does, `test` demands an answer to each `echo`.
     return (cell.mode, cell.workload) != ("test", "echo") or not (cell.row.kills or cell.row.flags)

@@ -66,6 +66,10 @@ def function_dies(server: Server, request: Json) -> Reply | Json:
     return Reply(error(11)) if is_dead else server.serve(request)
 
 
+def read_only_shard(server: Server, request: Json) -> Reply | Json:
+    return Reply(error(11)) if is_addition(request) and int(request["key"]) % 5 == 1 else server.serve(request)
+
+
 def unavailable_node(server: Server, request: Json) -> Reply | Json:
     return Reply(error(11)) if server.is_victim() else server.serve(request)
 

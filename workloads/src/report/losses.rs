@@ -19,6 +19,11 @@ pub(super) fn describe(check: &Check) -> Option<String> {
     if lost == 0 && excused == 0 {
         return None;
     }
+    if lost == 0 && check.name == "queue" {
+        return Some(format!(
+            "{excused} of {acknowledged} acknowledged elements never came out; unanswered requests may have taken them"
+        ));
+    }
     if lost == 0 {
         let unit = if check.name == "counter" { "in the acknowledged amount" } else { "acknowledged writes" };
         return Some(format!(

@@ -20,7 +20,13 @@ pub(super) const KAFKA: ProtocolWorkload = ProtocolWorkload {
         let mut shape = mix.shape(KAFKA.weights);
         // Logs are replaced only if a flag asks for it.
         shape.writes_per_key.get_or_insert(u32::MAX);
-        Box::new(Kafka { next: 0, keys: KeyPool::of(&shape), logs: BTreeMap::new(), weights: shape.weights })
+        Box::new(Kafka {
+            next: 0,
+            keys: KeyPool::of(&shape),
+            logs: BTreeMap::new(),
+            weights: shape.weights,
+            has_listings: false,
+        })
     },
 };
 
@@ -38,17 +44,21 @@ struct Kafka {
     /// By name. As in Maelstrom, names are numbers.
     logs: BTreeMap<String, Log>,
     weights: Weights,
+    /// A workload file may leave these requests out.
+    has_listings: bool,
 }
 
 #[derive(Clone, Default)]
 struct Log {
     /// Acknowledged messages.
     sent: BTreeSet<u64>,
+    /// Their offsets.
+    offsets: BTreeSet<u64>,
     /// The offset after the highest polled one.
     position: u64,
     /// The offset after the highest acknowledged one.
     end: u64,
-    /// Whether a node has listed a committed offset.
+    /// Whether a commit was acknowledged.
     has_commit: bool,
 }
 
@@ -103,12 +113,12 @@ impl Sender for Kafka {
         if let ("send", Some(name)) = (request.f, &request.key) {
             let log = self.logs.entry(name.clone()).or_default();
             log.sent.extend(request.value.as_u64());
+            log.offsets.extend(result.as_u64());
             log.end = log.end.max(result.as_u64().map_or(0, |offset| offset.saturating_add(1)));
         }
-        if request.f == "list_committed_offsets" {
-            for name in request.value.as_array().into_iter().flatten().filter_map(Value::as_str) {
-                self.logs.entry(name.to_owned()).or_default().has_commit |= result[name].as_i64() > Some(0);
-            }
+        self.has_listings |= request.f == "list_committed_offsets";
+        if let ("commit_offsets", Value::Object(offsets)) = (request.f, &request.value) {
+            offsets.keys().for_each(|name| self.logs.entry(name.clone()).or_default().has_commit = true);
         }
         let polled = result.as_object().filter(|_| request.f == "poll").into_iter().flatten();
         for (name, messages) in polled.filter(|(name, _)| request.value.get(name).is_some()) {
@@ -128,9 +138,19 @@ impl Sender for Kafka {
             let known_end = self.logs.get(&name).map_or(0, |log| log.end.max(log.position));
             Request { known_end, ..poll_to_end(name.clone(), others.collect()) }
         };
-        let committed: Vec<_> =
-            self.logs.iter().filter(|(_, log)| log.has_commit).map(|(name, _)| name).collect();
+        let committed: Vec<_> = self
+            .logs
+            .iter()
+            .filter(|(_, log)| log.has_commit && self.has_listings)
+            .map(|(name, _)| name)
+            .collect();
         self.keys.all().map(read).chain(committed.chunks(LOGS_MAX).map(|names| list(json!(names)))).collect()
+    }
+
+    /// Two messages with one offset are an anomaly that no wait can undo.
+    fn would_accuse(&self, answers: &[Vec<Value>]) -> bool {
+        self.logs.values().all(|log| log.offsets.len() == log.sent.len())
+            && self.has_converged(answers) == Some(false)
     }
 
     fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
@@ -227,9 +247,10 @@ mod tests {
     }
 
     #[test]
-    fn listed_commits_are_read_back() {
+    fn acknowledged_commits_are_read_back() {
         let mut kafka = (KAFKA.create)(&Default::default());
-        kafka.on_ok(&list(json!(["0", "1"])), &json!({ "1": 4 }));
+        kafka.on_ok(&list(json!(["0", "1"])), &json!({}));
+        kafka.on_ok(&commit(&[("1".to_owned(), 4)].into()), &Value::Null);
         assert_eq!(kafka.final_reads().pop().unwrap().body, list(json!(["1"])).body);
     }
 

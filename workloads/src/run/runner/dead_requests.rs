@@ -3,11 +3,13 @@
 
 use super::cause::{lack_of_service, quote};
 use checker::history::Operation;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// A store that refuses every second request has so many failures in a row once in a million times.
 const FAILURES_MIN: usize = 20;
+/// A store that refuses many requests of all kinds has long runs of failures by chance.
+const CHANCE_MAX: f64 = 1e-9;
 /// A fault is recorded only when it has been proved.
 const LEAD_NS: u64 = 250_000_000;
 
@@ -16,6 +18,8 @@ const LEAD_NS: u64 = 250_000_000;
 pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Range<u64>>) -> Option<String> {
     let mut faults_ns = faults_ns.peekable();
     let mut healed_ns = 0;
+    let mut served_count = 0;
+    let mut failed_count = 0;
     let mut writable_since = BTreeMap::new();
     let mut served_keys = BTreeSet::new();
     let mut failures: BTreeMap<_, Vec<&Operation>> = BTreeMap::new();
@@ -25,14 +29,17 @@ pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Ran
             writable_since.clear();
             served_keys.clear();
         }
-        let Operation { f, key, node, .. } = operation;
-        let kinds = BTreeSet::from([(None, f), (key.as_ref(), f)]);
+        let Operation { f, node, .. } = operation;
+        let keys = keys(operation);
+        let own_keys = keys.iter().filter(|(_, is_own)| *is_own).map(|(key, _)| Some(key.clone()));
+        let kinds: BTreeSet<_> = own_keys.chain([None]).map(|key| (key, f)).collect();
         if lack_of_service(operation).is_none() {
             kinds.iter().for_each(|kind| _ = failures.remove(kind));
             if operation.invoked.t < healed_ns {
                 continue;
             }
-            served_keys.insert(key);
+            served_count += 1;
+            served_keys.extend(keys.into_iter().map(|(key, _)| key));
             if let Some(at) = operation.returned()
                 && operation.is_ok()
                 && super::writes::writes(operation)
@@ -41,19 +48,45 @@ pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Ran
             }
         } else if writable_since.get(node).is_some_and(|since| *since < operation.invoked)
             // The final reads wait for a shard that serves nothing yet.
-            && served_keys.contains(key)
+            && keys.iter().all(|(key, _)| served_keys.contains(key))
 && faults_ns.peek().is_none_or(|next| operation.ended().is_some_and(|at| at.t + LEAD_NS < next.start))
         {
+            failed_count += 1;
             kinds.into_iter().for_each(|kind| failures.entry(kind).or_default().push(operation));
         }
     }
-    let ((key, f), failed) = failures.iter().find(|(_, failed)| failed.len() >= FAILURES_MIN)?;
-    let of_key = key.map(|key| format!(" on key {key}")).unwrap_or_default();
+    let is_dead = |failed: &[&Operation]| {
+        let others = failed_count - failed.len();
+        let usual_share = others as f64 / (others + served_count) as f64;
+        failed.len() >= FAILURES_MIN
+            && usual_share.powf(failed.len() as f64) < CHANCE_MAX
+            // A key that went out of use before the last fault may have recovered since.
+            && failed.last().is_some_and(|last| last.invoked.t >= healed_ns)
+    };
+    let ((key, f), failed) = failures.iter().find(|(_, failed)| is_dead(failed))?;
+    let of_key = key.as_ref().map(|key| format!(" on key {key}")).unwrap_or_default();
     Some(format!(
         "the last {} calls of `{f}`{of_key} failed while the store took other writes, at the end with {}; see the nodes' logs",
         failed.len(),
         quote(lack_of_service(failed.last()?)?)
     ))
+}
+
+/// The keys that an operation names, each with whether its outcome counts for that key. A transaction's does not for its reads.
+fn keys(operation: &Operation) -> Vec<(String, bool)> {
+    let name = |key: &Value| key.as_str().map_or_else(|| key.to_string(), str::to_owned);
+    match (&operation.key, &*operation.f) {
+        (Some(key), _) => vec![(key.clone(), true)],
+        (None, "txn") => {
+            let steps = operation.value.read();
+            steps.as_array().into_iter().flatten().map(|step| (name(&step[1]), step[0] != "r")).collect()
+        }
+        (None, "poll" | "commit_offsets") => {
+            let offsets = operation.value.read();
+            offsets.as_object().into_iter().flatten().map(|(log, _)| (log.clone(), true)).collect()
+        }
+        (None, _) => Vec::new(),
+    }
 }
 
 #[cfg(test)]

@@ -191,6 +191,14 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, are_steps_reached: b
     let has_ended_early = collected.lacks_answers
         || results.verdict == Conclusion::Anomaly
         || collected.checks.iter().any(|check| check.verdict != Conclusion::Valid);
+    let is_member = |node: &serde_json::Value| collected.nodes.iter().any(|member| *node == member.name);
+    let hits_only_others = |fault: &FaultResult| {
+        fault.value["nodes"].as_array().is_some_and(|hit| !hit.is_empty() && !hit.iter().any(is_member))
+    };
+    let spares_members = is_strict
+        && spec.scenario.is_none()
+        && !proved.is_empty()
+        && results.faults.iter().all(hits_only_others);
     let mut report = |is_doubt: bool, text: String| {
         if is_doubt {
             results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text))
@@ -238,6 +246,12 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, are_steps_reached: b
     let has_only_optional_misses = are_steps_reached && spec.scenario.is_some() && !failed.is_empty();
     if (spec.has_optional_steps() || has_only_optional_misses) && proved.is_empty() {
         report(true, "no fault of the optional steps took effect; see steps.txt".to_owned());
+    }
+    if spares_members {
+        report(
+            false,
+            "faults on the nodes that get requests: all have hit others; raise --time-limit".to_owned(),
+        );
     }
     let is_test = spec.scenario.as_ref().is_some_and(|steps| steps.text.is_none());
     if is_test

@@ -30,8 +30,9 @@ fn old_element(operations: &[Operation]) -> Option<String> {
         let element = take.answer()?;
         let mut earlier = operations.iter().take_while(|operation| Some(operation.invoked) < take.returned());
         let is_own = earlier.any(|put| put.f == "enqueue" && put.key == take.key && put.value == *element);
-        (!is_own)
-            .then(|| format!("queue {key} first gave the element {element}, which this run had not sent"))
+        (!is_own).then(|| {
+            format!("queue {key} first gave the element {element}, which this run had not sent to it (unless the adapter or the store mixes up queues)")
+        })
     })
 }
 
