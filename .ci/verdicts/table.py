@@ -109,6 +109,7 @@ ODDITIES = [
     Row("applied-twice", {"total-queue"}, "valid"),
     Row("short-polls", {"kafka", "change-stream", "consumer-group"}, "valid"),
     Row("empty-polls", {"kafka", "change-stream", "consumer-group"} | QUEUES, "valid"),
+    Row("delayed-deliveries", QUEUES, "valid"),
     Row("old-data", {"unique-ids"}, "valid"),
     # No check can know the values that an earlier run has left.
     Row("old-data", STATEFUL - {"unique-ids"}, "unknown", "begin with an empty"),

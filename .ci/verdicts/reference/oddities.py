@@ -1,5 +1,6 @@
 """The switches that make the store unusual, but keep its guarantees."""
 
+import time
 from typing import Any
 
 import values
@@ -189,3 +190,12 @@ def wide_epochs(server: Server, request: Json) -> Reply:
 
 def string_epochs(server: Server, request: Json) -> Reply:
     return renumber(server, request, values.string, EPOCHS)
+
+
+def delayed_deliveries(server: Server, request: Json) -> Reply | Json:
+    """Nothing comes out until after the load, and meanwhile some requests to one node have an unknown outcome."""
+    entries = server.replica.entries
+    if request["type"] != "dequeue" or not entries or time.monotonic() > entries[0]["time"] + 6:
+        return server.serve(request)
+    is_broken = server.id == server.nodes[-1] and server.every(10)
+    return Reply(error(13) if is_broken else {"type": "dequeue_ok", "element": None})

@@ -71,6 +71,8 @@ pub(crate) async fn drain(
     let (mut progress, mut taken) = (Instant::now(), BTreeSet::new());
     let mut patience = clients.settings.waits.data(limit);
     let mut swept: Option<Instant> = None;
+    // The wait goes on, since the check would take the last empty answers for a loss.
+    let mut has_silent_consumer = false;
     loop {
         let taken_before = taken.len();
         let requests = clients.load.with_workload(|workload| workload.drains());
@@ -105,9 +107,7 @@ pub(crate) async fn drain(
         // Unanswered dequeues excuse missing elements, but these may lie at a node that has left the cluster.
         if swept.map_or(lacks_elements(clients), |at| is_accusing && at.elapsed() >= SWEEP_EVERY) {
             // An unanswered request would excuse the loss that it was meant to rule out.
-            if !sweep(clients, sent, &mut taken).await? && is_accusing && lacks_elements(clients) {
-                return Ok(Some(CONSUMER_IS_SILENT));
-            }
+            has_silent_consumer |= !sweep(clients, sent, &mut taken).await? && is_accusing;
             swept = Some(Instant::now());
         }
         // The elements are finite, so this progress needs no bound.
@@ -115,10 +115,10 @@ pub(crate) async fn drain(
             patience = clients.settings.waits.data(limit);
         }
         if requests.is_empty()
-            || patience.is_over(would_accuse(clients))
+            || patience.is_over(has_silent_consumer || would_accuse(clients))
             || clients.settings.stop.run_until_cancelled(sleep(TRY_EVERY)).await.is_none()
         {
-            return Ok(None);
+            return Ok((has_silent_consumer && lacks_elements(clients)).then_some(CONSUMER_IS_SILENT));
         }
         progress = Instant::now();
     }
