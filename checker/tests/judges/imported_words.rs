@@ -60,6 +60,30 @@ fn refusals_are_checked_as_errors_and_as_states() {
 }
 
 #[test]
+fn untrue_refusal_in_other_words_is_not_valid() {
+    for (column, success, refusal) in
+        [("status", "200", "412"), ("status", "200", "404"), ("swapped", "true", "false")]
+    {
+        let text = |cas: &str| {
+            let rows = [
+                format!("1,put,x,,1,{success}"),
+                format!("2,cas,{cas},3,{refusal}"),
+                format!("1,get,x,,1,{success}"),
+            ];
+            table(&format!("key,expected,value,{column}"), &rows.each_ref().map(String::as_str))
+        };
+        judge(&text("y,1"), Valid);
+        judge(&text("x,1"), Unknown("found another value or none"));
+    }
+}
+
+#[test]
+fn placeholder_of_a_deletion_is_no_written_value() {
+    let text = table("key,value", &["1,put,x,5", "1,get,x,5", "1,delete,x,0", "1,get,x,0"]);
+    judge(&text, Unknown("means that there was nothing"));
+}
+
+#[test]
 fn metadata_in_answers_accuses_no_store() {
     for [written, read, wrong] in [
         ["{:n 5}", "{:_id 1 :n 5}", "{:_id 1 :n 6}"],

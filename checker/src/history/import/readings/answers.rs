@@ -81,7 +81,10 @@ fn as_nothing(history: &History) -> impl Iterator<Item = Reading> {
         let is_it = |value: &Json| value.to_string() == **nothing;
         let mut all = history.operations().iter();
         all.any(|operation| reads(operation) && operation.answer().is_some_and(is_it))
-            && !history.operations().iter().any(|operation| !reads(operation) && is_it(&operation.value))
+            && !history
+                .operations()
+                .iter()
+                .any(|operation| !reads(operation) && operation.f != "delete" && is_it(&operation.value))
     });
     found.map(move |nothing| {
         let mut other = history.clone();
@@ -95,7 +98,7 @@ fn as_nothing(history: &History) -> impl Iterator<Item = Reading> {
         Reading {
             history: other,
             assumes: format!("the answer `{nothing}` means that there was nothing"),
-            remedy: "record it as null".to_owned(),
+            remedy: format!("record it as null, or pass --map 'result.absent={nothing}'"),
         }
     })
 }

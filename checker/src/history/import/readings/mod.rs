@@ -39,6 +39,7 @@ pub(crate) fn stricter(history: &History) -> impl Iterator<Item = Reading> {
     outcomes::as_success(history)
         .into_iter()
         .chain(outcomes::as_mismatches(history))
+        .chain(outcomes::as_comparisons(history))
         .chain(outcomes::as_absences(history))
         .chain(objects::by_container(history))
 }

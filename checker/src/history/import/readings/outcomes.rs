@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::super::hints::UNKNOWN_STATUS;
-use super::super::words::{letters, may_be_absence};
+use super::super::words::{is_absence, letters, may_be_absence};
 use super::reading::Reading;
 use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
@@ -158,6 +158,41 @@ pub(super) fn as_mismatches(history: &History) -> Option<Reading> {
         history: other,
         assumes: format!("`{word}` means that the expected version was wrong"),
         remedy: "record the error as `precondition_failed`, or as `aborted`".to_owned(),
+    })
+}
+
+/// A `cas` that failed with 412, `swapped: false` or "not found" has compared the value. Some servers answer so without a look.
+pub(super) fn as_comparisons(history: &History) -> Option<Reading> {
+    if !history.origin().is_foreign() || history.spec() != Spec::Register {
+        return None;
+    }
+    let refusal = |call: &Operation| {
+        let Outcome::Fail { at, error } = &call.outcome else { return None };
+        let kind = match letters(&error.kind).trim_start_matches("status") {
+            _ if call.f != "cas" => return None,
+            "keydoesnotexist" => return None,
+            "refused" | "412" | "mismatch" | "valuemismatch" => "precondition_failed",
+            "404" => "key_does_not_exist",
+            _ if is_absence(&error.kind, call.key.as_deref().unwrap_or_default()) => "key_does_not_exist",
+            _ => return None,
+        };
+        Some((*at, OpError { kind: kind.to_owned(), text: error.kind.clone() }))
+    };
+    let (_, example) = history.operations().iter().find_map(refusal)?;
+    let mut other = history.clone();
+    for call in other.operations_mut() {
+        if let Some((at, error)) = refusal(call) {
+            call.outcome = Outcome::Fail { at, error };
+        }
+    }
+    Some(Reading {
+        history: other,
+        assumes: format!(
+            "a `cas` that failed with an error such as `{}` found another value or none",
+            example.text
+        ),
+        remedy: "record its error as `precondition_failed` or `key_does_not_exist`, or else as `aborted`"
+            .to_owned(),
     })
 }
 
