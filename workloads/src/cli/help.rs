@@ -78,7 +78,7 @@ const BENCH: Groups = &[
     ),
     (
         "Load",
-        "workload workload-file model keep-checks generator mix rate arrivals clients threads time-limit warmup deadline seed suite",
+        "workload workload-file model keep-checks generator mix rate arrivals in-flight clients threads time-limit warmup deadline seed suite",
     ),
     ("Keys and values", "keys key-distribution key-size prefix value-size compressible preload"),
     ("Objectives and comparisons", "require slo vs rounds fail-on-regression fail-on-undecided"),
@@ -88,7 +88,7 @@ const BENCH: Groups = &[
     ("A running store with etcd's API", "user cacert cert key insecure-skip-tls-verify keep-keys"),
     (
         "Only for etcd and Assay's server",
-        "client connections in-flight target-leader txn-ops watch compact-every etcd-client",
+        "client connections target-leader txn-ops watch compact-every etcd-client",
     ),
 ];
 

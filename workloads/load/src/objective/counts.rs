@@ -19,7 +19,7 @@ pub(super) fn errors(most: f64, sample: &Sample<'_>, measurement: Measurement<'_
     let is_refused = share(sample.failed - sample.unanswered) > most;
     let lag_ms = measurement.results.generator.lag.max_ms;
     let (outcome, remark) = if most >= 1.0 {
-        (Outcome::Undecided, "no store can miss this limit: write a smaller one, such as 50%".to_owned())
+        (Outcome::Undecided, "no store can miss this limit: write a smaller one, such as 50%, or allow all errors during faults by limiting `outage` and `errors{outside-faults}`".to_owned())
     } else if share(sample.failed) > most
         && !is_refused
         && lag_ms >= measurement.deadline.as_secs_f64() * 1000.0
@@ -80,6 +80,12 @@ pub(super) fn rate(least: f64, sample: &Sample<'_>, results: &BenchResults) -> D
             if (per_s + due * unqueued_ms(results) / 1000.0 / length_s).min(successes_per_s) >= least =>
         {
             "those still in flight at the end would suffice, so raise --warmup or --time-limit".to_owned()
+        }
+        None if results.target_per_s.is_none()
+            && sample.objective.period == Period::Whole
+            && successes_per_s >= least =>
+        {
+            "those still in flight at the end would suffice, so raise --time-limit".to_owned()
         }
         _ => return decision,
     };

@@ -158,8 +158,13 @@ fn decide(sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
 
 /// The clients of a closed loop begin no operation without a connection. Returns such a time if the objective is about it.
 fn unmeasured_wait_ms(sample: &Sample<'_>) -> Option<f64> {
+    let clients = sample.rows().map(|(row, _)| row.in_flight_max).max()?;
     let limit_ms = match (sample.objective.bound, sample.objective.period) {
-        (Bound::Percentile(percent, limit_ms), _) if percent >= 100.0 => limit_ms,
+        (Bound::Percentile(percent, limit_ms), _)
+            if sample.count as f64 * (100.0 - percent) / 100.0 < clients as f64 =>
+        {
+            limit_ms
+        }
         (Bound::Percentile(_, limit_ms) | Bound::Mean(limit_ms), Period::DuringFaults) => limit_ms,
         (Bound::Errors(_), Period::DuringFaults) => RECONNECT_MS,
         _ => return None,

@@ -30,7 +30,7 @@ fn judged_with(
     let mut collected = Collected::new(names, 1.0, 1, 11, 1);
     for second in 0..11 {
         let mut interval = Interval::new(second, 2);
-        interval.in_flight_max = 1;
+        interval.in_flight_max = 4;
         for (kind, number) in (0..2).flat_map(|kind| (0..50).map(move |number| (kind, number))) {
             let (lag, service, is_ok) = operation(second, kind, number);
             let failure = if service >= DEADLINE_MS { Failure::Deadline } else { Failure::of_adapter(11) };
@@ -214,7 +214,7 @@ fn closed_loop_hides_neither_a_wait_for_connections_nor_a_lasting_slowdown() {
         results.target_per_s = None;
         results.rows[5..7].iter_mut().for_each(|row| (row.ok, row.in_flight_max) = (0, 0));
     };
-    for text in ["max<1s", "p50{during-faults}<1s", "errors{during-faults}<50%"] {
+    for text in ["max<1s", "p99.9<1s", "p50{during-faults}<1s", "errors{during-faults}<50%"] {
         assert_eq!(judged_with(text, &[], stalled, |_, _, _| (0, 1, true))[0].outcome, Undecided, "{text}");
     }
     let slowed = |results: &mut BenchResults| {
@@ -223,6 +223,17 @@ fn closed_loop_hides_neither_a_wait_for_connections_nor_a_lasting_slowdown() {
     };
     let operation = |second, _, _| (0, if second > 4 { 900 } else { 1 }, true);
     assert_eq!(judged_with("max{outside-faults}<400ms", &[], slowed, operation)[0].outcome, Missed);
+}
+
+#[test]
+fn requests_in_flight_at_the_end_accuse_no_closed_loop() {
+    let ends_early = |results: &mut BenchResults| {
+        results.target_per_s = None;
+        results.rows[10].outside = true;
+    };
+    for (text, expected) in [("rate>99", Met), ("rate>105", Undecided), ("rate>120", Missed)] {
+        assert_eq!(judged_with(text, &[], ends_early, |_, _, _| (0, 1, true))[0].outcome, expected, "{text}");
+    }
 }
 
 #[test]
