@@ -52,6 +52,24 @@ fn unreached_step_is_unknown_and_failed_assert_is_an_anomaly() {
 }
 
 #[test]
+fn node_that_is_cut_off_is_not_taken_for_the_leader() {
+    if without_python() || cluster::netns::available().is_err() {
+        crate::skip("this test needs Python and namespaces");
+        return;
+    }
+    let dir = Folder::new();
+    dir.run("init --tests store.toml").exits(0);
+    dir.write("store.toml", &format!("leader = 'test $NODE = n1'\n{}", dir.read("store.toml")));
+    let mut session = Session::begin(&dir, "run --system-file store.toml --scenario - --own-client");
+    assert_eq!(session.ask(json!({"cut": "n1", "from": "n2"}))["ok"], true);
+    assert_eq!(session.ask(json!({"wait": "leader"}))["node"], "n1");
+    assert_eq!(session.ask(json!({"cut": "n1", "from": "n3"}))["ok"], true);
+    assert_eq!(session.ask(json!({"wait": "leader", "within": "1s"}))["ok"], false);
+    session.ask(json!({"verdict": true}));
+    session.assay.wait().unwrap();
+}
+
+#[test]
 fn each_step_needs_its_own_proof() {
     if without_python() {
         return;

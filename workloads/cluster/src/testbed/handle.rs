@@ -353,6 +353,19 @@ impl Testbed {
         self.cuts.lock().await.total().links
     }
 
+    /// The members whose links leave them in a minority, if another member reaches a majority.
+    #[doc(hidden)]
+    pub async fn cut_off(&self) -> Vec<NodeIndex> {
+        let blocked = self.blocked().await;
+        let is_cut = |from, to| blocked.get(&Link::new(from, to)) == Some(&Block::Packets);
+        let members = || self.indexes().take(self.members());
+        let (minority, majority): (Vec<_>, Vec<_>) = members().partition(|&node| {
+            let lost = members().filter(|&other| other != node && is_cut(node, other) && is_cut(other, node));
+            lost.count() * 2 >= self.members()
+        });
+        if majority.is_empty() { Vec::new() } else { minority }
+    }
+
     pub(crate) async fn unreachable(&self) -> BTreeSet<NodeIndex> {
         self.cuts.lock().await.total().unreachable
     }

@@ -120,6 +120,7 @@ impl Director<'_> {
             let is_minority = side.iter().filter(|node| node.0 < members).count() * 2 <= members;
             excluded.extend(self.testbed.indexes().filter(|node| side.contains(node) == is_minority));
         }
+        excluded.extend(self.testbed.cut_off().await);
         (0..members).map(NodeIndex).filter(|node| !excluded.contains(node)).collect()
     }
 }
