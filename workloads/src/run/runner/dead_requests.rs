@@ -66,7 +66,7 @@ pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Ran
     let ((key, f), failed) = failures.iter().find(|(_, failed)| is_dead(failed))?;
     let of_key = key.as_ref().map(|key| format!(" on key {key}")).unwrap_or_default();
     Some(format!(
-        "the last {} calls of `{f}`{of_key} failed while the store took other writes, at the end with {}; see the nodes' logs",
+        "the last {} calls of `{f}`{of_key} failed while the store took other writes, at the end with {}; the nodes' logs tell whether that part of the store was still recovering",
         failed.len(),
         quote(lack_of_service(failed.last()?)?)
     ))

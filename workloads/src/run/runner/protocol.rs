@@ -188,6 +188,13 @@ impl Store for ProtocolStore {
                 "durability, since lost additions of `pn-counter` may cancel each other; use `g-counter`",
             );
         }
+        // Such nodes may be shards, of which each has its own data.
+        if at == 0 && !spec.has_failover && !spec.is_round && spec.scenario.is_none() {
+            let spared = never_killed(history, &self.subject.nodes()[..self.subject.members()]);
+            if !spared.is_empty() {
+                results.note_untested(&format!("a kill of {}; raise --time-limit", spared.join(", ")));
+            }
+        }
         let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
             let remedy = "`--faults kill-all` tells whether the data survives that";
@@ -391,6 +398,14 @@ impl Running for RunningProtocol {
             format!("answers to requests that already had one: {repeated_answers}; only the first one counts")
         }));
     }
+}
+
+/// Empty for a run without kills.
+fn never_killed<'a>(history: &History, members: &'a [String]) -> Vec<&'a str> {
+    let kills = history.faults().iter().filter(|fault| fault.f.starts_with("kill"));
+    let killed: Vec<_> = kills.filter_map(|fault| fault.value["nodes"].as_array()).flatten().collect();
+    let is_spared = |member: &&str| !killed.is_empty() && killed.iter().all(|node| *node != member);
+    members.iter().map(String::as_str).filter(is_spared).collect()
 }
 
 /// Describes a function that was called often and never succeeded. The history then says nothing about it.

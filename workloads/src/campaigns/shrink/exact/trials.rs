@@ -79,8 +79,9 @@ impl<'a> Trials<'a> {
     ) -> Result<Trials<'a>, Failure> {
         fs::create_dir_all(&folder)?;
         PlanFile::new(request.command()).write(&folder)?;
-        let obstacle =
-            Some(Failure::Unknown("the store has not served soon enough on virtual time".to_owned()));
+        let obstacle = Some(Failure::Unknown(
+            "no run on virtual time got an answer within the time for shrinking".to_owned(),
+        ));
         let (status, count, pace, rejected) = Default::default();
         Ok(Trials { finding, folder, pool, status, count, seeds: SEEDS, pace, obstacle, rejected })
     }
