@@ -35,5 +35,28 @@ pub(crate) fn check(program: &Path) -> Result<PathBuf, RunError> {
             "its lines end as on Windows, so its interpreter is not found; run `{command}`"
         )));
     }
-    Ok(path)
+    // A script may look for its files beside the target of a link. A binary may depend on the link itself, as busybox and the
+    // Python of a virtual environment do.
+    if start.starts_with(b"#!") {
+        return Ok(path);
+    }
+    std::path::absolute(program).map_err(|error| wrong(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_links_to_scripts_are_resolved() {
+        for (content, expected) in [("\x7fELF", "link"), ("#!/bin/sh\n", "target")] {
+            let folder = tempfile::tempdir().unwrap();
+            let target = folder.path().join("target");
+            let link = folder.path().join("link");
+            fs::write(&target, content).unwrap();
+            fs::set_permissions(&target, fs::Permissions::from_mode(0o755)).unwrap();
+            std::os::unix::fs::symlink(&target, &link).unwrap();
+            assert_eq!(check(&link).unwrap().file_name().unwrap(), expected);
+        }
+    }
 }
