@@ -47,6 +47,28 @@ fn wrapped_absence_hides_no_loss() {
 }
 
 #[test]
+fn failed_read_that_found_nothing_hides_no_loss() {
+    let text = |key: &str, error: &str| {
+        format!(
+            r#"{{"process":0,"type":"invoke","f":"write","key":"x","value":1}}
+{{"process":0,"type":"ok","f":"write","key":"x","value":1}}
+{{"process":0,"type":"invoke","f":"read","key":"x"}}
+{{"process":0,"type":"ok","f":"read","key":"x","value":1}}
+{{"process":0,"type":"invoke","f":"read","key":"{key}"}}
+{{"process":0,"type":"fail","f":"read","key":"{key}","error":"{error}"}}"#
+        )
+    };
+    for error in ["not found", "404", "ENOENT", "nats: key not found"] {
+        judge(&text("y", error), Valid);
+        judge(&text("x", error), Unknown("means that the key was absent"));
+    }
+    judge(&text("x", "key_does_not_exist"), Broken(NotLinearizable));
+    for error in ["unavailable", "no such host", "none", ""] {
+        judge(&text("x", error), Valid);
+    }
+}
+
+#[test]
 fn refusals_are_checked_as_errors_and_as_states() {
     for column in ["error", "status"] {
         let text = |cas: &str| {

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::super::hints::UNKNOWN_STATUS;
-use super::super::words::{is_absence, letters, may_be_absence};
+use super::super::words::{is_absence, is_no_error, letters, may_be_absence};
 use super::reading::Reading;
 use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
@@ -76,12 +76,19 @@ pub(super) fn as_absences(history: &History) -> Option<Reading> {
     if !history.origin().is_foreign() || !matches!(history.spec(), Spec::Register | Spec::Strings) {
         return None;
     }
-    let absence = |call: &Operation| match (&call.outcome, call.f.as_str()) {
-        (Outcome::Info { at: Some(at), error: Some(error) }, "read" | "get" | "cas") => {
-            let text = if error.text.is_empty() { &error.kind } else { &error.text };
-            may_be_absence(text, call.key.as_deref().unwrap_or_default()).then(|| (*at, text.clone()))
-        }
-        _ => None,
+    let absence = |call: &Operation| {
+        let (at, error) = match (&call.outcome, call.f.as_str()) {
+            (Outcome::Info { at: Some(at), error: Some(error) }, "read" | "get" | "cas") => (at, error),
+            // The usual reading checks that error already.
+            (Outcome::Fail { at, error }, "read" | "get") if letters(&error.kind) != "keydoesnotexist" => {
+                (at, error)
+            }
+            _ => return None,
+        };
+        let key = call.key.as_deref().unwrap_or_default();
+        let says_absent =
+            |text: &&String| may_be_absence(text, key) || is_absence(text, key) && !is_no_error(text);
+        [&error.text, &error.kind].into_iter().find(says_absent).map(|text| (*at, text.clone()))
     };
     let (_, example) = history.operations().iter().find_map(absence)?;
     let mut other = history.clone();
@@ -96,7 +103,7 @@ pub(super) fn as_absences(history: &History) -> Option<Reading> {
     Some(Reading {
         history: other,
         assumes: format!("`{example}` means that the key was absent"),
-        remedy: "record it as `key_does_not_exist`, or else name it in --map outcome.fail=".to_owned(),
+        remedy: "record it as `key_does_not_exist`, or else as `unavailable`".to_owned(),
     })
 }
 
