@@ -49,7 +49,7 @@ pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Ran
         } else if writable_since.get(node).is_some_and(|since| *since < operation.invoked)
             // The final reads wait for a shard that serves nothing yet.
             && keys.iter().all(|(key, _)| served_keys.contains(key))
-&& faults_ns.peek().is_none_or(|next| operation.ended().is_some_and(|at| at.t + LEAD_NS < next.start))
+            && faults_ns.peek().is_none_or(|next| operation.ended().is_some_and(|at| at.t + LEAD_NS < next.start))
         {
             failed_count += 1;
             kinds.into_iter().for_each(|kind| failures.entry(kind).or_default().push(operation));
