@@ -122,7 +122,16 @@ fn levels_that_are_ruled_out_do_not_depend_on_the_request() {
     let first = variable("ASSAY_SEED").unwrap_or(0);
     let histories = variable("ASSAY_DAMAGED").unwrap_or(HISTORIES);
     let mut verdicts: BTreeMap<(&str, &str), BTreeMap<&str, u64>> = BTreeMap::new();
-    for seed in first..first + histories {
+    let has_both_verdicts = |spec: &str, counts: &BTreeMap<&str, u64>| {
+        counts.contains_key("valid") && (counts.contains_key("anomaly") || spec == "rw-register")
+    };
+    // Few histories break `read-uncommitted`, so a small sample may need more.
+    for seed in first..first + 20 * histories {
+        if seed >= first + histories
+            && verdicts.iter().all(|((spec, _), counts)| has_both_verdicts(spec, counts))
+        {
+            break;
+        }
         let mut draw = Draw::new(seed);
         let (spec, lists) = draw.pick(&[("list-append", true), ("rw-register", false)]);
         let ops = weakly_isolated(&mut draw, lists);
@@ -148,8 +157,7 @@ fn levels_that_are_ruled_out_do_not_depend_on_the_request() {
     }
     for ((spec, level), counts) in verdicts {
         println!("{spec:<12}{level:<38}{counts:?}");
-        assert!(counts.contains_key("valid"), "{spec}, {level}: {counts:?}");
-        assert!(counts.contains_key("anomaly") || spec == "rw-register", "{spec}, {level}: {counts:?}");
+        assert!(has_both_verdicts(spec, &counts), "{spec}, {level}: {counts:?}");
     }
 }
 
