@@ -60,7 +60,7 @@ fn steps_on(
         return Err(wrong(operation, "the answer has another number of steps"));
     }
     let rev = operation.rev().unwrap_or(0);
-    if rev != 0 && !REVISIONS.contains(&rev) {
+    if operation.rev().is_some() && !REVISIONS.contains(&rev) {
         return Err(wrong(operation, format!("{rev} is no revision")));
     }
     if !operation.is_fail() {

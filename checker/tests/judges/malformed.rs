@@ -6,6 +6,7 @@ use std::path::Path;
 
 use checker::history::event::{Event, What};
 use checker::history::file::Reader;
+use checker::history::import::file::read_plain;
 use checker::{Cancel, Engine, History, Options, check, render};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -256,5 +257,24 @@ proptest! {
             let report = check(&script.history(), &Options { shared_store: shared, ..options() });
             prop_assert!(report.elapsed < std::time::Duration::from_secs(20), "{:?}", report.elapsed);
         }
+    }
+}
+
+#[test]
+fn transaction_with_revision_zero_is_not_valid() {
+    for (rev, verdict) in [(2, "valid"), (0, "unknown")] {
+        let read = json!([["r", "x", {"value": 1, "mod_revision": 2}]]);
+        let lines = [
+            json!({"v": 1, "seed": 0, "scenario": "txn", "system": "none", "nodes": 0, "clock": "monotonic_ns"}),
+            json!({"i": 0, "t": 1, "p": 0, "f": "txn", "type": "invoke", "value": [["w", "x", 1]]}),
+            json!({"i": 1, "t": 2, "p": 0, "f": "txn", "type": "ok", "value": [["w", "x", 1]], "rev": rev}),
+            json!({"i": 2, "t": 3, "f": "final", "type": "phase"}),
+            json!({"i": 3, "t": 4, "p": 0, "f": "txn", "type": "invoke", "value": [["r", "x", null]]}),
+            json!({"i": 4, "t": 5, "p": 0, "f": "txn", "type": "ok", "value": read, "rev": 2}),
+        ];
+        let text = lines.map(|line| format!("{line}\n")).concat();
+        let (_, history) = read_plain(text.as_bytes(), Path::new("txn")).unwrap();
+        let report = check(&history, &Options { ok_min: 0, ..Options::default() });
+        assert_eq!(report.verdict.name(), verdict, "revision {rev}: {report:?}");
     }
 }
