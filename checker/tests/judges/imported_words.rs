@@ -58,12 +58,23 @@ fn failed_read_that_found_nothing_hides_no_loss() {
 {{"process":0,"type":"fail","f":"read","key":"{key}","error":"{error}"}}"#
         )
     };
-    for error in ["not found", "404", "ENOENT", "nats: key not found"] {
+    for error in [
+        "not found",
+        "404",
+        "ENOENT",
+        "nats: key not found",
+        "404 Client Error: Not Found for url: /kv",
+        "Request failed with status code 404",
+        "key not found on node n1",
+        "memcache: cache miss",
+    ] {
         judge(&text("y", error), Valid);
         judge(&text("x", error), Unknown("means that the key was absent"));
     }
     judge(&text("x", "key_does_not_exist"), Broken(NotLinearizable));
-    for error in ["unavailable", "no such host", "none", ""] {
+    for error in
+        ["unavailable", "no such host", "none", "", "leader not found on node n1", "timeout after 404 ms"]
+    {
         judge(&text("x", error), Valid);
     }
 }

@@ -300,9 +300,12 @@ pub(super) fn is_absence(text: &str, key: &str) -> bool {
 
 /// Returns whether one clause of an error says that there was nothing. Libraries wrap such a clause in their names and codes.
 pub(super) fn may_be_absence(text: &str, key: &str) -> bool {
-    let mut clauses = text.split([':', '=', ';', ',', '(', ')']).map(str::trim);
+    let clauses = text.split([':', '=', ';', ',', '(', ')']).map(str::trim);
+    let mut phrases = clauses
+        .flat_map(|clause| [" for ", " on ", " with "].into_iter().flat_map(|word| clause.split(word)));
     // A null within an error is one of its empty fields.
-    clauses.any(|clause| tokens(clause).len() > 1 && is_absence(clause, key))
+    phrases
+        .any(|phrase| tokens(phrase).len() > 1 && is_absence(phrase, key) || letters(phrase) == "cachemiss")
 }
 
 fn tokens_of_key(key: &str) -> Vec<String> {
