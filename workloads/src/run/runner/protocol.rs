@@ -198,7 +198,7 @@ impl Store for ProtocolStore {
         let kills_some = at == 0 && spec.faults.iter().any(|fault| self.fault_name(fault) == "kill");
         if kills_some && !spec.faults.contains(Fault::Kill(Target::All)) && self.subject.members() > 1 {
             let remedy = "`--faults kill-all` tells whether the data survives that";
-            results.note_untested(&format!("`kill` never hits all nodes; {remedy}"));
+            results.note_untested(&format!("`kill` never hits all nodes at once; {remedy}"));
         }
     }
 }
