@@ -64,6 +64,7 @@ def mixes(*choices):
 
 # At first, `old` has the sectors "oo", `big` two pages of "o", `other` one sector, and `sub` is an empty folder.
 # The calls, the files that are looked at, their states on ext4, and those that only POSIX allows too.
+# A fifth column has states that only `ext4` draws: with `posix`, zeros reach to the end of the last write.
 TABLE = [
     (lambda: fill("old", "nn"), "old", "oo no on nn", ""),
     (lambda: (fill("old", "nn"), sync("old", os.fdatasync)), "old", "nn", ""),
@@ -74,15 +75,16 @@ TABLE = [
     (lambda: (fill("new", "n"), sync("new"), sync(".")), "new", "n", ""),
     (lambda: (fill("sub/new", "n"), sync("sub/new"), sync(".")), "sub/new", "n", "-"),
     (lambda: (fill("new", "n"), sync(".")), "new", "empty n", "_"),
-    (lambda: (fill("new", "n"), os.rename("new", "old"), sync(".")), "old", "n", "empty _"),
+    (lambda: (fill("new", "n"), os.rename("new", "old"), sync(".")), "old", "n _", "empty"),
+    (lambda: (fill("new", "n"), os.rename("new", "old"), sync("."), sync("old", os.fdatasync)), "old", "n", ""),
     (lambda: (fill("new", "n"), sync("new"), os.rename("new", "old")), "old", "oo n", ""),
     (lambda: (os.rename("old", "new"), fill("other", "n"), sync("other", os.fdatasync)), "new", "- oo", ""),
     (lambda: (os.rename("old", "new"), fill("other", "n"), sync("other")), "new", "oo", "-"),
     (lambda: (os.unlink("old"), os.unlink("other")), "old other", "oo/o -/o -/-", "oo/-"),
     (lambda: (os.truncate("old", SECTOR), sync(".")), "old", "o", "oo"),
-    (lambda: fill("old", "n", flags=os.O_TRUNC), "old", "oo empty n", "_"),
-    (lambda: (fill("old", "n", flags=os.O_TRUNC), sync(".")), "old", "n", "oo empty _"),
-    (lambda: (fill("new", "n"), os.rename("new", "old"), fill("old", "a", at=1), sync(".")), "old", "n na", "empty __ n_ _a"),
+    (lambda: fill("old", "n", flags=os.O_TRUNC), "old", "oo empty n _", ""),
+    (lambda: (fill("old", "n", flags=os.O_TRUNC), sync(".")), "old", "n _", "oo empty"),
+    (lambda: (fill("new", "n"), os.rename("new", "old"), fill("old", "a", at=1), sync(".")), "old", "n na __", "empty n_ _a", "_"),
     (lambda: (fill("big", "n"), fill("big", "n", at=8, flags=os.O_DSYNC)), "big", "on nn", ""),
     (lambda: (fill("old", "n"), fill("old", "n", at=1, flags=os.O_DSYNC)), "old", "nn", "on"),
     (lambda: through_memory("big", [0, 1]), "big", mixes("on", "on"), ""),
@@ -152,8 +154,8 @@ if sys.argv[1] == "inside":
     linux.prepare_namespaces()
     linux.become_server()
     results = [
-        check_row(number, calls, names, set(f"{on_ext4} {on_posix * (sys.argv[2] == 'posix')}".split()))
-        for number, (calls, names, on_ext4, on_posix) in enumerate(TABLE, 1)
+        check_row(number, calls, names, {*on_ext4.split(), *(on_posix.split() if sys.argv[2] == "posix" else only_ext4)})
+        for number, (calls, names, on_ext4, on_posix, *only_ext4) in enumerate(TABLE, 1)
     ]
     if all(results):
         results += [check_generated(seed) for seed in range(0, 2 * GENERATED, 2)]

@@ -55,6 +55,9 @@ pub struct Content {
     /// Lengths that a call has set and that are not durable yet, each with the number of that change.
     resizes: Vec<(u64, u64)>,
     flush: Option<Flush>,
+    /// The pages that got their blocks from a flush. With `dioread_nolock`, the default, ext4 marks such blocks as written only
+    /// after their data has arrived (`ext4_end_io_end`). A sync of the file waits for that, but a commit of the journal does not.
+    unwritten: BTreeSet<u64>,
 }
 
 /// A state of the file that becomes durable with a change. Later writes are no part of it.
@@ -82,6 +85,7 @@ impl Content {
             seen: 0,
             resizes: Vec::new(),
             flush: None,
+            unwritten: BTreeSet::new(),
         })
     }
 
@@ -93,6 +97,7 @@ impl Content {
         Ok(!self.is_mapped
             && self.pages.is_empty()
             && self.resizes.is_empty()
+            && self.unwritten.is_empty()
             && self.length == self.present_length()?)
     }
 
@@ -210,6 +215,8 @@ impl Content {
                 return self.sync(WHOLE).map(drop);
             }
             self.commit_lengths(change);
+            let new = self.pages.range(pages_of(0..length)).filter(|(_, durable)| durable.is_empty());
+            self.unwritten.extend(new.map(|(number, _)| *number));
             self.length = length;
             self.pages = pages;
         }
@@ -225,6 +232,7 @@ impl Content {
 
     fn set_length(&mut self, length: u64) {
         self.length = length;
+        self.unwritten.retain(|number| number * PAGE < length);
         for (number, page) in self.pages.range_mut(length / PAGE..) {
             page.truncate(length.saturating_sub(number * PAGE) as usize);
         }
@@ -235,6 +243,7 @@ impl Content {
     pub fn sync(&mut self, bytes: Range<u64>) -> io::Result<bool> {
         let mut takes_blocks = self.flush.as_ref().is_some_and(|flush| flush.length > self.length);
         self.commit(u64::MAX)?;
+        self.unwritten.retain(|number| !pages_of(bytes.clone()).contains(number));
         for number in self.unsynced_pages(bytes.clone()) {
             let present = self.present(number)?;
             let mut durable = self.durable(number);
@@ -253,6 +262,20 @@ impl Content {
         takes_blocks |= needed > self.length;
         self.length = self.length.max(needed);
         Ok(takes_blocks)
+    }
+
+    /// Turns the unwritten pages from some place on into zeros, or none of them.
+    pub fn lose_unwritten(&mut self, rng: &mut impl Rng) -> io::Result<()> {
+        if self.unwritten.is_empty() || rng.random() {
+            return Ok(());
+        }
+        let present_length = self.present_length()?;
+        for number in self.unwritten.iter().skip(rng.random_range(0..self.unwritten.len())) {
+            let size = present_length.saturating_sub(number * PAGE).min(PAGE);
+            self.file.write_all_at(&vec![0; size as usize], number * PAGE)?;
+            self.pages.remove(number);
+        }
+        Ok(())
     }
 
     pub fn lose_power(self, mut fate: Fate, mut growth: Growth, rng: &mut impl Rng) -> io::Result<()> {
