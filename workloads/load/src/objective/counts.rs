@@ -3,6 +3,7 @@
 use super::decision::{Decision, Despite, Measurement, Outcome};
 use super::sample::Sample;
 use super::syntax::Period;
+use crate::bench::EVENT;
 use crate::summary::BenchResults;
 
 /// A store that completes a smaller share of the due operations is not keeping up.
@@ -148,7 +149,10 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
     let mut decision = Decision::new(outcome, format!("the longest time without a success was {length}"));
     // The rows do not tell which kind was waiting, and a rare one is mostly not asked for.
     let waited_ms = sample.response.at_ms(sample.count) + ms(longest_since_failure_s + 2.0 * row_s);
+    // A watcher also waits while the writes fail, and its events do not show that.
+    let hides_waits = sample.objective.kind.as_deref() == Some(EVENT) && results.all.failed > 0;
     if outcome != Outcome::Met
+        && !hides_waits
         && (results.target_per_s.is_some() || results.faults.is_empty())
         && sample.unanswered + sample.left_out == 0
         && since_failure_s.is_none()

@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use store::{END, NEVER, Operation, Store, WARMUP};
 
-const STORES: u64 = 400;
+const STORES: u64 = 1000;
 
 fn draw_objectives(rng: &mut ChaCha8Rng) -> Vec<Objective> {
     let mut texts = Vec::new();

@@ -28,7 +28,14 @@ pub(super) fn outcomes(store: &Store, objective: &Objective) -> RangeInclusive<O
     let range = match (objective.bound, objective.period) {
         _ if all.is_empty() => Undecided..=Undecided,
         (Bound::Rate(least), _) => rate(&ended, least, objective.kind.is_some()),
-        (Bound::Outage(limit), _) => outage(&ended, limit),
+        (Bound::Outage(limit), _) => {
+            // A watcher waits for the event of a failed put too.
+            let is_awaited = |one: &&Operation| {
+                is_of_kind(one)
+                    || objective.kind.as_deref() == Some(EVENT) && one.kind == "put" && !one.is_ok()
+            };
+            outage(&measured().filter(is_awaited).copied().collect::<Vec<_>>(), limit)
+        }
         (bound, Period::Whole) => of_operations(&all, bound)..=of_operations(&all, bound),
         (bound, period) => {
             let with = |wanted: &dyn Fn(&Operation) -> bool| -> Vec<Operation> {
@@ -134,12 +141,19 @@ fn outage(all: &[Operation], limit: f64) -> RangeInclusive<Outcome> {
     let last = silences().next_back().expect("the warm-up ends before the load");
     let is_open = (END - last[0]) as f64 >= limit / 10.0;
     let slack = 2.0 * ROW as f64;
-    match () {
-        () if limit > (END - WARMUP) as f64 => Undecided..=Undecided,
+    // A silence need not count while nothing of this kind is asked for.
+    let is_served_in_time = |one: &Operation| {
+        let asked = one.due.max(WARMUP);
+        let next = successes[successes.partition_point(|success| *success < one.end())];
+        ((next - asked) as f64) < limit
+    };
+    let by_silence = match () {
+        () if limit > (END - WARMUP) as f64 => return Undecided..=Undecided,
         () if seen >= limit + slack => Missed..=Missed,
         () if seen >= limit => Undecided..=Missed,
         () if last[1] == NEVER && (END - last[0]) as f64 >= limit / 10.0 + slack => Undecided..=Undecided,
         () if seen + slack >= limit || is_open => Met..=Undecided,
         () => Met..=Met,
-    }
+    };
+    if all.iter().all(is_served_in_time) { Met..=*by_silence.end() } else { by_silence }
 }
