@@ -111,6 +111,10 @@ fn readings(ops: &[Op], lists: bool) -> Vec<Transactions<'_>> {
             .enumerate()
             .find_map(|(txn, op)| Some((txn, steps(&op.request.value).iter().position(wrote)?)))
     };
+    let sources = |key: &Value, value: &Value| {
+        let written = writer(key, value).filter(|_| !lists).map(|write| vec![write]);
+        written.into_iter().chain(value.is_null().then(Vec::new)).map(Some).collect()
+    };
     let mut all = vec![Transactions { ops, steps: vec![Vec::new(); ops.len()], lists }];
     for (txn, op) in ops.iter().enumerate() {
         let asked = steps(&op.request.value);
@@ -132,9 +136,10 @@ fn readings(ops: &[Op], lists: bool) -> Vec<Transactions<'_>> {
                     let writers = elements.iter().map(|element| writer(key, element)).collect::<Option<_>>();
                     writers.map(Some).into_iter().collect()
                 }
-                Some([_, _, value]) => {
-                    let written = writer(key, value).filter(|_| !lists).map(|write| vec![write]);
-                    written.into_iter().chain(value.is_null().then(Vec::new)).map(Some).collect()
+                Some([_, _, value]) => sources(key, value),
+                // Other tools may leave out the null of a read.
+                Some([name, same]) if name == "r" && (name, same) == (&step[0], key) => {
+                    sources(key, &Value::Null)
                 }
                 Some(_) => Vec::new(),
             };
