@@ -415,3 +415,23 @@ fn the_key_may_be_the_first_argument_of_any_call() {
     judge(&locks("[:b nil]"), Valid);
     judge(&locks("[:a nil]"), Broken(TwoHolders));
 }
+
+#[test]
+fn lasting_error_in_unknown_words_hides_no_loss() {
+    let call = |f: &str, end: &str| {
+        let start = format!(r#"{{"process":0,"f":"{f}","key":"x","value":1,"type":"#);
+        format!("{start}\"invoke\"}}\n{start}{end}}}\n")
+    };
+    let [write, read] = ["write", "read"].map(|f| call(f, r#""ok""#));
+    for kind in ["fail", "info"] {
+        for error in ["Sequence contains no elements", "redigo: nil returned", "Eintrag fehlt", "E4711"] {
+            let [failed_write, failed_read] =
+                ["write", "read"].map(|f| call(f, &format!(r#""{kind}","error":"{error}""#)));
+            let lost = format!("{write}{read}{failed_read}");
+            judge(&lost, Unknown("means that the key was absent"));
+            judge(&format!("{lost}{read}"), Valid);
+            judge(&format!("{lost}{failed_write}"), Valid);
+            judge(&format!("{failed_read}{write}{read}"), Valid);
+        }
+    }
+}

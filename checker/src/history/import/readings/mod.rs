@@ -3,6 +3,7 @@
 //! answer, the recorder probably meant the other, and the store is not to blame. If the usual reading is valid only since it
 //! leaves out what was not understood, that is no proof.
 
+mod absences;
 mod answers;
 mod metadata;
 mod objects;
@@ -40,6 +41,6 @@ pub(crate) fn stricter(history: &History) -> impl Iterator<Item = Reading> {
         .into_iter()
         .chain(outcomes::as_mismatches(history))
         .chain(outcomes::as_comparisons(history))
-        .chain(outcomes::as_absences(history))
+        .chain(absences::all(history))
         .chain(objects::by_container(history))
 }

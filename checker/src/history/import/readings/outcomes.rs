@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::super::hints::UNKNOWN_STATUS;
-use super::super::words::{is_absence, is_no_error, letters, may_be_absence};
+use super::super::words::{is_absence, letters};
 use super::reading::Reading;
 use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
@@ -68,42 +68,6 @@ fn as_error_replies(history: &History) -> Option<Reading> {
         history: other,
         assumes: format!("answers such as {reply} are errors"),
         remedy: "record them in the field `error`".to_owned(),
-    })
-}
-
-/// Errors such as `zk: node does not exist` are about the key. They may also be about a server or a session.
-pub(super) fn as_absences(history: &History) -> Option<Reading> {
-    if !history.origin().is_foreign() || !matches!(history.spec(), Spec::Register | Spec::Strings) {
-        return None;
-    }
-    let absence = |call: &Operation| {
-        let (at, error) = match (&call.outcome, call.f.as_str()) {
-            (Outcome::Info { at: Some(at), error: Some(error) }, "read" | "get" | "cas") => (at, error),
-            // The usual reading checks that error already.
-            (Outcome::Fail { at, error }, "read" | "get") if letters(&error.kind) != "keydoesnotexist" => {
-                (at, error)
-            }
-            _ => return None,
-        };
-        let key = call.key.as_deref().unwrap_or_default();
-        let says_absent =
-            |text: &&String| may_be_absence(text, key) || is_absence(text, key) && !is_no_error(text);
-        [&error.text, &error.kind].into_iter().find(says_absent).map(|text| (*at, text.clone()))
-    };
-    let (_, example) = history.operations().iter().find_map(absence)?;
-    let mut other = history.clone();
-    for call in other.operations_mut() {
-        let Some((at, text)) = absence(call) else { continue };
-        call.outcome = if call.f == "cas" {
-            Outcome::Fail { at, error: OpError { kind: "key_does_not_exist".to_owned(), text } }
-        } else {
-            Outcome::Ok { at, value: Json::default(), rev: None }
-        };
-    }
-    Some(Reading {
-        history: other,
-        assumes: format!("`{example}` means that the key was absent"),
-        remedy: "record it as `key_does_not_exist`, or else as `unavailable`".to_owned(),
     })
 }
 
