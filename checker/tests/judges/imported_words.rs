@@ -67,6 +67,7 @@ fn failed_read_that_found_nothing_hides_no_loss() {
         "Request failed with status code 404",
         "key not found on node n1",
         "memcache: cache miss",
+        "DocumentNotFoundException {timeoutMs:2500}",
     ] {
         judge(&text("y", error), Valid);
         judge(&text("x", error), Unknown("means that the key was absent"));

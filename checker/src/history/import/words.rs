@@ -301,10 +301,12 @@ pub(super) fn is_absence(text: &str, key: &str) -> bool {
 /// Returns whether one clause of an error says that there was nothing. Libraries wrap such a clause in their names and codes.
 pub(super) fn may_be_absence(text: &str, key: &str) -> bool {
     let clauses = text.split([':', '=', ';', ',', '(', ')']).map(str::trim);
-    let mut phrases = clauses
+    let phrases = clauses
         .flat_map(|clause| [" for ", " on ", " with "].into_iter().flat_map(|word| clause.split(word)));
+    let identifiers = text.split(|letter: char| !letter.is_ascii_alphabetic() && letter != '_');
     // A null within an error is one of its empty fields.
     phrases
+        .chain(identifiers)
         .any(|phrase| tokens(phrase).len() > 1 && is_absence(phrase, key) || letters(phrase) == "cachemiss")
 }
 
@@ -312,7 +314,8 @@ pub(super) fn may_be_absence(text: &str, key: &str) -> bool {
 pub(super) fn is_outage(text: &str, key: &str) -> bool {
     const STEMS: &str = "timeout timed deadline cancel interrupt abort crash unavailable available unreachable temporar retry \
         busy overload throttl conn econn disconnect refused reset closed pipe epipe eof socket network transport dial host \
-        getaddrinfo etimedout leader primary master quorum replica election clusterdown shutdown down session";
+        getaddrinfo etimedout leader primary master quorum replica election clusterdown shutdown down session \
+        loading locked exceeded expired";
     let key = tokens_of_key(key);
     tokens(text).iter().filter(|token| !key.contains(token)).any(|token| {
         STEMS.split(' ').any(|stem| token.starts_with(stem))
