@@ -25,7 +25,8 @@ pub(super) async fn needed_model(first: &Execution<'_>, results: &Results, is_ha
         format!("{ON_EXT4}: the run shows it with --disk-model ext4 too")
     } else {
         format!(
-            "the anomaly may need a file system that promises only what POSIX does: with --disk-model ext4, this run is `{}`",
+            "the anomaly may need a file system that promises only what POSIX does: with --disk-model ext4, this run is `{}`, \
+             but a longer one may fail too",
             on_ext4.verdict
         )
     })

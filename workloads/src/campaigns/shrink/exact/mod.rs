@@ -103,7 +103,7 @@ impl Task<'_> {
         });
         StatusLine::clear();
         shrunk.unwrap_or_else(|| {
-            Err(Failure::Unknown("no part of it failed reliably on virtual time".to_owned()))
+            Err(Failure::Unknown("no tried part of it failed reliably on virtual time".to_owned()))
         })
     }
 
