@@ -113,8 +113,13 @@ impl Machine {
         self.file_times.note_change(&file.stat, self.clock.now());
         if let Some(disk) = self.disk_of(file) {
             let length = file.file.metadata()?.len();
-            let sets_length = call.number != libc::SYS_fallocate || length != file.stat.st_size as u64;
-            disk.note_resize(inode, sets_length.then_some(length));
+            let allocates = call.number == libc::SYS_fallocate;
+            let changes_length = length != file.stat.st_size as u64;
+            // A truncation to the present length enters the journal, but `fdatasync` need not commit it.
+            if allocates || changes_length {
+                disk.note_metadata(inode, Integrity::Data);
+            }
+            disk.note_resize(inode, (!allocates || changes_length).then_some(length));
             if length == 0 {
                 disk.note_rewrite(Rewrite::new(
                     format!("/proc/{}/fd", call.pid).into(),

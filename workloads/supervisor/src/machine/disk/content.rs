@@ -244,11 +244,12 @@ impl Content {
         let mut takes_blocks = self.flush.as_ref().is_some_and(|flush| flush.length > self.length);
         self.commit(u64::MAX)?;
         self.unwritten.retain(|number| !pages_of(bytes.clone()).contains(number));
+        let needed = bytes.end.min(self.present_length()?);
         for number in self.unsynced_pages(bytes.clone()) {
             let present = self.present(number)?;
             let mut durable = self.durable(number);
             let was_empty = self.pages.get(&number).is_none_or(Vec::is_empty);
-            takes_blocks |= was_empty && (!self.is_mapped || durable != present);
+            takes_blocks |= was_empty && number * PAGE < needed && (!self.is_mapped || durable != present);
             let [start, end] =
                 [bytes.start, bytes.end].map(|at| at.saturating_sub(number * PAGE).min(PAGE) as usize);
             durable[start..end].copy_from_slice(&present[start..end]);
@@ -258,7 +259,6 @@ impl Content {
                 self.pages.insert(number, trimmed(&durable));
             }
         }
-        let needed = bytes.end.min(self.present_length()?);
         takes_blocks |= needed > self.length;
         self.length = self.length.max(needed);
         Ok(takes_blocks)

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::io;
 use std::ops::Range;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Odds that a power loss takes all unsynced changes. That shows a missing sync best, so it is certain at the first loss of a disk,
@@ -105,7 +106,6 @@ impl Disk {
 
     /// `length` is `None` if the call has changed only the blocks of the file.
     pub fn note_resize(&mut self, inode: Inode, length: Option<u64>) {
-        self.note_metadata(inode, Integrity::Data);
         self.latest += 1;
         if let Some((content, length)) = self.contents.get_mut(&inode).zip(length) {
             content.note_resize(self.latest, length);
@@ -155,7 +155,9 @@ impl Disk {
         {
             content.flush_with(self.latest)?;
         }
-        let is_new = change.source.is_none() && matches!(change.former, Former::Nothing);
+        // A further link changes only the count of links, which `fdatasync` need not write.
+        let is_link = || change.path.symlink_metadata().is_ok_and(|file| file.is_file() && file.nlink() > 1);
+        let is_new = change.source.is_none() && matches!(change.former, Former::Nothing) && !is_link();
         self.note_metadata(inode, if is_new { Integrity::Data } else { Integrity::File });
         self.names.add(self.latest, change);
         Ok(())
