@@ -72,7 +72,7 @@ fn null_element(operation: &Operation) -> ProblemKind {
 }
 
 /// Returns whether an operation failed because the queue was empty, according to its error.
-fn found_empty(operation: &Operation) -> bool {
+pub(crate) fn found_empty(operation: &Operation) -> bool {
     const WORDS: [&str; 6] = ["empty", "exhausted", "eagain", "none", "nothing", "notfound"];
     const PHRASES: [&str; 6] = ["not found", "no message", "no element", "no item", "no job", "no more"];
     let Outcome::Fail { error, .. } = &operation.outcome else { return false };

@@ -43,6 +43,38 @@ fn final_read_without_an_answer_is_no_evidence() {
 }
 
 #[test]
+fn final_read_needs_an_answer_under_each_of_its_names() {
+    for [write, read, found, last] in [
+        ["put", ":f :get", ":value 1", ":f :get"],
+        ["add", ":f :contains :value 1", ":result true", ":f :contains :value 2"],
+        ["enqueue", ":f :dequeue", ":value 1", ":f :dequeue"],
+        ["enqueue", ":f :dequeue", ":value 1", ":f :drain"],
+        ["push", ":f :pop", ":value 1", ":f :pop"],
+    ] {
+        let [first, second] = [1, 2].map(|value| format!(":f :{write} :value {value}"));
+        let load = [("ok", &*first, ""), ("ok", read, found), ("ok", &*second, "")];
+        assert_eq!(verdict(None, &load), "valid", "{last}");
+        let last = format!("{last} :final? true");
+        for outcome in ["fail", "info"] {
+            let calls = [&load[..], &[(outcome, &last, ":error :unavailable")]].concat();
+            assert_eq!(verdict(None, &calls), "unknown", "{last} {outcome}");
+        }
+    }
+}
+
+#[test]
+fn delivered_elements_need_no_final_read() {
+    for take in [("ok", ":f :dequeue", ":value 1"), ("ok", ":f :drain", ":value [1]")] {
+        let calls = [
+            ("ok", ":f :enqueue :value 1", ""),
+            take,
+            ("fail", ":f :drain :final? true", ":error :unavailable"),
+        ];
+        assert_eq!(verdict(None, &calls), "valid", "{take:?}");
+    }
+}
+
+#[test]
 fn absent_set_is_empty() {
     let added = [("ok", ":f :add :value 1", ""), ("ok", READ, ":value [1]")];
     let absent = |read| [("fail", read, ":error :key_does_not_exist")];

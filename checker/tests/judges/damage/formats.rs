@@ -46,6 +46,10 @@ impl Format {
         Format::ALL.into_iter().filter(fits).collect()
     }
 
+    pub fn marks_final_reads(self) -> bool {
+        self != Format::JepsenLog
+    }
+
     pub fn write(self, spec: &str, reference: &impl Reference, ops: &[Op]) -> String {
         let repeated = if self == Format::JsonLines { None } else { Some(reference.acknowledged()) };
         let field = |op: &Op| reference.answer_field(op.request.f).filter(|_| self != Format::JepsenLog);

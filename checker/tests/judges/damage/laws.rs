@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use checker::isolation::levels::{all_names, implies};
 
 use super::draw::{KEYS, Values};
+use super::evidence::is_written_and_unread;
 use super::execution::UNAVAILABLE;
-use super::operation::{Op, Outcome};
+use super::operation::{Op, Outcome, by_key};
 use super::subject::{Judged, Subject, Variant, is_read, levels};
 use super::{selected_specs, specs};
 use crate::random_histories::variable;
@@ -77,6 +78,16 @@ fn unknown_outcome_never_accuses() {
             subject.judge(&ops)
         };
         (0..subject.ops.len()).map(without_answer).find(|changed| changed.verdict == "anomaly")
+    });
+}
+
+#[test]
+fn failed_final_reads_are_no_evidence() {
+    assert_law(|Case { subject, .. }| {
+        let mut ops = subject.ops.clone();
+        ops.iter_mut().filter(|op| op.is_final).for_each(|op| op.outcome = Outcome::Fail(UNAVAILABLE));
+        let is_unread = by_key(&ops).iter().any(|ops| is_written_and_unread(ops));
+        Some(subject.judge(&ops)).filter(|changed| is_unread && changed.verdict == "valid")
     });
 }
 

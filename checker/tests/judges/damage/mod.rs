@@ -2,13 +2,14 @@
 //!
 //! A [`reference`] serves concurrent clients ([`execution`]). Either it mistreats one effect, or one thing in the record is
 //! changed ([`changes`]). The history is written in all [`formats`], and the checker must agree with the judge or say
-//! `unknown`.
+//! `unknown`. It must say so if the history has no [`evidence`] for `valid`.
 //!
 //! `ASSAY_DAMAGED=N` sets the number of histories for each spec, `ASSAY_SPEC=NAME,NAME` selects specs, and `ASSAY_SEED=N`
 //! sets the first seed. With `ASSAY_SHOW_UNKNOWN=1`, the undecided files are printed.
 mod answers;
 mod changes;
 mod draw;
+mod evidence;
 mod execution;
 mod formats;
 mod isolation;
@@ -26,7 +27,7 @@ mod witnesses;
 use std::env;
 
 use specs::Tests;
-use trial::Trial;
+use trial::{Judged, Trial};
 
 use crate::random_histories::variable;
 
@@ -34,6 +35,7 @@ use crate::random_histories::variable;
 const HISTORIES: u64 = 20;
 /// Number of histories for each spec on which the share of `unknown` is measured. Shorter tests skip that.
 const SAMPLE_MIN: u64 = 200;
+/// Of the files that the judge decides.
 const UNKNOWN_PERCENT_MAX: f64 = 5.0;
 /// Number of wrong verdicts that are printed for each spec.
 const SHOWN_MAX: u64 = 3;
@@ -44,28 +46,32 @@ struct Tally {
     /// Histories that break the guarantee.
     illegal: u64,
     files: u64,
+    /// Files whose right verdict is `unknown`.
+    without_evidence: u64,
+    /// Other files with that verdict.
     unknown: u64,
     /// Histories with a wrong verdict in any format.
     wrong: u64,
 }
 
 impl Tally {
-    fn count(&mut self, trial: &Trial, is_wrong: bool) {
+    fn count(&mut self, trial: &Trial) {
         self.histories += 1;
         self.illegal += u64::from(!trial.is_allowed);
         self.files += trial.files.len() as u64;
-        self.unknown += trial.files.iter().filter(|file| file.verdict == "unknown").count() as u64;
-        self.wrong += u64::from(is_wrong);
+        self.without_evidence += trial.files.iter().filter(|file| file.right == "unknown").count() as u64;
+        self.unknown += trial.files.iter().filter(|file| file.is_undecided()).count() as u64;
+        self.wrong += u64::from(trial.files.iter().any(Judged::is_wrong));
     }
 
     fn unknown_percent(&self) -> f64 {
-        100.0 * self.unknown as f64 / self.files as f64
+        100.0 * self.unknown as f64 / (self.files - self.without_evidence) as f64
     }
 
     fn row(&self, name: &str) -> String {
-        let Tally { histories, illegal, files, wrong, .. } = self;
+        let Tally { histories, illegal, files, without_evidence, wrong, .. } = self;
         format!(
-            "{name:<22}{histories:>10}{illegal:>10}{files:>10}{:>8.1} %{wrong:>10}",
+            "{name:<22}{histories:>10}{illegal:>10}{files:>10}{without_evidence:>13}{:>8.1} %{wrong:>10}",
             self.unknown_percent()
         )
     }
@@ -98,32 +104,29 @@ fn verdicts_on_damaged_histories_are_right() {
         for (seed, trial) in
             seeds.filter_map(|seed| Some((seed, trial(spec, seed)?))).take(histories as usize)
         {
-            let (right, wrong) = if trial.is_allowed { ("valid", "anomaly") } else { ("anomaly", "valid") };
-            let with = |verdict: &str| trial.files.iter().find(|file| file.verdict == verdict);
-            let shown = with(wrong).filter(|_| tally.wrong < SHOWN_MAX);
-            if let Some(file) = shown.or(with("unknown").filter(|_| shows_unknown)) {
+            let wrong = trial.files.iter().find(|file| file.is_wrong() && tally.wrong < SHOWN_MAX);
+            let undecided = trial.files.iter().find(|file| file.is_undecided() && shows_unknown);
+            if let Some(Judged { format, text, verdict, right, report }) = wrong.or(undecided) {
                 let damage = &trial.damage;
-                let format = file.format;
-                let verdict = file.verdict;
                 println!("{spec}, seed {seed}, {damage}, {format:?}: {verdict} instead of {right}");
-                println!("{}{}", file.text, file.report);
+                println!("{text}{report}");
             }
-            tally.count(&trial, with(wrong).is_some());
-            all.count(&trial, with(wrong).is_some());
+            tally.count(&trial);
+            all.count(&trial);
         }
         rows.push(tally.row(spec));
         harmless.extend((tally.illegal == 0).then_some(*spec));
     }
     println!(
-        "{:<22}{:>10}{:>10}{:>10}{:>10}{:>10}",
-        "spec", "histories", "illegal", "files", "unknown", "wrong"
+        "{:<22}{:>10}{:>10}{:>10}{:>13}{:>10}{:>10}",
+        "spec", "histories", "illegal", "files", "no evidence", "unknown", "wrong"
     );
     println!("{}\n{}", rows.join("\n"), all.row("all"));
     assert_eq!(all.wrong, 0, "the checker contradicts the judge");
     assert!(harmless.is_empty(), "no damage broke the guarantee of {harmless:?}");
     if selected_specs().count() == specs::ALL.len() && histories >= SAMPLE_MIN {
         let sample = fixed_sample();
-        println!("unknown with fixed seeds: {:.2} %", sample.unknown_percent());
+        println!("{}", sample.row("with fixed seeds"));
         assert!(sample.unknown_percent() <= UNKNOWN_PERCENT_MAX, "too many files are undecided");
     }
 }
@@ -133,7 +136,7 @@ fn fixed_sample() -> Tally {
     let mut tally = Tally::default();
     for (spec, Tests { trial, .. }) in specs::ALL {
         for trial in (0..).filter_map(|seed| trial(spec, seed)).take(SAMPLE_MIN as usize) {
-            tally.count(&trial, false);
+            tally.count(&trial);
         }
     }
     tally

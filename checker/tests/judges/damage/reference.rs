@@ -100,4 +100,10 @@ pub trait Reference: Sized {
 pub trait Guarantee: Reference {
     /// Decides by brute force whether a history keeps the guarantee.
     fn allows(&self, ops: &[Op]) -> bool;
+
+    /// Returns whether the last reads of an object certainly lack an acknowledged write. Only a guarantee that allows
+    /// old reads even then needs to answer.
+    fn ends_without_a_write(&self, _ops: &[Op]) -> bool {
+        false
+    }
 }

@@ -8,13 +8,14 @@ use serde_json::Value;
 
 use super::changes::Change;
 use super::draw::Draw;
+use super::evidence;
 use super::execution::{Mistake, execute};
 use super::formats::Format;
 use super::reference::Guarantee;
 
 pub struct Trial {
     pub damage: String,
-    /// The verdict of the brute-force judge.
+    /// Whether the history keeps the guarantee.
     pub is_allowed: bool,
     pub files: Vec<Judged>,
 }
@@ -24,7 +25,20 @@ pub struct Judged {
     pub text: String,
     /// A file that the import refuses counts as `unknown`.
     pub verdict: &'static str,
+    /// The verdict of the brute-force judge.
+    pub right: &'static str,
     pub report: String,
+}
+
+impl Judged {
+    pub fn is_wrong(&self) -> bool {
+        self.verdict != self.right && self.verdict != "unknown"
+    }
+
+    /// Returns whether only the judge could decide.
+    pub fn is_undecided(&self) -> bool {
+        self.verdict != self.right && self.verdict == "unknown"
+    }
 }
 
 /// Returns `None` if the history of this seed gave no occasion for its damage.
@@ -44,13 +58,22 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
     let options = reference.options(Options { ok_min: 0, threads: 1, ..Options::default() });
     let names_spec = draw.chance(50);
     let initial = reference.initial().filter(|_| draw.chance(70));
+    let is_allowed = reference.allows(&ops);
+    let lacks_evidence = is_allowed && evidence::is_missing(&reference, &ops);
     let judged = |format: Format| {
         let text = format.write(spec, &reference, &ops);
         let (verdict, report) = judge(&text, spec, names_spec, initial.as_ref(), &options);
-        Judged { format, text, verdict, report }
+        let right = if !is_allowed {
+            "anomaly"
+        } else if lacks_evidence && format.marks_final_reads() {
+            "unknown"
+        } else {
+            "valid"
+        };
+        Judged { format, text, verdict, right, report }
     };
     let files = Format::all_for(&reference, &ops).into_iter().map(judged).collect();
-    Some(Trial { damage, is_allowed: reference.allows(&ops), files })
+    Some(Trial { damage, is_allowed, files })
 }
 
 /// Reads and checks a file as `assay check` does. It gets `--spec` if asked, or if it would assume another spec.

@@ -193,4 +193,11 @@ impl Guarantee for Bank {
             })
         })
     }
+
+    fn ends_without_a_write(&self, ops: &[Op]) -> bool {
+        let strict = Bank { level: Some("strict-serializable"), ..self.clone() };
+        // Only the first read precedes every transfer.
+        let Some(start) = ops.first().and_then(|read| self.balances(read)) else { return false };
+        ops.iter().any(|read| read.is_final && read.is_ok() && !strict.starts(ops, read).contains(&start))
+    }
 }

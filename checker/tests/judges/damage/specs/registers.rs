@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use crate::damage::draw::Draw;
+use crate::damage::isolation::steps;
 use crate::damage::operation::{Op, Outcome, Request, by_key, ok, repeats_arguments, request};
 use crate::damage::orders::linearizable;
 use crate::damage::quorum::{Access, Found, Level, register_has_level};
@@ -254,6 +255,18 @@ impl Guarantee for LongFork {
         let is_repeated = |write: &&Op| write.answer().is_none_or(|answer| *answer == write.request.value);
         let reads: Vec<&Op> = reads.into_iter().filter(|read| read.is_ok()).collect();
         writes.iter().all(is_repeated) && self.explains(&Registers::new(), &[], &writes, &reads)
+    }
+
+    /// No read is marked as final, so this holds only if the reads show no write at all.
+    fn ends_without_a_write(&self, ops: &[Op]) -> bool {
+        let (writes, reads): (Vec<&Op>, Vec<&Op>) =
+            ops.iter().filter(|op| op.is_ok()).partition(|op| op.request.f == "write");
+        let misses = |read: &Op, write: &Op| {
+            let key = &write.request.value[0][1];
+            write.precedes(read) && steps(&read.request.value).iter().any(|step| step[1] == *key)
+        };
+        reads.iter().filter_map(|read| read.answer()).flat_map(steps).all(|step| step[2].is_null())
+            && reads.iter().any(|read| writes.iter().any(|write| misses(read, write)))
     }
 }
 

@@ -150,4 +150,19 @@ impl Guarantee for Transactions {
         };
         has_level(&plain, self.lists, self.level, before)
     }
+
+    /// Another write may replace that of a register, so only an absent register counts.
+    fn ends_without_a_write(&self, ops: &[Op]) -> bool {
+        let mut reads = ops.iter().filter(|op| op.is_final).filter_map(Op::answer).flat_map(steps);
+        reads.any(|read| {
+            let acknowledged = ops.iter().filter(|op| op.is_ok()).flat_map(|op| steps(&op.request.value));
+            let mut writes = acknowledged.filter(|step| step[0] != "r" && step[1] == read[1]);
+            if self.lists {
+                return writes.any(|append| !steps(&read[2]).contains(&append[2]));
+            }
+            let erasure = json!(["w", read[1], null]);
+            let may_be_erased = ops.iter().any(|op| steps(&op.request.value).contains(&erasure));
+            read[2].is_null() && writes.next().is_some() && !may_be_erased
+        })
+    }
 }
