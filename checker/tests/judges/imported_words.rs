@@ -434,5 +434,9 @@ fn lasting_error_in_unknown_words_hides_no_loss() {
             judge(&format!("{lost}{failed_write}"), Valid);
             judge(&format!("{failed_read}{write}{read}"), Valid);
         }
+        for outage in ["FATAL: the database system is starting up", "MySQL server has gone away"] {
+            let failed_read = call("read", &format!(r#""{kind}","error":"{outage}""#));
+            judge(&format!("{write}{read}{failed_read}"), Valid);
+        }
     }
 }

@@ -241,7 +241,7 @@ pub(super) fn is_absence(text: &str, key: &str) -> bool {
     ];
     const NULL: [&str; 3] = ["nil", "null", "none"];
     /// Words that only say what is missing, or who says it.
-    const ABOUT: [&str; 39] = [
+    const ABOUT: [&str; 41] = [
         "option",
         "optional",
         "a",
@@ -265,10 +265,12 @@ pub(super) fn is_absence(text: &str, key: &str) -> bool {
         "is",
         "item",
         "key",
+        "matching",
         "message",
         "node",
         "object",
         "of",
+        "query",
         "queue",
         "record",
         "redis",
@@ -315,7 +317,7 @@ pub(super) fn is_outage(text: &str, key: &str) -> bool {
     const STEMS: &str = "timeout timed deadline cancel interrupt abort crash unavailable available unreachable temporar retry \
         busy overload throttl conn econn disconnect refused reset closed pipe epipe eof socket network transport dial host \
         getaddrinfo etimedout leader primary master quorum replica election clusterdown shutdown down session \
-        loading locked exceeded expired";
+        loading locked exceeded expired starting recovering away";
     let key = tokens_of_key(key);
     tokens(text).iter().filter(|token| !key.contains(token)).any(|token| {
         STEMS.split(' ').any(|stem| token.starts_with(stem))
@@ -385,6 +387,7 @@ mod tests {
     fn absence_has_many_names() {
         for text in [
             "KeyNotFoundException",
+            "Item matching query does not exist.",
             "NoNode for /x",
             "redis: nil",
             "sql: no rows in result set",
