@@ -274,9 +274,14 @@ async fn follow(
     let answers = client.watch(request).await.map_err(|error| fault("no watch", &error))?;
     let mut answers = answers.into_inner();
     let mut created = 0;
+    let ended = |why: &str| {
+        format!(
+            "{url}: a watch ended ({why}); a bench opens it only once, so use faults that keep its connection, such as `pause`"
+        )
+    };
     loop {
-        let message = answers.message().await.map_err(|error| fault("a watch ended", &error))?;
-        let Some(message) = message else { return Err(fault("a watch ended", &"the server closed it")) };
+        let message = answers.message().await.map_err(|status| ended(status.message()))?;
+        let Some(message) = message else { return Err(ended("the server closed it")) };
         if message.canceled {
             return Err(fault("a watch was cancelled", &message.cancel_reason));
         }
