@@ -5,7 +5,7 @@ use super::outcome::{Finding, Outcome, add};
 use super::untested::{self, Untested};
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut};
 use crate::run::runner::SCENARIO;
-use crate::words::quote;
+use crate::words::{counted, quote};
 use checker::render::visible;
 use harness::duration;
 use std::path::Path;
@@ -128,10 +128,10 @@ impl Outcome {
         let faults: u64 = covered.faults.values().sum();
         let took = duration::format(Duration::from_secs(self.duration_s as u64));
         format!(
-            "{} {}, {} operations, {faults} proved faults, {took}",
-            covered.rounds,
-            if covered.rounds == 1 { "round" } else { "rounds" },
-            covered.operations
+            "{}, {} operations, {}, {took}",
+            counted(covered.rounds, "round"),
+            covered.operations,
+            counted(faults, "proved fault")
         )
     }
 
