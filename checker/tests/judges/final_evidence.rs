@@ -75,6 +75,56 @@ fn delivered_elements_need_no_final_read() {
 }
 
 #[test]
+fn answer_about_earlier_writes_does_not_replace_a_failed_final_read() {
+    for [write, early, found, last] in [
+        ["write", ":f :read", ":value 1", ":f :read"],
+        ["add", ":f :read", ":value [1]", ":f :read"],
+        ["add", ":f :contains :value 1", ":result true", ":f :contains :value 2"],
+        ["enqueue", ":f :dequeue", ":value 1", ":f :drain"],
+    ] {
+        let [first, second] = [1, 2].map(|value| format!(":f :{write} :value {value}"));
+        let [answered, failed] = [early, last].map(|read| format!("{read} :final? true"));
+        let mut calls =
+            [("ok", &*first, ""), ("ok", &answered, found), ("ok", &second, ""), ("info", &failed, "")];
+        assert_eq!(verdict(None, &calls), "unknown", "{calls:?}");
+        // A read of one element does not show the other, whenever it comes.
+        if early != last {
+            calls.swap(1, 2);
+            assert_eq!(verdict(None, &calls), "unknown", "{calls:?}");
+        }
+    }
+}
+
+#[test]
+fn final_not_found_is_an_answer_only_if_it_is_true() {
+    let written = [("ok", ":f :write :value 1", ""), ("ok", READ, ":value 1")];
+    let absent = ("fail", FINAL, r#":error "not found""#);
+    assert_eq!(verdict(None, &[&written[..], &[absent]].concat()), "unknown");
+    assert_eq!(verdict(None, &[&written[..], &[("ok", ":f :delete", ""), absent]].concat()), "valid");
+
+    let enqueued = ("ok", ":f :enqueue :value 1", "");
+    for error in [":error :key_does_not_exist", ":error :empty"] {
+        let calls = [
+            enqueued,
+            ("ok", ":f :dequeue", ":value 1"),
+            enqueued,
+            ("fail", ":f :drain :final? true", error),
+        ];
+        assert_ne!(verdict(None, &calls), "valid", "{error}");
+    }
+}
+
+#[test]
+fn mark_of_final_reads_has_several_spellings() {
+    for (mark, right) in [(":final 1", "unknown"), (r#":is_final "True""#, "unknown"), (":final 0", "valid")]
+    {
+        let last = format!("{READ} {mark}");
+        let calls = [("ok", ":f :write :value 1", ""), ("ok", READ, ":value 1"), ("info", &last, "")];
+        assert_eq!(verdict(None, &calls), right, "{mark}");
+    }
+}
+
+#[test]
 fn absent_set_is_empty() {
     let added = [("ok", ":f :add :value 1", ""), ("ok", READ, ":value [1]")];
     let absent = |read| [("fail", read, ":error :key_does_not_exist")];

@@ -9,21 +9,32 @@ use crate::history::{History, Json, Moment, Operation, Outcome};
 use crate::workloads::Spec;
 
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
-    let applies = history.origin().is_foreign()
-        && matches!(history.spec(), Spec::Register | Spec::Strings)
+    let applies = has_foreign_registers(history)
         && history.operations().iter().any(|call| unchecked_error(call).is_some());
     let readings = applies.then_some([by_words, by_persistence]).into_iter().flatten();
     readings.filter_map(|reading| reading(history))
 }
 
+/// Returns whether one of these readings takes the error of a call at its word.
+pub(crate) fn is_checked_as_absence(history: &History, call: &Operation) -> bool {
+    has_foreign_registers(history)
+        && unchecked_error(call).is_some_and(|(_, error)| words_of_absence(call, error).is_some())
+}
+
+fn has_foreign_registers(history: &History) -> bool {
+    history.origin().is_foreign() && matches!(history.spec(), Spec::Register | Spec::Strings)
+}
+
 /// Errors such as `zk: node does not exist` are about the key. They may also be about a server or a session.
 fn by_words(history: &History) -> Option<Reading> {
-    as_absences(history, |call, error| {
-        let key = call.key.as_deref().unwrap_or_default();
-        let says_absent =
-            |text: &&String| may_be_absence(text, key) || is_absence(text, key) && !is_no_error(text);
-        [&error.text, &error.kind].into_iter().find(says_absent).cloned()
-    })
+    as_absences(history, words_of_absence)
+}
+
+fn words_of_absence(call: &Operation, error: &OpError) -> Option<String> {
+    let key = call.key.as_deref().unwrap_or_default();
+    let says_absent =
+        |text: &&String| may_be_absence(text, key) || is_absence(text, key) && !is_no_error(text);
+    [&error.text, &error.kind].into_iter().find(says_absent).cloned()
 }
 
 /// No list has the words of every library. But a lost key stays unreadable, with an error that no write gets.

@@ -11,6 +11,7 @@ mod outcomes;
 mod reading;
 mod start;
 
+pub(crate) use self::absences::is_checked_as_absence;
 pub(crate) use self::reading::Reading;
 use crate::history::History;
 

@@ -247,8 +247,14 @@ fn is_idle(f: &str) -> bool {
 
 /// Removes Jepsen's mark of final reads from the fields of an event, and returns whether it is set.
 fn take_final(others: &mut Vec<(String, String)>) -> bool {
-    let is_mark = |(name, value): &(String, String)| {
-        matches!(name.as_str(), "final?" | "final") && matches!(value.as_str(), "true" | "false" | "null")
+    const NAMES: [&str; 3] = ["final?", "final", "is_final"];
+    const SET: [&str; 3] = ["true", "1", "yes"];
+    const UNSET: [&str; 4] = ["false", "0", "no", "null"];
+    let is_among = |text: &str, words: &[&str]| {
+        words.iter().any(|word| text.trim_matches('"').eq_ignore_ascii_case(word))
     };
-    others.iter().position(is_mark).is_some_and(|at| others.remove(at).1 == "true")
+    let mark = others.iter().position(|(name, value)| {
+        is_among(name, &NAMES) && (is_among(value, &SET) || is_among(value, &UNSET))
+    });
+    mark.is_some_and(|at| is_among(&others.remove(at).1, &SET))
 }
