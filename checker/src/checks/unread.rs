@@ -128,7 +128,8 @@ fn deliveries(history: &History) -> BTreeMap<(Option<&str>, String), usize> {
 
 /// The places that an operation reads, or else those that it writes.
 fn places(operation: &Operation, spec: Spec, are_read: bool) -> Vec<Place> {
-    if operation.f == "txn" {
+    // In `kv` the whole store is one object.
+    if operation.f == "txn" && spec != Spec::Kv {
         let asked = operation.value.read();
         let steps = steps_of(operation, &asked).unwrap_or_default().into_iter();
         let wanted = steps.filter(|(name, ..)| (*name == "r") == are_read);
