@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::context::{Context, not_observed};
 use crate::decode::{Refusal, found_empty, steps_of};
-use crate::history::import::readings::is_checked_as_absence;
+use crate::history::import::readings::{is_checked_as_absence, scans};
 use crate::history::{History, Json, Operation};
 use crate::verdict::CheckResult;
 use crate::workloads::Spec;
@@ -14,24 +14,47 @@ const READS: [&str; 4] = ["read", "get", "contains", "range"];
 const TAKES: [&str; 3] = ["dequeue", "pop", "drain"];
 
 /// An object, or a part of it that is read alone: an element of a set, or an offset of a log.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     key: String,
     part: Option<String>,
 }
 
-/// The final reads of a place that began last.
-#[derive(Default)]
+/// The final reads that began last.
+#[derive(Clone, Copy, Default)]
 struct FinalReads<'a> {
     answered: Option<&'a Operation>,
     unanswered: Option<&'a Operation>,
 }
 
-impl FinalReads<'_> {
+impl<'a> FinalReads<'a> {
+    fn merge(self, other: Self) -> Self {
+        let later =
+            |reads: [Option<&'a Operation>; 2]| reads.into_iter().flatten().max_by_key(|read| read.invoked.i);
+        FinalReads {
+            answered: later([self.answered, other.answered]),
+            unanswered: later([self.unanswered, other.unanswered]),
+        }
+    }
+
     /// Returns the unanswered read, unless the answered one had the same chance to show the write.
-    fn missing_for(&self, write: &Operation) -> Option<&Operation> {
+    fn missing_for(self, write: &Operation) -> Option<&'a Operation> {
         let follows = |read: &Operation| write.ended().is_some_and(|end| end.i < read.invoked.i);
         self.unanswered.filter(|read| self.answered.is_none_or(|other| follows(read) && !follows(other)))
+    }
+}
+
+#[derive(Default)]
+struct ObjectReads<'a> {
+    all: FinalReads<'a>,
+    /// The reads of the whole object are under `None`.
+    by_part: BTreeMap<Option<String>, FinalReads<'a>>,
+}
+
+impl<'a> ObjectReads<'a> {
+    /// Returns the reads that could show a write to this part.
+    fn covering(&self, part: &Option<String>) -> FinalReads<'a> {
+        let of = |part| self.by_part.get(part).copied().unwrap_or_default();
+        of(&None).merge(of(part))
     }
 }
 
@@ -45,55 +68,75 @@ pub(super) fn doubt(context: Context<'_>, results: &mut [CheckResult]) {
 
 fn lack(history: &History) -> Option<String> {
     let spec = history.spec();
-    let final_reads = final_reads(history);
+    let objects = final_reads(history);
+    let scan = scans(history).into_iter().rfind(|scan| history.is_final(scan) || scan.f == "drain");
+    let drains = history.operations().iter().filter(|call| call.f == "drain" && call.is_info());
+    let open_drains: BTreeMap<_, _> = drains.map(|drain| (&drain.key, drain.id)).collect();
     // Their weaker specs demand a final read of each object too.
-    let needs_all = !final_reads.is_empty()
-        && (spec.is_counter() || matches!(spec, Spec::Set | Spec::GSet | Spec::Members));
-    if !needs_all && final_reads.values().all(|reads| reads.unanswered.is_none()) {
+    let needs_all =
+        !objects.is_empty() && (spec.is_counter() || matches!(spec, Spec::Set | Spec::GSet | Spec::Members));
+    let all_answered = objects.values().all(|reads| reads.all.unanswered.is_none());
+    if all_answered && !needs_all && scan.is_none() && open_drains.is_empty() {
         return None;
     }
-    let mut deliveries = deliveries(history);
-    for write in history.operations().iter().filter(|write| write.is_ok()) {
-        for place in places(write, spec, false) {
-            let Some(reads) = final_reads.get(&place) else {
-                if needs_all && place.part.is_none() {
-                    return Some(format!("key {} has no final read; read each key at the end", place.key));
-                }
-                continue;
-            };
-            let Some(read) = reads.missing_for(write) else { continue };
-            match deliveries.get_mut(&(write.key.as_deref(), write.value.read().to_string())) {
-                Some(count @ 1..) => *count -= 1,
-                _ => {
-                    return Some(format!(
-                        "the final read {} has no answer; repeat it as a final read until it succeeds",
-                        read.id
-                    ));
-                }
-            }
+    let lack_of = |write: &Operation, Place { key, part }: Place| {
+        // A later drain cannot tell the elements that this one took from those that were lost.
+        if let Some(drain) = open_drains.get(&write.key) {
+            return Some(format!(
+                "the drain {drain} has no answer, and not all elements came out; record each take as a call of its own, \
+                 or the drain as `fail` if it took nothing"
+            ));
         }
-    }
-    None
+        let reads = objects.get(&key);
+        let covering = reads.map(|reads| reads.covering(&part)).unwrap_or_default();
+        if let Some(read) = covering.missing_for(write).or_else(|| reads?.all.missing_for(write)) {
+            return Some(format!(
+                "the final read {} has no answer; repeat it as a final read until it succeeds",
+                read.id
+            ));
+        }
+        if let Some(scan) = (FinalReads { unanswered: scan, ..covering }).missing_for(write) {
+            return Some(format!(
+                "the final read {} has no key; record one final read for each key",
+                scan.id
+            ));
+        }
+        (needs_all && reads.is_none())
+            .then(|| format!("key {key} has no final read; read each key at the end"))
+    };
+    let mut deliveries = deliveries(history);
+    history.operations().iter().filter(|write| write.is_ok()).find_map(|write| {
+        let lack = places(write, spec, false).into_iter().find_map(|place| lack_of(write, place))?;
+        match deliveries.get_mut(&(write.key.as_deref(), write.value.read().to_string())) {
+            Some(count @ 1..) => {
+                *count -= 1;
+                None
+            }
+            _ => Some(lack),
+        }
+    })
 }
 
-fn final_reads(history: &History) -> BTreeMap<Place, FinalReads<'_>> {
+fn final_reads(history: &History) -> BTreeMap<String, ObjectReads<'_>> {
     let spec = history.spec();
-    let mut all = BTreeMap::<Place, FinalReads<'_>>::new();
+    let mut objects = BTreeMap::<String, ObjectReads<'_>>::new();
     // One element says nothing about the rest of its queue.
     let takes_one = |take: &Operation| {
         is_take(take) && take.f != "drain" && take.answer().is_some_and(|element| !element.is_null())
     };
     for read in history.operations().iter().filter(|read| history.is_final(read) && !takes_one(read)) {
-        for place in places(read, spec, true) {
-            let reads = all.entry(place).or_default();
-            if read.is_ok() || found_nothing(history, read) {
-                reads.answered = Some(read);
-            } else {
-                reads.unanswered = Some(read);
+        for Place { key, part } in places(read, spec, true) {
+            let ObjectReads { all, by_part } = objects.entry(key).or_default();
+            for reads in [all, by_part.entry(part).or_default()] {
+                if read.is_ok() || found_nothing(history, read) {
+                    reads.answered = Some(read);
+                } else {
+                    reads.unanswered = Some(read);
+                }
             }
         }
     }
-    all
+    objects
 }
 
 /// Returns whether the error of a read says that there was nothing, and another check tests that claim.
@@ -140,10 +183,10 @@ fn places(operation: &Operation, spec: Spec, are_read: bool) -> Vec<Place> {
     }
     let part = match (spec, operation.f.as_str()) {
         (Spec::Log, "append") => operation.answer(),
+        (Spec::Members, "read") => None,
         (Spec::Log | Spec::Members, _) => Some(&operation.value),
         _ => None,
     };
-    let place = |part| Place { key: operation.key.clone().unwrap_or_default(), part };
-    let of_part = part.map(|part| place(Some(part.read().to_string())));
-    std::iter::once(place(None)).chain(of_part).collect()
+    let key = operation.key.clone().unwrap_or_default();
+    vec![Place { key, part: part.map(|part| part.read().to_string()) }]
 }

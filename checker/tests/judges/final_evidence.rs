@@ -96,6 +96,80 @@ fn answer_about_earlier_writes_does_not_replace_a_failed_final_read() {
 }
 
 #[test]
+fn final_read_of_a_set_and_those_of_its_elements_replace_each_other() {
+    let load = [("ok", ":f :add :value 1", ""), ("ok", ":f :add :value 2", "")];
+    let [first, second] = [":f :contains :value 1 :final? true", ":f :contains :value 2 :final? true"];
+    let found = |read| ("ok", read, ":result true");
+    for (end, right) in [
+        (&[found(first), ("info", FINAL, "")][..], "unknown"),
+        (&[found(first), found(second), ("info", FINAL, "")], "valid"),
+        (&[found(first), ("info", second, ""), ("ok", FINAL, ":value [1 2]")], "valid"),
+    ] {
+        assert_eq!(verdict(None, &[&load, end].concat()), right, "{end:?}");
+    }
+}
+
+#[test]
+fn final_read_without_a_key_is_no_evidence_for_keys() {
+    let load = [
+        ("ok", r#":f :write :key "a" :value 1"#, ""),
+        ("ok", r#":f :read :key "a""#, ":value 1"),
+        ("ok", r#":f :write :key "a" :value 2"#, ""),
+    ];
+    let of_key = ("ok", r#":f :read :key "a" :final? true"#, ":value 2");
+    for scan in [("info", FINAL, ""), ("ok", FINAL, ":value nil")] {
+        assert_eq!(verdict(None, &[&load[..], &[scan]].concat()), "unknown", "{scan:?}");
+        assert_eq!(verdict(None, &[&load[..], &[scan, of_key]].concat()), "valid", "{scan:?}");
+    }
+}
+
+#[test]
+fn answer_without_a_key_neither_passes_nor_accuses() {
+    for [write, read, first] in [["add", "read", ":value [1]"], ["enqueue", "dequeue", ":value 1"]] {
+        let [one, two] = [1, 2].map(|value| format!(r#":f :{write} :key "a" :value {value}"#));
+        let early = format!(r#":f :{read} :key "a""#);
+        let (scan, all) = if write == "add" { (FINAL, ":value [1 2]") } else { (":f :drain", ":value [2]") };
+        for (outcome, found) in [("ok", all), ("ok", ":value []"), ("info", "")] {
+            let calls = [("ok", &*one, ""), ("ok", &early, first), ("ok", &two, ""), (outcome, scan, found)];
+            assert_eq!(verdict(None, &calls), "unknown", "{calls:?}");
+        }
+    }
+}
+
+#[test]
+fn unanswered_drain_excuses_no_element() {
+    for [put, take] in [["enqueue", ":f :dequeue"], ["push", ":f :pop"]] {
+        let [first, second] = [1, 2].map(|value| format!(":f :{put} :value {value}"));
+        let load =
+            [("ok", &*first, ""), ("ok", take, ":value 1"), ("ok", &*second, ""), ("info", ":f :drain", "")];
+        for (found, right) in [(":value []", "unknown"), (":value [2]", "valid")] {
+            assert_eq!(verdict(None, &[&load[..], &[("ok", ":f :drain", found)]].concat()), right, "{put}");
+        }
+    }
+}
+
+#[test]
+fn lag_in_a_repeated_final_read_is_no_loss() {
+    let call = |process: u8, fields: &str, answer: &str| {
+        format!(
+            "{{:type :invoke :process {process} {fields}}} {{:type :ok :process {process} {fields} {answer}}}\n"
+        )
+    };
+    for (part, whole) in [(":value [1]", ":value [1 2]"), (":value 1", ":value 3")] {
+        let added = call(0, ":f :add :value 1", "") + &call(0, ":f :add :value 2", "");
+        for (reads, right) in [
+            ([(1, part), (1, whole)], "unknown"),
+            ([(1, whole), (1, part)], "anomaly"),
+            ([(1, part), (2, whole)], "anomaly"),
+        ] {
+            let text = added.clone() + &reads.map(|(process, found)| call(process, FINAL, found)).concat();
+            let history = load(&text).expect(&text);
+            assert_eq!(checker::check(&history, &Options::default()).verdict.name(), right, "{text}");
+        }
+    }
+}
+
+#[test]
 fn final_not_found_is_an_answer_only_if_it_is_true() {
     let written = [("ok", ":f :write :value 1", ""), ("ok", READ, ":value 1")];
     let absent = ("fail", FINAL, r#":error "not found""#);

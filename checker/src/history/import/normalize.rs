@@ -11,7 +11,7 @@ use super::super::{Json, Operation, Outcome};
 use super::words::{Named, named};
 use crate::workloads::Spec;
 
-const ONLY_REGISTER: &str = "r";
+pub(super) const ONLY_REGISTER: &str = "r";
 const ONLY_LIST: &str = "list";
 
 pub(super) fn normalize(operation: &mut Operation, spec: Spec) {

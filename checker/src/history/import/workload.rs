@@ -208,7 +208,7 @@ impl Survey {
             () if has("offer") && only(&["offer", "poll"]) => guess("queue", ""),
             () if has("take") && only(&["put", "take"]) => guess("queue", ""),
             () if has("receive") && only(&["send", "receive"]) => guess("queue", ""),
-            () if has("push") && only(&["push", "pop"]) => guess("stack", ""),
+            () if has("push") && only(&["push", "pop", "drain"]) => guess("stack", ""),
             () if has("broadcast") && only(&["broadcast", "read"]) => guess("broadcast", ""),
             () if only(&["echo"]) => guess("echo", ""),
             () if only(&["generate"]) => guess("unique-ids", ""),

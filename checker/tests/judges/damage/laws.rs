@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use checker::isolation::levels::{all_names, implies};
 
 use super::draw::{KEYS, Values};
-use super::evidence::is_written_and_unread;
+use super::evidence::{is_drained_unseen, is_written_and_unread};
 use super::execution::UNAVAILABLE;
-use super::operation::{Op, Outcome, by_key};
+use super::operation::{Op, Outcome, by_key, ok};
 use super::subject::{Judged, Subject, Variant, is_read, levels};
 use super::{selected_specs, specs};
 use crate::random_histories::variable;
@@ -88,6 +88,26 @@ fn failed_final_reads_are_no_evidence() {
         ops.iter_mut().filter(|op| op.is_final).for_each(|op| op.outcome = Outcome::Fail(UNAVAILABLE));
         let is_unread = by_key(&ops).iter().any(|ops| is_written_and_unread(ops));
         Some(subject.judge(&ops)).filter(|changed| is_unread && changed.verdict == "valid")
+    });
+}
+
+#[test]
+fn retry_does_not_replace_an_unanswered_drain() {
+    assert_law(|Case { subject, .. }| {
+        let at = subject.ops.iter().rposition(|op| op.is_final && op.request.f == "drain")?;
+        let end = subject.ops.iter().map(|op| op.ended).max()?;
+        let mut ops = subject.ops.clone();
+        let nothing = ok(Vec::<u8>::new());
+        ops.push(Op {
+            process: NEW_PROCESS,
+            outcome: nothing,
+            invoked: end + 1,
+            ended: end + 2,
+            ..ops[at].clone()
+        });
+        ops[at].outcome = Outcome::Info;
+        let is_unseen = by_key(&ops).iter().any(|ops| is_drained_unseen(ops));
+        Some(subject.judge(&ops)).filter(|changed| is_unseen && changed.verdict == "valid")
     });
 }
 

@@ -5,14 +5,17 @@
 
 mod absences;
 mod answers;
+mod finals;
 mod metadata;
 mod objects;
 mod outcomes;
 mod reading;
+mod scans;
 mod start;
 
 pub(crate) use self::absences::is_checked_as_absence;
 pub(crate) use self::reading::Reading;
+pub(crate) use self::scans::scans;
 use crate::history::History;
 
 /// Maximum number of operations for [`possible`], since each reading is a copy of the history.
@@ -20,7 +23,10 @@ const OPERATIONS_MAX: usize = 1_000_000;
 
 /// Returns the readings that are as likely as the usual one. It is enough that one of them shows no anomaly.
 pub(crate) fn likely(history: &History) -> impl Iterator<Item = Reading> {
-    answers::as_row_counts(history).into_iter().chain(objects::as_lock_names(history))
+    answers::as_row_counts(history)
+        .into_iter()
+        .chain(objects::as_lock_names(history))
+        .chain(scans::without_scans(history))
 }
 
 /// Returns the readings that count only if they explain every answer, and hold enough for a verdict.
@@ -32,6 +38,7 @@ pub(crate) fn possible(history: &History) -> impl Iterator<Item = Reading> {
             .chain(answers::all(history))
             .chain(metadata::all(history))
             .chain(start::of_texts(history))
+            .chain(finals::as_polls(history))
     };
     is_open.then(all).into_iter().flatten()
 }

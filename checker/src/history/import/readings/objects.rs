@@ -1,6 +1,7 @@
 //! Readings of what each call is about.
 
 use super::super::hints::{Column, Hints};
+use super::super::normalize::ONLY_REGISTER;
 use super::super::objects;
 use super::reading::Reading;
 use crate::history::History;
@@ -42,7 +43,10 @@ fn by_column(history: &History, column: &Column) -> Reading {
 fn without_field(history: &History) -> impl Iterator<Item = Reading> {
     Hints::of(history).objects.iter().map(|column| {
         let mut other = history.clone();
-        other.operations_mut().iter_mut().for_each(|operation| operation.key = Some("r".to_owned()));
+        other
+            .operations_mut()
+            .iter_mut()
+            .for_each(|operation| operation.key = Some(ONLY_REGISTER.to_owned()));
         Reading {
             history: other,
             assumes: format!("the field `{}` means something else than the object of each call", column.name),

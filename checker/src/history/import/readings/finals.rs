@@ -1,0 +1,26 @@
+//! The reading that a client polled until the store had converged, and marked each attempt as final.
+
+use rustc_hash::FxHashSet;
+
+use super::reading::Reading;
+use crate::history::History;
+
+/// This is not the usual reading, since the client may have asked another node each time.
+pub(super) fn as_polls(history: &History) -> Option<Reading> {
+    let marked = history.operations().iter().filter(|read| history.finals.contains(&read.id));
+    let mut requests = FxHashSet::default();
+    let repeated = marked
+        .rev()
+        .filter(|read| !requests.insert((read.process, &read.f, &read.key, read.value.to_string())));
+    let repeated: FxHashSet<_> = repeated.map(|read| read.id).collect();
+    (!repeated.is_empty()).then(|| {
+        let mut other = history.clone();
+        other.finals.retain(|read| !repeated.contains(read));
+        Reading {
+            history: other,
+            assumes: "a client repeated its final read until the store had converged".to_owned(),
+            remedy: "mark only its last attempt as final; if it asked several nodes, record a process for each node"
+                    .to_owned(),
+        }
+    })
+}
