@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use crate::budget::Budget;
-use crate::checks::{self, Context};
+use crate::checks::Context;
 use crate::history::History;
 use crate::history::file::Torn;
 use crate::history::lint::{self, Problem, ProblemKind};
@@ -38,7 +38,7 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
         problems.extend(imported::problem(history));
     }
     if problems.is_empty() {
-        match checks::all(context) {
+        match imported::checked(context) {
             Ok(all) => results = all,
             Err(found) => problems = found,
         }
@@ -71,7 +71,7 @@ fn anomalies(context: Context<'_>) -> Vec<Anomaly> {
     if !lint::check(context.history, context.options.shared_store).is_empty() {
         return Vec::new();
     }
-    let results = checks::all(context).unwrap_or_default();
+    let results = imported::checked(context).unwrap_or_default();
     results.iter().flat_map(|result| result.verdict.anomalies()).cloned().collect()
 }
 
@@ -79,7 +79,7 @@ fn anomalies(context: Context<'_>) -> Vec<Anomaly> {
 #[doc(hidden)]
 pub fn misfit(history: &History) -> Option<String> {
     let options = &Options { threads: 1, ..Options::default() };
-    let problems = checks::all(Context { history, options, budget: &Budget::new(options) }).err()?;
+    let problems = imported::checked(Context { history, options, budget: &Budget::new(options) }).err()?;
     problems.into_iter().find_map(|problem| match problem.kind {
         ProblemKind::WrongValue { why, .. } => Some(why),
         kind @ ProblemKind::UnknownFunction { .. } => Some(kind.to_string()),

@@ -2,7 +2,7 @@
 //!
 //! The import offers other readings of a file, each as a plain history, and the checks judge them like any other.
 
-use crate::checks::{self, Context, ResultBuilder};
+use crate::checks::{self, Context, OddReads, ResultBuilder};
 use crate::history::History;
 use crate::history::import::conditions::{self, Doubt, Findings};
 use crate::history::import::kinds;
@@ -13,6 +13,17 @@ use crate::verdict::{AnomalyKind, CheckResult, Verdict, Why};
 /// Returns a problem if the import handed on values that cannot be compared.
 pub(crate) fn problem(history: &History) -> Option<Problem> {
     kinds::mismatch(history)
+}
+
+/// Runs all checks, and tells them what the import knows of the reads.
+pub(crate) fn checked(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
+    let history = context.history;
+    let absences = history.operations().iter().filter(|read| readings::is_checked_as_absence(history, read));
+    let odd = OddReads {
+        absences: absences.map(|read| read.id).collect(),
+        scans: readings::scans(history).iter().map(|read| read.id).collect(),
+    };
+    checks::all(context, &odd)
 }
 
 /// Replaces the results that another reading of the file would change by unknown ones.
@@ -62,7 +73,7 @@ fn unknown(what: String) -> Verdict {
 fn explaining(context: Context<'_>) -> Option<Reading> {
     let Context { history, options, .. } = context;
     let every_result = |history: &History, holds: fn(&CheckResult) -> bool| {
-        checks::all(Context { history, ..context }).is_ok_and(|results| results.iter().all(holds))
+        checked(Context { history, ..context }).is_ok_and(|results| results.iter().all(holds))
     };
     let is_valid = |Reading { history, .. }: &Reading| {
         lint::check(history, options.shared_store).is_empty()
@@ -78,7 +89,7 @@ fn explaining(context: Context<'_>) -> Option<Reading> {
 /// Describes a stricter reading that is not valid, although the usual one is.
 fn doubting(context: Context<'_>) -> Option<String> {
     readings::stricter(context.history).find_map(|Reading { history, assumes, remedy }| {
-        let results = checks::all(Context { history: &history, ..context }).ok()?;
+        let results = checked(Context { history: &history, ..context }).ok()?;
         let wrong = results.iter().find_map(|result| match &result.verdict {
             Verdict::Anomaly(anomalies) => Some(anomalies.first()?.sentence.clone()),
             Verdict::Unknown(doubts) => doubts.iter().find_map(|doubt| match doubt {

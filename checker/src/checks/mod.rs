@@ -48,6 +48,7 @@ mod watch;
 pub(crate) use context::{Context, REPORTED_MAX, ResultBuilder};
 use context::{not_observed, sound};
 use rustc_hash::FxHashMap;
+pub(crate) use unread::OddReads;
 
 use crate::decode::{self, Decoded};
 use crate::history::event::CLOCK_SESSIONS;
@@ -71,7 +72,7 @@ use crate::workloads::Spec;
 const KV_SEARCH_MAX: usize = 2_000;
 
 /// Runs all checks of the history's workload. Returns problems if the history cannot be judged.
-pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
+pub(crate) fn all(context: Context<'_>, odd: &OddReads) -> Result<Vec<CheckResult>, Vec<Problem>> {
     if let Some(what) = cannot(context) {
         return Ok(vec![
             ResultBuilder::new("isolation").end("nothing", Verdict::unknown(Why::EngineCannot { what })),
@@ -82,7 +83,7 @@ pub(crate) fn all(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>
         None => of_spec(context)?,
     };
     later_writes::acquit(context, &mut results);
-    unread::doubt(context, &mut results);
+    unread::doubt(context, odd, &mut results);
     uncompared::count(context, &mut results);
     results.extend(of_members(context));
     Ok(results)

@@ -1,17 +1,24 @@
 //! An object without an answer to a final read may have lost its last writes, at any level.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::context::{Context, not_observed};
 use crate::decode::{Refusal, found_empty, steps_of};
-use crate::history::import::readings::{is_checked_as_absence, scans};
-use crate::history::{History, Json, Operation};
+use crate::history::{History, Json, OpId, Operation};
 use crate::verdict::CheckResult;
 use crate::workloads::Spec;
 
 const READS: [&str; 4] = ["read", "get", "contains", "range"];
 /// A queue or stack is read by taking its elements.
 const TAKES: [&str; 3] = ["dequeue", "pop", "drain"];
+
+/// Reads whose meaning the checks cannot tell from the history alone.
+pub(crate) struct OddReads {
+    /// Failed reads whose error says that the key is absent. The caller tests that claim.
+    pub(crate) absences: BTreeSet<OpId>,
+    /// Reads that stand for all keys, in order of invocation.
+    pub(crate) scans: Vec<OpId>,
+}
 
 /// An object, or a part of it that is read alone: an element of a set, or an offset of a log.
 struct Place {
@@ -58,18 +65,19 @@ impl<'a> ObjectReads<'a> {
     }
 }
 
-pub(super) fn doubt(context: Context<'_>, results: &mut [CheckResult]) {
+pub(super) fn doubt(context: Context<'_>, odd: &OddReads, results: &mut [CheckResult]) {
     if let Some(result) = results.first_mut().filter(|result| result.verdict.is_valid())
-        && let Some(lack) = lack(context.history)
+        && let Some(lack) = lack(context.history, odd)
     {
         result.verdict = not_observed(format!("whether writes were kept: {lack}"));
     }
 }
 
-fn lack(history: &History) -> Option<String> {
+fn lack(history: &History, odd: &OddReads) -> Option<String> {
     let spec = history.spec();
-    let objects = final_reads(history);
-    let scan = scans(history).into_iter().rfind(|scan| history.is_final(scan) || scan.f == "drain");
+    let objects = final_reads(history, odd);
+    let mut scans = odd.scans.iter().map(|id| history.operation(*id));
+    let scan = scans.rfind(|scan| history.is_final(scan) || scan.f == "drain");
     let drains = history.operations().iter().filter(|call| call.f == "drain" && call.is_info());
     let open_drains: BTreeMap<_, _> = drains.map(|drain| (&drain.key, drain.id)).collect();
     // Their weaker specs demand a final read of each object too.
@@ -117,7 +125,7 @@ fn lack(history: &History) -> Option<String> {
     })
 }
 
-fn final_reads(history: &History) -> BTreeMap<String, ObjectReads<'_>> {
+fn final_reads<'a>(history: &'a History, odd: &OddReads) -> BTreeMap<String, ObjectReads<'a>> {
     let spec = history.spec();
     let mut objects = BTreeMap::<String, ObjectReads<'_>>::new();
     // One element says nothing about the rest of its queue.
@@ -128,7 +136,7 @@ fn final_reads(history: &History) -> BTreeMap<String, ObjectReads<'_>> {
         for Place { key, part } in places(read, spec, true) {
             let ObjectReads { all, by_part } = objects.entry(key).or_default();
             for reads in [all, by_part.entry(part).or_default()] {
-                if read.is_ok() || found_nothing(history, read) {
+                if read.is_ok() || found_nothing(history, read) || odd.absences.contains(&read.id) {
                     reads.answered = Some(read);
                 } else {
                     reads.unanswered = Some(read);
@@ -146,7 +154,6 @@ fn found_nothing(history: &History, read: &Operation) -> bool {
         spec.is_counter() || spec.is_conditional() || matches!(spec, Spec::Register | Spec::Set | Spec::GSet);
     may_be_absent && Refusal::of(read) == Some(Refusal::KeyDoesNotExist)
         || is_take(read) && read.f != "drain" && found_empty(read)
-        || is_checked_as_absence(history, read)
 }
 
 fn is_take(operation: &Operation) -> bool {
