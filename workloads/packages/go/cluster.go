@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -68,12 +69,14 @@ func (v Verdict) String() string {
 // Cluster ends with its test, and also when this process dies.
 //
 // Its methods may be called from any goroutine, and operations go on while a step lasts. So they never end their caller: the first
-// mistake fails the test, and all later calls return at once.
+// mistake fails the test, and all later calls return at once. Only a test that uses the cluster of a finished test panics.
 type Cluster struct {
 	// Addresses has the client port of each node. It needs --own-client.
 	Addresses map[string]string
 
-	t         testing.TB
+	t         clusterOwner
+	command   *exec.Cmd
+	firstUse  sync.Once
 	stepLock  sync.Mutex
 	inputLock sync.Mutex
 	input     io.WriteCloser
@@ -86,8 +89,45 @@ type Cluster struct {
 	waiting  map[uint64]chan []byte
 	mistake  error
 	isJudged bool
+	isUsed   bool
 	// A testing.TB panics if it is used after its test.
 	isOver bool
+}
+
+// clusterOwner is the test that has started a cluster, or the whole run.
+type clusterOwner interface {
+	Helper()
+	Name() string
+	Error(...any)
+	Failed() bool
+	Skipped() bool
+}
+
+// mainClusterOwner stands for TestMain, which has no testing.TB.
+type mainClusterOwner struct {
+	lock      sync.Mutex
+	hasFailed bool
+}
+
+func (*mainClusterOwner) Helper()       {}
+func (*mainClusterOwner) Name() string  { return "TestMain" }
+func (*mainClusterOwner) Skipped() bool { return false }
+
+func (o *mainClusterOwner) Error(message ...any) {
+	fmt.Printf("--- FAIL: the cluster of TestMain\n%s", fmt.Sprintln(message...))
+	o.setFailed()
+}
+
+func (o *mainClusterOwner) setFailed() {
+	o.lock.Lock()
+	defer o.lock.Unlock()
+	o.hasFailed = true
+}
+
+func (o *mainClusterOwner) Failed() bool {
+	o.lock.Lock()
+	defer o.lock.Unlock()
+	return o.hasFailed
 }
 
 // Session is a client whose operations follow one another.
@@ -99,13 +139,42 @@ type Session struct {
 // Start starts a cluster with these flags of `assay run`. Only the goroutine of the test may call it.
 func Start(t testing.TB, flags ...string) *Cluster {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatalf("assay: %v", err)
-		}
+	if err := preventCaching(); err != nil {
+		t.Fatalf("assay: %v", err)
 	}
-	must(preventCaching())
+	c, err := launchCluster(t, flags)
+	if err != nil {
+		t.Fatalf("assay: %v", err)
+	}
+	t.Cleanup(c.close)
+	return c
+}
+
+// RunWithCluster runs all tests with one cluster, which it stores in *shared, and then asks for the verdict. It returns the exit status:
+//
+//	func TestMain(m *testing.M) { os.Exit(RunWithCluster(m, &cluster, "--system-file", "store.toml")) }
+//
+// It also ends the process itself if only the cluster has failed, because Go would ignore a status that TestMain drops.
+func RunWithCluster(m *testing.M, shared **Cluster, flags ...string) int {
+	owner := &mainClusterOwner{}
+	c, err := launchCluster(owner, flags)
+	if err != nil {
+		owner.Error(err)
+		os.Exit(1)
+	}
+	*shared = c
+	status := m.Run()
+	if status != 0 {
+		owner.setFailed()
+	}
+	c.close()
+	if status == 0 && owner.Failed() {
+		os.Exit(1)
+	}
+	return status
+}
+
+func launchCluster(t clusterOwner, flags []string) (*Cluster, error) {
 	program := os.Getenv("ASSAY")
 	if program == "" {
 		program = "assay"
@@ -113,31 +182,36 @@ func Start(t testing.TB, flags ...string) *Cluster {
 	command := exec.Command(program, append([]string{"run", "--scenario", "-"}, flags...)...)
 	command.Stderr = os.Stderr
 	input, err := command.StdinPipe()
-	must(err)
+	if err != nil {
+		return nil, err
+	}
 	output, err := command.StdoutPipe()
-	must(err)
-	must(command.Start())
+	if err != nil {
+		return nil, err
+	}
+	if err := command.Start(); err != nil {
+		return nil, err
+	}
 	firstLine := make(chan []byte, 1)
-	c := &Cluster{Addresses: map[string]string{}, t: t, input: input, ended: make(chan struct{})}
+	c := &Cluster{Addresses: map[string]string{}, t: t, command: command, input: input, ended: make(chan struct{})}
 	c.waiting = map[uint64]chan []byte{noTag: firstLine}
 	go c.read(output)
-	t.Cleanup(func() {
-		c.close()
-		// The status only repeats the verdict.
-		_ = command.Wait()
-	})
 	var greeting struct {
 		Version int
 		Nodes   []struct{ Name, Address string }
 	}
-	must(c.receive(firstLine, &greeting))
-	if greeting.Version != protocolVersion {
-		t.Fatalf("the cluster did not start with version %d of the protocol", protocolVersion)
+	err = c.receive(firstLine, &greeting)
+	if err == nil && greeting.Version != protocolVersion {
+		err = fmt.Errorf("the cluster did not start with version %d of the protocol", protocolVersion)
+	}
+	if err != nil {
+		c.stop()
+		return nil, err
 	}
 	for _, node := range greeting.Nodes {
 		c.Addresses[node.Name] = node.Address
 	}
-	return c
+	return c, nil
 }
 
 // preventCaching keeps `go test` from repeating a result after the store has changed.
@@ -221,6 +295,25 @@ func (s Session) Record(f, key string, value any, node string, call func() (any,
 // Verdict ends all faults and the cluster, and checks the history. The caller must look at the verdict.
 func (c *Cluster) Verdict() Verdict {
 	c.t.Helper()
+	c.checkOwner()
+	verdict := c.judge()
+	if verdict.Verdict == "" {
+		_ = c.fail(c.ending())
+	}
+	return verdict
+}
+
+// AssertValid fails the test unless the verdict is "valid". If it is deferred, a skipped test stays skipped, and a failed test
+// gets a second error only for an anomaly.
+func (c *Cluster) AssertValid() {
+	c.t.Helper()
+	c.checkOwner()
+	if err := c.objection(); err != nil {
+		_ = c.fail(err)
+	}
+}
+
+func (c *Cluster) judge() Verdict {
 	c.stepLock.Lock()
 	defer c.stepLock.Unlock()
 	c.lock.Lock()
@@ -228,32 +321,79 @@ func (c *Cluster) Verdict() Verdict {
 	c.lock.Unlock()
 	c.send([]byte(`{"verdict":true}`))
 	<-c.ended
-	if c.verdict.Verdict == "" {
-		_ = c.fail(c.ending())
-	}
 	return c.verdict
 }
 
-// AssertValid fails the test unless the verdict is "valid".
-func (c *Cluster) AssertValid() {
-	c.t.Helper()
-	if verdict := c.Verdict(); verdict.Verdict != "valid" {
-		_ = c.fail(errors.New(verdict.String()))
+// objection asks for the verdict, and returns it as an error if it must fail the test.
+func (c *Cluster) objection() error {
+	if c.t.Skipped() || isCalledFrom("runtime.gopanic") {
+		return nil
+	}
+	c.lock.Lock()
+	isUsed := c.isUsed
+	c.lock.Unlock()
+	// The history of a failed test may lack its last reads. A shared cluster has none if all its tests were skipped or not selected.
+	needsValid := !c.t.Failed() && (isUsed || !c.isShared())
+	switch verdict := c.judge(); {
+	case verdict.Verdict == "valid" || (verdict.Verdict != "anomaly" && !needsValid):
+		return nil
+	case verdict.Verdict == "":
+		return c.ending()
+	default:
+		return errors.New(verdict.String())
+	}
+}
+
+// isShared tells whether the owner is TestMain or has subtests. The package testing has no method for the latter.
+func (c *Cluster) isShared() bool {
+	if t, isTest := c.t.(*testing.T); isTest {
+		hasSubtests := reflect.ValueOf(t).Elem().FieldByName("hasSub")
+		return hasSubtests.IsValid() && !hasSubtests.IsZero()
+	}
+	_, isMain := c.t.(*mainClusterOwner)
+	return isMain
+}
+
+// checkOwner panics if a later test uses the cluster, because no verdict would cover that test. Leftover goroutines and cleanups may.
+func (c *Cluster) checkOwner() {
+	c.lock.Lock()
+	isOver := c.isOver
+	c.lock.Unlock()
+	if isOver && isCalledFrom("testing.tRunner") && !isCalledFrom("testing.(*common).runCleanup") {
+		panic(fmt.Sprintf("assay: the cluster has ended with %s; to share it, use subtests or RunWithCluster", c.t.Name()))
+	}
+}
+
+func isCalledFrom(function string) bool {
+	callers := make([]uintptr, 1024)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
+	for {
+		frame, hasMore := frames.Next()
+		if frame.Function == function || !hasMore {
+			return frame.Function == function
+		}
 	}
 }
 
 func (c *Cluster) close() {
+	defer c.stop()
 	c.lock.Lock()
-	isJudged := c.isJudged
-	c.lock.Unlock()
-	if !isJudged && !c.t.Failed() && !c.t.Skipped() {
-		c.AssertValid()
-	}
-	c.lock.Lock()
+	needsVerdict := !c.isJudged && c.mistake == nil
+	// From now on, a goroutine that is still running cannot fail the test.
 	c.isOver = true
 	c.lock.Unlock()
+	if needsVerdict && !c.t.Failed() {
+		if err := c.objection(); err != nil {
+			c.t.Error(err)
+		}
+	}
+}
+
+func (c *Cluster) stop() {
 	_ = c.input.Close()
 	<-c.ended
+	// The status only repeats the verdict.
+	_ = c.command.Wait()
 }
 
 func (c *Cluster) tagged(line Step) (Answer, error) {
@@ -268,8 +408,18 @@ func (c *Cluster) tagged(line Step) (Answer, error) {
 
 func (c *Cluster) ask(tag uint64, line any) (answer Answer, err error) {
 	c.t.Helper()
+	c.checkOwner()
+	if _, isMain := c.t.(*mainClusterOwner); isMain && flag.Parsed() {
+		// Go's cache notes only the files that are opened while the tests run.
+		c.firstUse.Do(func() {
+			if err := preventCaching(); err != nil {
+				_ = c.fail(err)
+			}
+		})
+	}
 	reply := make(chan []byte, 1)
 	c.lock.Lock()
+	c.isUsed = true
 	c.waiting[tag] = reply
 	err = c.mistake
 	c.lock.Unlock()
@@ -302,6 +452,9 @@ func (c *Cluster) receive(reply chan []byte, answer any) error {
 	case line := <-reply:
 		return json.Unmarshal(line, answer)
 	case <-c.ended:
+		if len(reply) > 0 {
+			return json.Unmarshal(<-reply, answer)
+		}
 		return c.ending()
 	}
 }
@@ -344,6 +497,10 @@ func (c *Cluster) fail(err error) error {
 	c.lock.Lock()
 	defer c.lock.Unlock()
 	if c.mistake == nil && !c.isOver {
+		if t, isTest := c.t.(*testing.T); isTest && t.Name() == "" {
+			// Go never reports the errors of a testing.T that TestMain has made up.
+			panic(fmt.Sprintf("assay: %v", err))
+		}
 		c.t.Error(err)
 	}
 	if c.mistake == nil {
