@@ -1,22 +1,25 @@
 //! Drives a cluster of Assay from a test. `assay` must be on `$PATH`, or in `$ASSAY`.
 //!
 //! All functions panic if the cluster does not start, or a step is wrong or not reached. Dropping a [`Cluster`] asks for the verdict, and
-//! panics unless it is `valid`.
+//! panics unless it is `valid`. A cluster that is never dropped, as in a `static`, is judged when the process exits.
 
 #![allow(dead_code, reason = "a test that includes this file as a module uses only a part")]
 
 use serde_json::{Value, json};
 use std::collections::HashMap;
+use std::ffi::c_int;
 use std::fmt::{self, Display};
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Condvar, Mutex};
-use std::thread;
+use std::sync::{Arc, Condvar, Mutex, Once};
+use std::thread::{self, ThreadId};
 
 const VERSION: u64 = 1;
+const MISTAKE: &str = "a step or an operation of the test has panicked";
+const NO_VERDICT: &str = "assay has ended; its message is on standard error";
 const UNPOISONED: &str = "no thread panics while it holds a lock of the cluster";
 
 #[derive(Debug)]
@@ -104,15 +107,94 @@ impl Operation {
 /// It ends when it is dropped, and also when this process dies. Operations of other threads go on while a step lasts.
 pub struct Cluster {
     process: Child,
-    input: Mutex<Option<ChildStdin>>,
-    answers: Arc<Answers>,
+    run: Arc<Run>,
     /// Steps have no tags, so only one is in progress.
     is_in_step: Mutex<()>,
     tags: AtomicU64,
+    is_judged: bool,
+    /// The thread that started the cluster, if it has a name, as the threads of tests have.
+    test_thread: Option<ThreadId>,
+    nodes: Vec<Value>,
+}
+
+/// The part of a cluster that outlives it if its verdict has reached no test.
+struct Run {
+    input: Mutex<Option<ChildStdin>>,
+    answers: Answers,
     /// Whether the test has panicked in an operation. The thread may be one that the test never joins.
     has_mistake: AtomicBool,
-    is_judged: bool,
-    nodes: Vec<Value>,
+    is_used: AtomicBool,
+    /// The name of the thread that started the cluster.
+    starter: String,
+}
+
+/// The runs whose verdict has reached no test.
+static UNSETTLED: Mutex<Vec<Arc<Run>>> = Mutex::new(Vec::new());
+
+impl Run {
+    fn send(&self, line: &Value) {
+        if let Some(input) = &mut *self.input.lock().expect(UNPOISONED) {
+            // If the pipe is closed, the end of the output tells why.
+            let _ = input.write_all(format!("{line}\n").as_bytes());
+        }
+    }
+
+    /// `None` if Assay has ended without a verdict. It may be called again.
+    fn verdict(&self) -> Option<Verdict> {
+        self.send(&json!({"verdict": true}));
+        let inbox = self.answers.inbox.lock().expect(UNPOISONED);
+        let inbox = self.answers.changed.wait_while(inbox, |inbox| !inbox.has_ended).expect(UNPOISONED);
+        inbox.verdict.as_ref().map(Verdict::of)
+    }
+
+    fn settle(self: &Arc<Run>) {
+        UNSETTLED.lock().expect(UNPOISONED).retain(|run| !Arc::ptr_eq(run, self));
+    }
+
+    /// Why the process must fail. A cluster that no test has used has an empty history, which is no reason.
+    fn objection(&self) -> Option<String> {
+        let has_mistake = self.has_mistake.load(Relaxed);
+        match self.verdict() {
+            Some(verdict) if verdict.verdict == "anomaly" => Some(verdict.to_string()),
+            _ if has_mistake => Some(MISTAKE.to_owned()),
+            _ if !self.is_used.load(Relaxed) => None,
+            Some(verdict) => (verdict.verdict != "valid").then(|| verdict.to_string()),
+            None => Some(NO_VERDICT.to_owned()),
+        }
+    }
+}
+
+/// Rust drops no statics, and its test harness has no hook after the last test. So the C library calls the check.
+#[expect(unsafe_code, reason = "the standard library has no hook for the exit of the process")]
+fn judge_at_exit(run: &Arc<Run>) {
+    // SAFETY: These are the signatures of POSIX, and neither function has a precondition.
+    unsafe extern "C" {
+        safe fn atexit(handler: extern "C" fn()) -> c_int;
+        safe fn _exit(status: c_int) -> !;
+    }
+
+    extern "C" fn judge_unsettled() {
+        let runs = std::mem::take(&mut *UNSETTLED.lock().expect(UNPOISONED));
+        let mut has_failed = false;
+        for run in runs {
+            if let Some(objection) = run.objection() {
+                let starter = &run.starter;
+                let _ = writeln!(
+                    std::io::stderr(),
+                    "error: the cluster that `{starter}` started has failed outside its test:\n{objection}"
+                );
+                has_failed = true;
+            }
+        }
+        if has_failed {
+            // The status of a failed test. An exit handler must not call `exit`.
+            _exit(101);
+        }
+    }
+
+    static REGISTRATION: Once = Once::new();
+    REGISTRATION.call_once(|| assert_eq!(atexit(judge_unsettled), 0, "atexit has failed"));
+    UNSETTLED.lock().expect(UNPOISONED).push(Arc::clone(run));
 }
 
 #[derive(Default)]
@@ -157,7 +239,7 @@ impl Answers {
 fn ended(verdict: Option<Verdict>) -> ! {
     match verdict {
         Some(verdict) => panic!("the run has ended: {verdict}"),
-        None => panic!("assay has ended; its message is on standard error"),
+        None => panic!("{NO_VERDICT}"),
     }
 }
 
@@ -178,21 +260,30 @@ impl Cluster {
         command.args(["run", "--scenario", "-"]).args(flags).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn().expect("assay is on $PATH, or in $ASSAY");
         let output = process.stdout.take().expect("it is piped");
-        let mut cluster = Cluster {
+        let starter = thread::current();
+        let run = Arc::new(Run {
             input: Mutex::new(process.stdin.take()),
+            answers: Answers::default(),
+            has_mistake: AtomicBool::default(),
+            is_used: AtomicBool::default(),
+            starter: starter.name().unwrap_or("a thread").to_owned(),
+        });
+        let mut cluster = Cluster {
             process,
-            answers: Arc::default(),
+            run: Arc::clone(&run),
             is_in_step: Mutex::default(),
             tags: AtomicU64::default(),
-            has_mistake: AtomicBool::default(),
-            is_judged: false,
+            // Until the cluster is up, it has no verdict.
+            is_judged: true,
+            test_thread: starter.name().map(|_| starter.id()),
             nodes: Vec::new(),
         };
-        let answers = Arc::clone(&cluster.answers);
-        thread::spawn(move || answers.read(output));
-        let greeting = cluster.answers.take(None).unwrap_or_else(|verdict| ended(verdict));
+        thread::spawn(move || run.answers.read(output));
+        let greeting = cluster.run.answers.take(None).unwrap_or_else(|verdict| ended(verdict));
         assert_eq!(greeting["version"], VERSION, "the cluster did not start: {greeting}");
         cluster.nodes = greeting["nodes"].as_array().cloned().unwrap_or_default();
+        cluster.is_judged = false;
+        judge_at_exit(&cluster.run);
         cluster
     }
 
@@ -211,7 +302,7 @@ impl Cluster {
     /// Executes a step, or a list of steps as one: no message travels between an event and the actions after it.
     #[track_caller]
     pub fn perform(&self, steps: Value) -> Value {
-        let _guard = Guard(&self.has_mistake);
+        let _guard = Guard(&self.run.has_mistake);
         let answer = {
             let _step = self.is_in_step.lock().expect(UNPOISONED);
             self.ask(None, &steps)
@@ -226,7 +317,7 @@ impl Cluster {
         Operation(invocation): Operation,
         call: impl FnOnce() -> Result<Value, Failure>,
     ) -> Result<Value, Failure> {
-        let _guard = Guard(&self.has_mistake);
+        let _guard = Guard(&self.run.has_mistake);
         let id = self.tagged(invocation)["id"].take();
         let result = call();
         self.tagged(match &result {
@@ -243,26 +334,55 @@ impl Cluster {
     /// Ends all faults and the cluster, and checks the history.
     #[track_caller]
     pub fn verdict(mut self) -> Verdict {
+        self.is_judged = true;
+        self.run.settle();
         self.judge()
     }
 
     #[track_caller]
     pub fn assert_valid(mut self) {
-        self.demand_valid();
+        self.demand_valid("");
     }
 
-    #[track_caller]
-    fn demand_valid(&mut self) {
-        let verdict = self.judge();
-        assert!(verdict.verdict == "valid", "{verdict}");
-    }
-
-    #[track_caller]
-    fn judge(&mut self) -> Verdict {
+    /// Ends the cluster without a verdict, for a test that skips itself.
+    pub fn abandon(mut self) {
         self.is_judged = true;
-        assert!(!self.has_mistake.load(Relaxed), "a step or an operation of the test has panicked");
-        let answer = self.ask(None, &json!({"verdict": true}));
-        answer.expect_err("the run ends with its verdict").unwrap_or_else(|| ended(None))
+        self.run.settle();
+    }
+
+    /// Demands `valid` if `test` succeeds, and else returns its error. After a bare `?`, the verdict of the drop would hide that error.
+    #[track_caller]
+    pub fn run_test<T, E>(self, test: impl FnOnce(&Cluster) -> Result<T, E>) -> Result<T, E> {
+        let result = test(&self);
+        if result.is_ok() {
+            self.assert_valid()
+        } else {
+            self.abandon()
+        }
+        result
+    }
+
+    /// A panic fails a test for certain only on the test's own thread.
+    fn is_on_test_thread(&self) -> bool {
+        self.test_thread == Some(thread::current().id())
+    }
+
+    #[track_caller]
+    fn demand_valid(&mut self, hint: &str) {
+        self.is_judged = true;
+        if self.is_on_test_thread() {
+            self.run.settle();
+        }
+        let verdict = self.judge();
+        let hint = if verdict.verdict == "unknown" { hint } else { "" };
+        assert!(verdict.verdict == "valid", "{verdict}{hint}");
+        self.run.settle();
+    }
+
+    #[track_caller]
+    fn judge(&self) -> Verdict {
+        assert!(!self.run.has_mistake.load(Relaxed), "{MISTAKE}");
+        self.run.verdict().unwrap_or_else(|| ended(None))
     }
 
     #[track_caller]
@@ -273,11 +393,9 @@ impl Cluster {
     }
 
     fn ask(&self, tag: Option<u64>, line: &Value) -> Result<Value, Option<Verdict>> {
-        if let Some(input) = &mut *self.input.lock().expect(UNPOISONED) {
-            // If the pipe is closed, the end of the output tells why.
-            let _ = input.write_all(format!("{line}\n").as_bytes());
-        }
-        self.answers.take(tag)
+        self.run.is_used.store(true, Relaxed);
+        self.run.send(line);
+        self.run.answers.take(tag)
     }
 }
 
@@ -291,9 +409,15 @@ fn accepted(line: &Value, answer: Result<Value, Option<Verdict>>) -> Value {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if !self.is_judged && !thread::panicking() {
-            self.demand_valid();
+            self.demand_valid("\n\nIf the test has returned early, as with `?`, see `Cluster::run_test` and `Cluster::abandon`.");
+        } else if !self.is_judged {
+            // The panic of another thread may go unnoticed, and must not hide an anomaly.
+            let is_anomaly = |verdict: Verdict| verdict.verdict == "anomaly";
+            if self.is_on_test_thread() || !self.run.verdict().is_some_and(is_anomaly) {
+                self.run.settle();
+            }
         }
-        self.input = Mutex::default();
+        *self.run.input.lock().expect(UNPOISONED) = None;
         // The status only repeats the verdict.
         let _ = self.process.wait();
     }
