@@ -36,7 +36,7 @@ class _CopyFinder:
         if name not in _MODULES:
             return None
         for folder in [*sys.path, *self.beside_test]:
-            if os.path.realpath(folder) == os.path.realpath(_INSTALLED):
+            if os.path.exists(os.path.join(folder, "assay_pytest.py")):
                 continue
             spec = PathFinder.find_spec(name, [folder])
             # A mere folder of that name has no origin.
@@ -46,8 +46,8 @@ class _CopyFinder:
 
 
 _finder = _CopyFinder()
-# Just before the search in `sys.path`, so that the import hooks of other packages keep their precedence.
-sys.meta_path.insert(next((at for at, finder in enumerate(sys.meta_path) if finder is PathFinder), 0), _finder)
+# Before the import hook of pytest, which claims the modules of all plugins.
+sys.meta_path.insert(0, _finder)
 
 
 def pytest_collectstart(collector: pytest.Collector) -> None:
