@@ -1,19 +1,31 @@
 """Installs the packages for users' tests from this repository's last commit, and tries tests with people's mistakes on them.
 
-    ASSAY=target/debug/assay python3 tests/own_tests.py [Python] [Go] [Rust]
+    ASSAY=target/debug/assay python3 tests/own_tests.py [Python] [Go] [Rust] [PythonForms] [ReleasedCopies] [GoForms] [RustForms]
+
+The classes for forms and copies take the libraries from the working tree. The forms run on a stand-in for Assay, or with REAL_CLUSTERS=1 on
+real clusters. $PYTESTS replaces the versions of pytest: requirements for pip, with `;` between the environments.
 """
 
 import os
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+from xml.etree import ElementTree
+
+import own_tests_forms as forms
 
 ROOT = Path(__file__).resolve().parent.parent
 ASSAY = shutil.which(os.environ.get("ASSAY", "assay"))
 GO_MODULE = "assay.test/assay.git/workloads/packages/go"
+TEMPLATES = ROOT / "workloads/adapters/tests"
+# Those of Debian 12, and the newest.
+PYTESTS = os.environ.get("PYTESTS", "pytest==7.2.1 pluggy==1.0.0;pytest").split(";")
+MODULE = "workloads/adapters/tests/assay_cluster.py"
+RELEASES = ["6aae6425", "64fcb07b"]
 
 
 class Project(unittest.TestCase):
@@ -208,6 +220,216 @@ class Rust(Project):
         self.edit("store_test.rs", ("mod assay_cluster;", ""), ("assay_cluster::", "assay_test::"), ("cluster.assert_valid();", ""))
         self.succeeds("cargo", "test")
         self.fails(["stale read", "The report is"], "cargo", "test", BUG="yes")
+
+
+class Forms(Project):
+    """A folder with the example store, and with a copy of the library."""
+
+    def begin_with(self, *files):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        program = os.path.abspath(ASSAY) if os.environ.get("REAL_CLUSTERS") else ROOT / "tests/own_tests_stand_in.py"
+        self.variables = {"ASSAY": str(program), "MODE": "sound"}
+        for name in ["store.toml", "server.py", *files]:
+            shutil.copy(TEMPLATES / name, self.folder / name.removesuffix(".in"))
+
+    def write(self, name, text):
+        (self.folder / name).parent.mkdir(exist_ok=True)
+        (self.folder / name).write_text(text)
+
+    def fails_once(self, *command, **variables):
+        """The test's own error is not followed by a verdict."""
+        status, output = self.execute(*command, **variables)
+        self.assertNotEqual(status, 0, output)
+        self.assertIn("my own check", output)
+        self.assertNotIn("The report is", output)
+
+
+_environments = {}
+# Lets a run ignore the installed package's plugin.
+WITHOUT_PACKAGE = ["-p", "no:assay_pytest"]
+
+
+def pytest_with_package(requirements):
+    """The Python of an environment with this pytest and the package. All tests share it."""
+    if requirements not in _environments:
+        folder = tempfile.TemporaryDirectory()
+        # The build writes into its source.
+        source = shutil.copytree(ROOT / "workloads/packages/python", f"{folder.name}/source")
+        subprocess.run([os.environ.get("ASSAY_PYTHON", sys.executable), "-m", "venv", folder.name], check=True)
+        subprocess.run([f"{folder.name}/bin/pip", "install", "--quiet", "--disable-pip-version-check", *requirements.split(), "pytest-xdist", source],
+                       check=True)
+        _environments[requirements] = folder
+    return Path(_environments[requirements].name, "bin")
+
+
+def tearDownModule():
+    for folder in _environments.values():
+        folder.cleanup()
+
+
+class PytestForms(Forms):
+    def for_each_pytest(self, check):
+        for requirements in PYTESTS:
+            with self.subTest(requirements):
+                self.begin_with("assay_cluster.py")
+                self.write("helper.py", forms.PYTHON_HELPER)
+                self.pytest = [pytest_with_package(requirements) / "pytest", "-q", "--show-capture=no"]
+                check()
+
+    def assert_ends(self, last_line, *arguments, **variables):
+        status, output = self.execute(*self.pytest, *arguments, **variables)
+        counts = re.sub(r", \d+ (subtests passed|warnings?)| in \d.*", "", output.splitlines()[-1])
+        self.assertEqual((counts, status), (last_line, int(bool(re.search(r"\bfailed|error", last_line)))), output)
+
+
+class PythonForms(PytestForms):
+    def assert_forms_end_as_their_mode(self, tests, *flags, modes=("sound", "stale", "skip", "fail")):
+        self.write("conftest.py", forms.CONFTEST)
+        # These clusters end with the last test, so its report names them.
+        late = {name for name in tests if name == "module_level" or (name.endswith(("_package", "_session")) and name != "factory_session")}
+        for name, text in tests.items():
+            self.write(f"test_{name}.py", forms.python_file(re.sub(r"\bc\b", f"c_{name}", text)))
+        for mode in modes:
+            status, output = self.execute(*self.pytest, *flags, "--junit-xml=junit.xml", MODE=mode)
+            self.assertEqual(status, int(mode in ("stale", "fail")), output)
+            outcomes, shared_failures = {}, ""
+            for case in ElementTree.parse(self.folder / "junit.xml").iter("testcase"):
+                outcomes.setdefault(case.get("classname").split(".")[0].removeprefix("test_"), []).extend(case)
+                shared_failures += "".join(result.text or "" for result in case)
+            self.assertEqual(outcomes.keys(), tests.keys())
+            for name, results in outcomes.items():
+                with self.subTest(name, mode=mode):
+                    messages = [result.get("message") for result in results]
+                    if mode == "stale" and name in late:
+                        owner = "the session" if name == "module_level" else f"the fixture c_{name}"
+                        self.assertIn(f"the shared cluster of {owner} has failed", shared_failures)
+                    elif mode == "stale":
+                        self.assertIn("stale read", "".join(result.text for result in results))
+                    else:
+                        expected = {"sound": [], "skip": ["no client"], "fail": ["my own check"]}[mode]
+                        self.assertEqual(len(messages), len(expected), messages)
+                        for words, message in zip(expected, messages):
+                            self.assertIn(words, message)
+
+    def test_forms_with_the_module_alone(self):
+        self.for_each_pytest(lambda: self.assert_forms_end_as_their_mode(forms.PYTHON, *WITHOUT_PACKAGE))
+
+    def test_forms_with_the_package_alone(self):
+        def check():
+            (self.folder / "assay_cluster.py").unlink()
+            self.assert_forms_end_as_their_mode(forms.PYTHON | forms.START_CLUSTER)
+
+        self.for_each_pytest(check)
+
+    def test_forms_with_both_in_workers_of_xdist(self):
+        self.for_each_pytest(lambda: self.assert_forms_end_as_their_mode(forms.PYTHON | forms.START_CLUSTER, "-n2", modes=("sound", "stale")))
+
+    def test_runs_of_several_tests(self):
+        def check():
+            for name, (text, flags, last_line) in forms.PYTHON_RUNS.items():
+                with self.subTest(name):
+                    self.write(f"test_{name}.py", forms.python_file(text))
+                    self.assert_ends(last_line, f"test_{name}.py", *flags.split(), *WITHOUT_PACKAGE)
+
+        self.for_each_pytest(check)
+
+    def test_module_is_first_imported_within_a_test(self):
+        def check():
+            self.write("test_late.py", "def test():\n    import helper\n    helper.stale(helper.start())\n")
+            self.assert_ends("1 failed", *WITHOUT_PACKAGE)
+
+        self.for_each_pytest(check)
+
+    def test_run_without_assay_is_undisturbed(self):
+        def check():
+            self.write("assay_cluster.py", "running = 1")
+            self.write("test_other.py", "import sys\ndef test_a(): assert 'assay_cluster' not in sys.modules\ndef test_b(): import assay_cluster\n")
+            self.assert_ends("2 passed", "-Werror")
+
+        self.for_each_pytest(check)
+
+
+class ReleasedCopies(PytestForms):
+    def unpack(self, release, folder, *paths):
+        for path in paths:
+            text = subprocess.check_output(["git", "show", f"{release}:{path}"], cwd=ROOT, text=True)
+            self.write(f"{folder}/{Path(path).name}", text)
+
+    def test_released_example_keeps_its_verdicts(self):
+        def check():
+            for release in RELEASES:
+                self.unpack(release, ".", MODULE, *(f"workloads/adapters/tests/{name}" for name in ["test_store.py", "server.py", "store.toml"]))
+                for flags in [WITHOUT_PACKAGE, [], ["--import-mode=append"]]:
+                    with self.subTest(release, flags=flags):
+                        self.assert_ends("1 passed", *flags, ASSAY=os.path.abspath(ASSAY), BUG="no")
+                self.assert_ends("1 failed", ASSAY=os.path.abspath(ASSAY), BUG="yes")
+
+        self.for_each_pytest(check)
+
+    def test_copy_is_imported_in_every_mode(self):
+        def check():
+            (self.folder / "assay_cluster.py").unlink()
+            self.unpack(RELEASES[0], "old", MODULE, "examples/models/assay_model.py", "examples/program/maelstrom.py")
+            self.write("new/test_new.py", "from assay_cluster import UnknownOutcome\ndef test(): pass\n")
+            self.write("old/test_old.py", "import assay_cluster as a, assay_model as b, maelstrom as c\n"
+                                          "def test(): assert all('/old/' in module.__file__ for module in (a, b, c))\n")
+            for mode in ["prepend", "append", "importlib"]:
+                with self.subTest(mode):
+                    self.assert_ends("2 passed", "new", "old", f"--import-mode={mode}")
+
+        self.for_each_pytest(check)
+
+    def test_package_still_judges_the_clusters_of_a_copy(self):
+        def check():
+            for release, names in zip(RELEASES, [forms.START_CLUSTER, [*forms.START_CLUSTER, "body"]]):
+                self.unpack(release, ".", MODULE)
+                for name in names:
+                    self.write(f"test_{name}.py", forms.python_file((forms.PYTHON | forms.START_CLUSTER)[name]))
+                for mode, outcome in [("sound", "passed"), ("stale", "failed"), ("skip", "skipped")]:
+                    with self.subTest(release, mode=mode):
+                        self.assert_ends(f"{len(names)} {outcome}", MODE=mode)
+
+        self.for_each_pytest(check)
+
+
+class GoForms(Forms):
+    def test_forms(self):
+        self.begin_with("go.mod")
+        self.write("assay_cluster.go", (ROOT / "workloads/packages/go/cluster.go").read_text().replace("package assay", "package store"))
+        self.write("store_test.go", forms.go_file())
+        self.succeeds("go", "test", "-c", "-o", "forms")
+        for name in forms.GO:
+            with self.subTest(name):
+                self.variables["FORM"] = name
+                command = ["./forms", f"-test.run=^Test{name}$"]
+                self.succeeds(*command)
+                self.succeeds(*command, MODE="skip")
+                self.fails(["stale read"], *command, MODE="stale")
+                self.fails_once(*command, MODE="fail")
+                self.fails_once(*command, MODE="panic")
+        self.variables["FORM"] = ""
+        self.succeeds("./forms", "-test.run=^TestSubtests$/none")
+        self.fails(["has ended with TestFirstOwner"], "./forms", "-test.run=FirstOwner|LaterUser")
+        # Go caches no result that depends on a new file anyway.
+        for file in self.folder.iterdir():
+            os.utime(file, (0, 0))
+        for _ in range(2):
+            self.assertNotIn("(cached)", self.succeeds("go", "test", "-run=^TestOfMain$", ".", FORM="OfMain"))
+
+
+class RustForms(Forms):
+    def test_forms(self):
+        self.begin_with("assay_cluster.rs", "Cargo.toml.in")
+        self.write("store_test.rs", forms.rust_file())
+        program = re.search(r"Executable .*\((.*)\)", self.succeeds("cargo", "test", "--no-run", "--color=never"))[1]
+        for name in forms.RUST:
+            with self.subTest(name):
+                self.succeeds(program, "--exact", name)
+                self.fails(["stale read"], program, "--exact", name, MODE="stale")
+        for name in ["own_panic", "own_error"]:
+            self.fails_once(program, "--exact", name)
+        self.fails(["Cluster::run_test"], program, "--exact", "bare_error")
+        self.assertIn("4 passed", self.succeeds(program, "--exact", "skips", "unused_static", "expects_panic", "expects_anomaly", MODE="stale"))
 
 
 if __name__ == "__main__":
