@@ -340,6 +340,16 @@ class PythonForms(PytestForms):
 
         self.for_each_pytest(check)
 
+    def test_cluster_is_started_while_conftest_is_imported(self):
+        def check():
+            self.write("conftest.py", forms.python_file("shared = start()\n@pytest.fixture\ndef c(): return shared"))
+            self.write("test_early.py", forms.python_file(forms.TEST))
+            for flags in [[], ["-n2"]]:
+                self.assert_ends("1 passed", *flags, *WITHOUT_PACKAGE)
+                self.assert_ends("1 passed, 1 error", *flags, *WITHOUT_PACKAGE, MODE="stale")
+
+        self.for_each_pytest(check)
+
     def test_run_without_assay_is_undisturbed(self):
         def check():
             self.write("assay_cluster.py", "running = 1")

@@ -122,6 +122,7 @@ PYTHON_RUNS = {
     "collect_only": ("c = start()\ndef test(): work(c)", "--collect-only", "1 test collected"),
     "last_test_has_skip_mark": ("c = start()\ndef test_a(): stale(c)\n@pytest.mark.skip\ndef test_b(): pass", "", "1 passed, 1 skipped, 1 error"),
     "setup_error": (f"{OWN}@pytest.fixture\ndef broken(c): assert 0\ndef test(broken): pass", "", "1 error"),
+    "builtin_fixture": ("def test(tmp_path): stale(start())", "", "1 failed"),
     "nothing_recorded": (f"{OWN}def test(c): pass", "", "1 passed, 1 error"),
     "dropped_verdict": (f"{OWN}def test(c): stale(c); c.verdict()", "", "1 failed"),
     "expected_anomaly": (f"{OWN}def test(c): stale(c); assert c.verdict().verdict == 'anomaly'", "", "1 passed"),
