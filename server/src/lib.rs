@@ -24,6 +24,8 @@ pub mod join;
 pub mod metrics;
 pub mod net;
 pub mod node;
+#[doc(hidden)]
+pub mod nss;
 #[cfg(test)]
 mod plant_sites;
 pub mod replica;

@@ -2,5 +2,6 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    server::nss::use_builtin_services();
     server::cli::main(std::env::args_os())
 }

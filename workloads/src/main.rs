@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    server::nss::use_builtin_services();
     if is_server_name(env::args_os().next().as_deref().map(Path::new)) {
         server::cli::main(env::args_os())
     } else {

@@ -52,6 +52,8 @@ pub use linux::process::without_colours;
 pub use linux::process::{Crash, Ended, ProcessState, is_panic};
 #[doc(hidden)]
 pub use linux::relay;
+#[doc(hidden)]
+pub use linux::user::find_user;
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
 pub use system::{SERVER_ARGV0, System, etcd_dir};
 pub use testbed::{Armed, Failpoint, Tampering};

@@ -13,3 +13,4 @@ pub mod relay;
 pub(crate) mod shape;
 pub(crate) mod subnet;
 pub(crate) mod tool;
+pub(crate) mod user;

@@ -6,7 +6,7 @@ use crate::system_file::requirements::{OWN_PROGRAMS, expanded, is_real_root, pac
 use crate::system_file::server_choice::PROGRAMS;
 use crate::{Placement, RunError, SystemFile};
 use cluster::testbed::{Hosts, Layout, RunAs, Script};
-use cluster::{Kind, Node, NodeIndex};
+use cluster::{Kind, Node, NodeIndex, find_user};
 use nix::unistd::{User, chown, geteuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -59,7 +59,7 @@ impl Scripts {
             let Some(name) = name.filter(|_| geteuid().is_root() && !placement.is(Kind::Compose)) else {
                 return Ok(None);
             };
-            let user = User::from_name(name).ok().flatten().ok_or_else(|| {
+            let user = find_user(name).ok_or_else(|| {
                 format!("`user`: this machine has no user `{name}`; install the server, or name another")
             })?;
             Ok(Some(if placement.is(Kind::Local) { RunAs::User(user) } else { RunAs::Mapped(user) }))

@@ -4,7 +4,8 @@ use super::presence;
 use crate::ClusterError;
 use crate::linux::process::mark_prefix;
 use crate::linux::tool::run;
-use nix::unistd::{Gid, Uid, User, geteuid, setgid, setgroups, setuid};
+use crate::linux::user::find_user;
+use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -40,10 +41,10 @@ impl Account {
     /// `None` without a name, or if the agent is not root and keeps its own user.
     pub(super) fn find(name: Option<String>) -> Result<Option<Account>, ClusterError> {
         let Some(name) = name.filter(|_| geteuid().is_root()) else { return Ok(None) };
-        let (uid, gid) = match User::from_name(&name) {
-            Ok(Some(user)) => (user.uid, user.gid),
-            _ if name == DEFAULT_USER => (DEFAULT_ID.into(), DEFAULT_ID.into()),
-            _ => {
+        let (uid, gid) = match find_user(&name) {
+            Some(user) => (user.uid, user.gid),
+            None if name == DEFAULT_USER => (DEFAULT_ID.into(), DEFAULT_ID.into()),
+            None => {
                 let text = format!("there is no user `{name}`; install the server, or name another `user`");
                 return Err(ClusterError::Spec(text));
             }
