@@ -14,13 +14,16 @@ COPY . .
 RUN RUSTFLAGS="-C target-feature=+crt-static" CARGO_TARGET_DIR=/target \
     cargo build --release --locked --package assay --package assay-server --target "$(rustc -vV | sed -n 's/^host: //p')" \
     && mkdir /out && cp /target/*/release/assay /target/*/release/assay-server /out/ \
-    && strip --strip-debug /out/assay /out/assay-server
+    && strip --strip-debug /out/assay /out/assay-server \
+    && .ci/licences/collect.py /out/licences
 
 FROM scratch AS server
+COPY --from=build /out/licences /usr/share/doc/assay
 COPY --from=build /out/assay-server /assay-server
 ENTRYPOINT ["/assay-server"]
 
 FROM ${DEBIAN} AS harness
 RUN apt-get update -q && apt-get install -qy --no-install-recommends iptables && rm -rf /var/lib/apt/lists/*
+COPY --from=build /out/licences /usr/share/doc/assay
 COPY --from=build /out/assay /usr/local/bin/assay
 ENTRYPOINT ["/usr/local/bin/assay"]

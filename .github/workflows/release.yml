@@ -1,5 +1,5 @@
-# A tag such as v0.1.0 becomes a release: static programs and wheels for x86-64 and arm64, with checksums and a list of their crates,
-# and the images assay-server and assay-harness for both. Started by hand, it builds all of it and publishes nothing.
+# A tag such as v0.1.0 becomes a release: static programs and wheels for x86-64 and arm64, with checksums, a list of their crates
+# and glibc's source, and the images assay-server and assay-harness for both. Started by hand, it builds all of it and publishes nothing.
 name: release
 on:
   push:
@@ -20,6 +20,14 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+      # The LGPL asks for the source in the same place as the programs. The distribution may have dropped the runner's version.
+      - name: Get the current glibc and its source
+        run: |
+          sudo apt-get update -q
+          sudo apt-get install -qy libc6-dev
+          apt-get download "glibc-source=$(dpkg-query --show --showformat '${source:Version}' "libc6-dev:${{ matrix.arch }}")"
+          mkdir dist
+          mv glibc-source_*.deb "dist/assay-$(uname -m)-linux.glibc-source.deb"
       - run: |
           tag=$GITHUB_REF_NAME
           if [ "$GITHUB_REF_TYPE" != tag ]; then
@@ -28,11 +36,13 @@ jobs:
           .ci/release "$tag" dist
       # The main job of the program that is published.
       - run: dist/programs/assay run --time-limit 15s --out "$RUNNER_TEMP/run"
-      - name: The wheel installs the same program
+      - run: sudo .ci/static-lookups dist/programs
+      - name: The wheel installs the same program and licences
         run: |
           python3 -m venv "$RUNNER_TEMP/venv"
           "$RUNNER_TEMP/venv/bin/pip" install --no-index dist/assay-*.whl
           cmp "$RUNNER_TEMP/venv/bin/assay" dist/programs/assay
+          diff -r "$RUNNER_TEMP"/venv/lib/*/site-packages/assay-*.dist-info/licenses/licences dist/programs/licences
       - run: |
           for image in server harness; do
             docker build --file .docker/prebuilt.Dockerfile --target "$image" --tag "assay-$image:${{ matrix.arch }}" dist/programs
