@@ -242,8 +242,7 @@ impl Store {
     }
 
     fn job_of(&self, at: usize, workload: Box<dyn Sender>, mut settings: Settings) -> Arc<dyn Job> {
-        let has_own_limit =
-            self.subject.system_file().is_some_and(|(file, _)| file.time_limits.final_reads.is_some());
+        let has_own_limit = self.subject.final_limit().is_some();
         // A store that promises current reads is wrong at once. A model has its own setting.
         let chosen = &self.workloads[at];
         settings.waits.for_data &=
@@ -366,7 +365,7 @@ impl Driver for Store {
 
     fn final_limit(&self, had_faults: bool) -> Duration {
         let usual = if had_faults { self.subject.channel().final_limit } else { CALM_FINAL_LIMIT };
-        self.subject.system_file().and_then(|(file, _)| file.time_limits.final_reads).unwrap_or(usual)
+        self.subject.final_limit().unwrap_or(usual)
     }
 
     fn recovery_limit(&self) -> Option<Duration> {

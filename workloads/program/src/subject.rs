@@ -25,6 +25,8 @@ pub struct Subject {
     pub(crate) members: usize,
     /// Whether a test sends all requests itself, so that no adapter runs.
     pub(crate) has_own_client: bool,
+    /// Replaces `final-reads` of a system file.
+    final_limit: Option<Duration>,
 }
 
 fn numbered(nodes: usize) -> Vec<String> {
@@ -117,6 +119,7 @@ impl Subject {
             ids,
             members,
             has_own_client: false,
+            final_limit: None,
         })
     }
 
@@ -167,6 +170,17 @@ impl Subject {
     #[must_use]
     pub fn with_own_client(self, has_own_client: bool) -> Subject {
         Subject { has_own_client, ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_final_limit(self, final_limit: Option<Duration>) -> Subject {
+        Subject { final_limit, ..self }
+    }
+
+    /// The time that the user gives the store after healing. It replaces both the usual limit and the long wait.
+    pub(crate) fn final_limit(&self) -> Option<Duration> {
+        self.final_limit.or_else(|| self.system_file()?.0.time_limits.final_reads)
     }
 
     /// The file that names it.

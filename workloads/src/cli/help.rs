@@ -62,7 +62,10 @@ const RUN: Groups = &[
     ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class"),
     ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
-    ("Checks", "level model keep-checks availability must-recover no-online baseline baseline-tolerance"),
+    (
+        "Checks",
+        "level model keep-checks availability must-recover final-reads no-online baseline baseline-tolerance",
+    ),
     ("Output", "out format verbose keep-cluster"),
     ("A running store", "user cacert cert key insecure-skip-tls-verify keep-keys allow-compaction"),
     (

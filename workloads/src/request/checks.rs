@@ -3,9 +3,11 @@
 use super::model::model;
 use super::text::{self, Level};
 use checker::isolation::levels;
+use harness::duration;
 use program::Model;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// The guarantee that the answers must keep. The default is that of the workload.
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Serialize, Deserialize)]
@@ -40,6 +42,11 @@ pub struct Checks {
     /// Count a dead store as an anomaly: a crash, a node that cannot start again, or no service after healing.
     #[arg(long)]
     pub must_recover: bool,
+    /// Time that the store gets after the faults to answer, and to show all writes. It replaces `final-reads` of a system file
+    /// [default: up to 70s without progress, before a run says "lost" or "did not recover"].
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
+    #[serde(with = "text")]
+    pub final_reads: Option<Duration>,
     /// Check only after the load. Otherwise, workloads that support it are also checked during the
     /// load, and end at the first anomaly.
     #[arg(long)]

@@ -10,8 +10,8 @@ use serde_json::Value;
 const ORDER: &str = "compose-file program store system-file etcd-bin plant nodes-from adapter nodes node-count cluster targets \
     data-folder upgrade-from workload-file level latency loss duplication env endpoints cacert cert key user hosts ssh-config \
     context image storage-class namespace statefulset container ports model generator insecure-skip-tls-verify keep-keys \
-    allow-compaction trace auth virtual-time keep-checks must-recover profile scenario workload faults overlap fault-time rough \
-    fault-at settings txn-revisions txn-rewrites time-limit rate concurrency value-padding deadline impatient baseline \
+    allow-compaction trace auth virtual-time keep-checks must-recover final-reads profile scenario workload faults overlap fault-time \
+    rough fault-at settings txn-revisions txn-rewrites time-limit rate concurrency value-padding deadline impatient baseline \
     baseline-tolerance schedule disk-model seed maelstrom availability consistency-models nemesis-interval topology load key-count \
     max-txn-length max-writes-per-key arg";
 /// Lists whose items may contain commas. Each item gets a flag of its own.
@@ -95,7 +95,7 @@ mod tests {
         "run --program ./node.py --node-count 2 --workload-file w.toml --level serializable --loss 1 --duplication 2 --env A=1,2 \
          --env B= --model ./m.py --generator ./g.py --keep-checks --maelstrom --availability 1 --nemesis-interval 2s --topology line \
          --load keys=3 --key-count 3 --max-txn-length 4 --max-writes-per-key 5 --arg=-x --arg=a,b --log-net-recv --log-net-send \
-         --log-stderr --test-count 2",
+         --log-stderr --test-count 2 --final-reads 12s",
         "run --compose-file a --compose-file b --nodes-from x,y --adapter z --targets t --data-folder /d --scenario calm \
          --consistency-models serializable,read-committed",
         "run --endpoints a,b --cacert c --cert d --key e --user f:g --keep-keys --allow-compaction --profile soak --baseline h \

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 /// Minimum time that nodes have to converge.
 pub(crate) const SETTLE_LIMIT: Duration = Duration::from_secs(10);
-const IF_IT_LAGS: &str = "if it only lags, raise `final-reads` in [time-limits]";
+const IF_IT_LAGS: &str = "if it only lags, raise --final-reads of the run, or `final-reads` in [time-limits]";
 /// Time between two tries, at first and at most.
 const TRY_EVERY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 

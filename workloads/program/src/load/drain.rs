@@ -52,7 +52,7 @@ pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::R
             }
             if Instant::now() >= end || clients.settings.stop.is_cancelled() {
                 return Ok(Some(
-                    "the model's `drain` did not end; `final-reads` in [time-limits] gives it more time",
+                    "the model's `drain` did not end; raise --final-reads of the run, or `final-reads` in [time-limits]",
                 ));
             }
         }

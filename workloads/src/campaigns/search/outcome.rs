@@ -328,7 +328,7 @@ impl Finding {
             }
             None if self.kind == "no-recovery" => {
                 all.push(
-                    "the store recovers in time; if it needs longer, raise `final-reads` in its system file"
+                    "the store recovers in time; if it needs longer, give it more time with --final-reads"
                         .to_owned(),
                 );
             }

@@ -218,7 +218,7 @@ fn lasting_outage(operations: &[Operation], faults: &[FaultResult]) -> Option<St
     Some(match faults.iter().find(is_active) {
         Some(fault) => format!(
             "{node} has served nothing since the {} at {:.1} s, and its last error is {error}; see nodes/{node}*.log: an adapter \
-             must connect again, and a server that recovers slowly needs more `final-reads` in [time-limits]",
+             must connect again, and a server that recovers slowly needs a longer --final-reads, or `final-reads` in [time-limits]",
             fault.f, fault.start_s
         ),
         None => format!(

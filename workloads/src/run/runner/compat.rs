@@ -118,6 +118,7 @@ pub async fn run(config: Config, stop: Stop) -> Result<Results, RunError> {
         recorded: super::spec::Recorded::All,
         delays: crate::cluster::Delays::new(),
         must_recover: false,
+        final_reads: None,
         has_failover: true,
         ready_store: None,
         replay: config.replay.as_ref().map(Into::into),
@@ -186,6 +187,7 @@ pub async fn run_program(run: ProgramRun, stop: Stop) -> Result<Results, RunErro
         has_failover: true,
         ready_store: None,
         must_recover: false,
+        final_reads: None,
         replay: None,
         time_limit: config.time_limit,
         rate: Rate::new(config.rate_per_s)

@@ -133,7 +133,7 @@ impl Phases<'_> {
         let marker = self.spec.out.join(OUTWAITING);
         let mut waits = harness::Waits::default();
         waits.for_data = true;
-        waits.for_service = self.spec.must_recover;
+        waits.for_service = self.spec.must_recover && self.spec.final_reads.is_none();
         waits.on_outwait = Some(Arc::new(move |limit| {
             let limit = harness::duration::format(limit);
             progress.phase(

@@ -247,7 +247,7 @@ impl Driver for RunningProtocol {
         // A peer that doubles its pauses may try again only as long after the end of a fault as that has lasted.
         let backoff = self.spec.fault_time.unwrap_or_default();
         let least = if self.is_rough() { ROUGH_FINAL_LIMIT + backoff } else { Duration::ZERO };
-        self.store.final_limit(had_faults).max(least)
+        self.spec.final_reads.unwrap_or_else(|| self.store.final_limit(had_faults).max(least))
     }
 
     fn recovery_limit(&self) -> Option<Duration> {

@@ -46,6 +46,8 @@ pub(crate) struct RunSpec {
     pub delays: Delays,
     /// Whether a crash, a failed restart and a store that does not serve after healing are anomalies.
     pub must_recover: bool,
+    /// The time that the store gets after healing; `None` for the store's own limit.
+    pub final_reads: Option<Duration>,
     /// Whether the store is meant to serve while a minority of its nodes is down.
     pub has_failover: bool,
     /// The ready store, whose catalogued findings the run recognises.

@@ -125,7 +125,7 @@ pub(super) fn judge_all(
         results.notes.extend_from_slice(&outcome.slow_recoveries);
         results.notes.extend(outcome.waited_in_vain.map(|waited| {
             format!(
-                "the run waited {} s for the store to catch up; a higher `final-reads` in a system file lets it wait longer",
+                "the run waited {} s for the store to catch up; --final-reads changes that wait",
                 waited.as_secs()
             )
         }));

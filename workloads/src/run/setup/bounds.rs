@@ -53,6 +53,9 @@ pub(crate) fn check_bounds(request: &Request) -> Result<(), Failure> {
     {
         return refuse("--time-limit, --deadline and --impatient must be longer than 0".into());
     }
+    if request.checks.final_reads == Some(Duration::ZERO) {
+        return refuse("--final-reads must be longer than 0".into());
+    }
     if request.faults.rough.is_some_and(|gap| gap < Duration::from_millis(10)) {
         return refuse("--rough: choose 10ms or more".into());
     }

@@ -18,7 +18,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// Must be called before any thread starts, since the process may move into namespaces.
 pub(crate) fn open(request: &Request, notes: &mut Vec<String>) -> Result<Arc<dyn StoreUnderTest>, Failure> {
     let tested: Arc<dyn StoreUnderTest> = if request.store.speaks_protocol() {
-        Arc::new(behind_protocol(request, notes)?.with_own_client(request.store.own_client))
+        let subject = behind_protocol(request, notes)?;
+        Arc::new(
+            subject.with_own_client(request.store.own_client).with_final_limit(request.checks.final_reads),
+        )
     } else {
         Arc::new(with_etcd_api(request, notes)?)
     };

@@ -96,6 +96,7 @@ impl Setting {
             recorded: runner::Recorded::All,
             delays: tested.delays(request)?,
             must_recover: request.checks.must_recover,
+            final_reads: request.checks.final_reads,
             has_failover: tested.properties().file.is_none_or(program::SystemFile::has_failover),
             ready_store: request.store.ready_store(),
             replay: replay(request, tested, &pinned)?,

@@ -230,6 +230,7 @@ impl Outcome {
             self.add((spec.concurrency, spec.deadline, spec.impatient.filter(|_| spec.concurrency > 2)));
             self.add((
                 spec.must_recover,
+                spec.final_reads,
                 spec.availability,
                 spec.may_be_brief,
                 &spec.baseline,

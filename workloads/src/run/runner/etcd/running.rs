@@ -109,7 +109,7 @@ impl Driver for RunningEtcd {
     }
 
     fn final_limit(&self, _had_faults: bool) -> Duration {
-        SETTLE_LIMIT
+        self.spec.final_reads.unwrap_or(SETTLE_LIMIT)
     }
 
     async fn beside_load(&self, recorders: &[Arc<Recorder>], until: &Flag) {
