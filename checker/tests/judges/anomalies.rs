@@ -3,7 +3,7 @@
 use checker::AnomalyKind;
 use serde_json::{Value, json};
 
-use crate::script::{Script, overlapping};
+use crate::support::script::{Script, overlapping};
 
 fn register() -> Script {
     Script::new("register")

@@ -17,7 +17,7 @@ use checker::spec::strings::StringAction;
 use checker::{Options, check};
 use serde_json::{Value, json};
 
-use crate::script::{Script, options};
+use crate::support::script::{Script, options};
 
 /// Function, argument, and the response if there was one.
 type RegisterEffect = (&'static str, Value, Option<Value>);

@@ -9,8 +9,8 @@ use checker::verdict::AnomalyKind;
 use checker::{CheckReport, History, Options, check};
 use serde_json::{Value, json};
 
-use crate::script::{Script, error, options};
-use crate::synthetic::header;
+use crate::support::script::{Script, error, options};
+use crate::support::synthetic::header;
 
 /// Returns the numbers of acknowledged, lost and excused writes.
 fn counts(report: &CheckReport) -> [u64; 3] {

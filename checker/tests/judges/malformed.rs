@@ -11,7 +11,7 @@ use checker::{Cancel, Engine, History, Options, check, render};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use crate::script::{Script, error, options};
+use crate::support::script::{Script, error, options};
 use crate::{stores, synthetic};
 
 fn script() -> Script {

@@ -7,8 +7,8 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use crate::imported_histories::{calls, load};
-use crate::random_histories::{rounds, seeds};
-use crate::script::{Script, options};
+use crate::support::random_histories::{rounds, seeds};
+use crate::support::script::{Script, options};
 
 const NEVER: usize = usize::MAX;
 const WRITES_MAX: usize = 4;

@@ -3,7 +3,7 @@
 use checker::history::event::OpError;
 use serde_json::{Value, json};
 
-use crate::script::Script;
+use crate::support::script::Script;
 
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 const FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";

@@ -7,7 +7,7 @@ use checker::{AnomalyKind, History, Options, Verdict, check};
 use serde_json::{Value, json};
 
 use crate::imported_histories::{Want, calls, judge};
-use crate::synthetic::header;
+use crate::support::synthetic::header;
 
 const KEYS: [&str; 3] = ["x", "y", "z"];
 

@@ -4,7 +4,7 @@ use checker::AnomalyKind as Kind;
 use checker::history::event::{Event, OpError, What};
 use serde_json::{Value, json};
 
-use crate::script::Script;
+use crate::support::script::Script;
 
 /// A history with events at given times, in seconds.
 struct Timed(Script);

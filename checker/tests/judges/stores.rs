@@ -9,7 +9,7 @@ use checker::{Options, check, render};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use crate::synthetic;
+use crate::support::synthetic;
 
 /// Generates requests with a mix like that of the harness: puts of unique values to few keys.
 pub fn mixed(unique_percent: u32) -> impl FnMut(&mut ChaCha8Rng, i64) -> Request {

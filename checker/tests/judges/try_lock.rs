@@ -6,8 +6,8 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
-use crate::script::Script;
-use crate::synthetic::header;
+use crate::support::script::Script;
+use crate::support::synthetic::header;
 
 /// Applies a call of a holder to a lock, and returns whether it succeeded.
 type Lock = fn(&mut Option<u64>, &str, u64) -> bool;

@@ -3,7 +3,7 @@
 use checker::{Anomaly, AnomalyKind, Options, check, render};
 use serde_json::{Value, json};
 
-use crate::script::{Script, options};
+use crate::support::script::{Script, options};
 
 fn only_at(script: &Script, level: Option<&'static str>) -> (Anomaly, String) {
     let report = check(&script.history(), &Options { model: level, ..options() });

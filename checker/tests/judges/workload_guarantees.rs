@@ -5,7 +5,7 @@ use checker::watch::{Event, EventKind, PreviousState, Response, StopReason, Watc
 use checker::{AnomalyKind as Kind, render};
 use serde_json::{Value, json};
 
-use crate::script::{Script, overlapping};
+use crate::support::script::{Script, overlapping};
 
 #[test]
 fn counter_reads_stay_within_possible_sums() {

@@ -40,7 +40,11 @@ fn encoded(value: Value) -> Value {
 fn bytes(value: Value) -> String {
     match value {
         Value::String(text) => text,
-        repeated @ Value::Object(_) => written_out(repeated).into_iter().map(bytes).collect(),
+        Value::Object(fields) => match repeated(Some(&fields)).expect("a repetition") {
+            // Some values have millions of bytes.
+            (times, Value::String(text)) if !text.contains('%') => text.repeat(times as usize),
+            (times, of) => (1..=times).map(|number| bytes(numbered(of, number))).collect(),
+        },
         Value::Number(number) => number.to_string(),
         other => panic!("{other} is no text"),
     }

@@ -3,6 +3,8 @@
 //! The supervisor needs a process with one thread, so this file has its own `main`. `ASSAY_SEED` names the first generated
 //! program, and `ASSAY_PROGRAMS` their number.
 
+#[path = "../../../tests/python.rs"]
+mod python;
 #[path = "../../../tests/skip.rs"]
 mod skip;
 
@@ -65,6 +67,7 @@ fn check(name: &str, bug: &str) -> Output {
         .arg("-B")
         .args(name.split(' '))
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs"))
+        .env("PATH", python::path())
         .env("SUPERVISOR", env::current_exe().expect("this program has a path"))
         .env("ASSAY_SUPERVISOR_PLANT", bug)
         .output()

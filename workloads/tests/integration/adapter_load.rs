@@ -1,7 +1,7 @@
 //! `assay bench` of programs and system files.
 
-use crate::folder::{Folder, finish};
-use crate::program::{example, without_python};
+use crate::support::folder::{Folder, finish};
+use crate::support::program::{example, without_python};
 use serde_json::Value;
 
 /// Runs a benchmark without warm-up, and returns its exit status and results; `None` if Python is missing.

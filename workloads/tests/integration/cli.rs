@@ -1,6 +1,6 @@
 //! The program's command line: what it refuses, with which message and exit status.
 
-use crate::folder::Folder;
+use crate::support::folder::Folder;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 

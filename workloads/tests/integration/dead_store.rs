@@ -1,7 +1,7 @@
 //! A node that crashes, cannot start again or never serves again, with `--must-recover` and without.
 
-use crate::folder::{Folder, finish};
-use crate::program::without_python;
+use crate::support::folder::{Folder, finish};
+use crate::support::program::without_python;
 use serde_json::Value;
 
 /// An echo node. Its argument names its trouble.
@@ -50,7 +50,7 @@ fn dead_store_is_an_anomaly_with_its_last_words() {
     for (trouble, flags, kind, words) in [
         ("crashes", "--faults none --time-limit 1h", "crash", "out of luck"),
         ("locked", "--faults kill --time-limit 4s", "no-restart", "the folder is locked"),
-        ("stuck", "--faults kill --time-limit 4s", "no-recovery", "waiting for a lease"),
+        ("stuck", "--faults kill --time-limit 4s --final-reads 5s", "no-recovery", "waiting for a lease"),
     ] {
         let results = run(trouble, &format!("{flags} --must-recover"));
         let reason = results["reasons"][0].as_str().unwrap_or_default();
@@ -64,8 +64,10 @@ fn outage_of_a_store_that_mostly_answers_late_is_no_finding() {
     if without_python() {
         return;
     }
-    let results =
-        run("slow", "--faults pause-one --rough 2s --time-limit 6s --concurrency 50 --must-recover");
+    let results = run(
+        "slow",
+        "--faults pause-one --rough 2s --time-limit 6s --concurrency 50 --must-recover --final-reads 5s",
+    );
     assert_eq!(results["verdict"], "unknown", "{}", results["reasons"]);
 }
 

@@ -1,7 +1,7 @@
 //! `assay init`. The nightly part `languages` also runs its examples in Go and Rust.
 
-use crate::folder::Folder;
-use crate::program::without_python;
+use crate::support::folder::Folder;
+use crate::support::program::without_python;
 
 #[test]
 fn example_model_accepts_its_store_and_finds_the_bug() {

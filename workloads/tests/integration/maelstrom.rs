@@ -1,7 +1,7 @@
 //! `assay test` without clients, as Maelstrom's tutorial uses it to watch an election.
 
-use crate::folder::Folder;
-use crate::program::without_python;
+use crate::support::folder::Folder;
+use crate::support::program::without_python;
 
 const NODE: &str = r#"#!/usr/bin/env python3
 import json, sys

@@ -1,7 +1,7 @@
 //! Drawn behaviours of a store, through the real generator and a real adapter.
 
 use crate::adapter_load::bench;
-use crate::folder::Folder;
+use crate::support::folder::Folder;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;

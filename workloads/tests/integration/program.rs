@@ -1,21 +1,8 @@
 //! `assay run --program`: verdicts, exit status, the folder of the run, and flags that do not apply.
 
-use crate::folder::Folder;
+use crate::support::folder::Folder;
+use crate::support::program::without_python;
 use std::fs;
-use std::process::Command;
-
-pub(crate) fn example(name: &str) -> String {
-    format!("{}/../examples/program/{name}", env!("CARGO_MANIFEST_DIR"))
-}
-
-/// Whether Python is missing, so that the calling test is skipped.
-pub(crate) fn without_python() -> bool {
-    let missing = Command::new("python3").arg("--version").output().is_err();
-    if missing {
-        crate::skip("python3 is missing; on Debian: apt-get install python3");
-    }
-    missing
-}
 
 #[test]
 fn runs_of_programs_have_verdicts_and_reports() {
@@ -132,7 +119,7 @@ fn nodes_must_agree_at_a_weak_level() {
     let dir = Folder::new();
     dir.write_program("node.py", GAPPED_REPLICA);
     let run = "run --program ./node.py -w txn --level read-committed --nodes 2 --load uses-per-key=10 --rate 100 \
-               --time-limit 3s --deadline 20s --seed 1";
+               --time-limit 3s --deadline 20s --final-reads 10s --seed 1";
     dir.run(&format!("{run} --out whole -- 0")).exits(0);
     dir.run(&format!("{run} --out gapped -- 40")).exits(3).says("n1 and n2 do not agree on key");
 }

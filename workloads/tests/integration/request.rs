@@ -1,6 +1,6 @@
 //! A Rust program runs a request through the library.
 
-use crate::program::{example, without_python};
+use crate::support::program::{example, without_python};
 use std::path::Path;
 use std::time::Duration;
 use workloads::report::{Conclusion, Results};

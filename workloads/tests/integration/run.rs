@@ -1,7 +1,7 @@
 //! Tests complete runs with the program `assay`.
 
-use crate::folder::{Finished, Folder, finish};
-use crate::verdict::assert_no_alarm;
+use crate::support::folder::{Finished, Folder, finish};
+use crate::support::verdict::assert_no_alarm;
 use serde_json::Value;
 use std::path::Path;
 use std::process::Stdio;

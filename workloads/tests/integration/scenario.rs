@@ -1,7 +1,7 @@
 //! `assay run --scenario`: files of steps, suites, and the protocol for tests.
 
-use crate::folder::Folder;
-use crate::program::without_python;
+use crate::support::folder::Folder;
+use crate::support::program::without_python;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Stdio};

@@ -1,7 +1,7 @@
 //! `assay search`, and the faults that its rounds add.
 
-use crate::folder::{Folder, finish};
-use crate::program::{example, without_python};
+use crate::support::folder::{Folder, finish};
+use crate::support::program::{example, without_python};
 use serde_json::Value;
 use std::fs;
 
@@ -104,8 +104,10 @@ fn dropped_messages_show_a_missing_retry() {
         return;
     }
     let folder = Folder::new();
-    let words = "run -w broadcast --nodes 2 --faults message-drop --time-limit 3s --rate 100";
+    let words =
+        "run -w broadcast --nodes 2 --faults message-drop --time-limit 3s --rate 100 --final-reads 10s";
     let (status, results) = assay(&folder, words, &[&example("broadcast_forgetful.py")]);
     assert_eq!(status, Some(1), "{}", results["reasons"]);
     assert!(results["faults"][0]["proof"]["messages"].is_object(), "{}", results["faults"]);
+    assert!(!folder.join("out/.outwaiting").exists(), "--final-reads replaces the long wait");
 }

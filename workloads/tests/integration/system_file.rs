@@ -1,5 +1,6 @@
 //! The keys of a system file, on servers that only keep files. Their adapter echoes while the file `up` exists.
 
+use crate::support::program::{assay_command, without_python};
 use serde_json::Value;
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -28,14 +29,13 @@ adapter = "exec python3 adapter.py"
 
 /// Runs `assay` with a system file; `None` if Python is missing.
 fn assay(file: &str, arguments: &str) -> Option<(TempDir, Output)> {
-    if Command::new("python3").arg("--version").output().is_err() {
-        crate::skip("python3 is missing; on Debian: apt-get install python3");
+    if without_python() {
         return None;
     }
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("adapter.py"), ADAPTER).unwrap();
     fs::write(dir.path().join("store.toml"), format!("{file}\n[environment]\nVERSION = 'one'\n")).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+    let mut command = assay_command();
     command.args(arguments.split(' ')).args(["--system-file", "store.toml"]);
     if !arguments.contains("--cluster") {
         command.args(["--cluster", "local"]);
@@ -237,7 +237,7 @@ fn client_of_a_kept_cluster_sees_the_disk_of_its_node() {
     if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
         return crate::skip("disks need root and loop devices");
     }
-    let folder = crate::folder::Folder::new();
+    let folder = crate::support::folder::Folder::new();
     let client = r#"ls "$DATA/up" adapter.py /proc/self/exe"#;
     // A wrong echo makes the run fail, so that its cluster stays.
     folder.write("adapter.py", &ADAPTER.replace(r#"body.get("echo")"#, "0"));

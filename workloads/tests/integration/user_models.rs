@@ -1,7 +1,7 @@
 //! `--model`: the verdicts of models in Python, and of broken ones.
 
-use crate::folder::Folder;
-use crate::program::without_python;
+use crate::support::folder::Folder;
+use crate::support::program::without_python;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -90,7 +90,7 @@ fn bank_with_debt_may_overdraw_but_keeps_its_total() {
     }
     let dir = Folder::new();
     dir.write("w.toml", "[bank-with-debt]");
-    let run = "run --nodes 1 --time-limit 2s --seed 1 --program @broken_node.py";
+    let run = "run --nodes 1 --time-limit 2s --final-reads 10s --seed 1 --program @broken_node.py";
     for (flags, status, part) in [
         ("--workload-file w.toml --out run -- transfer-overdraws", 0, "--workload bank-with-debt"),
         ("-w bank-with-debt -- transfer-only-debits", 1, "wrong-total in bank-with-debt"),

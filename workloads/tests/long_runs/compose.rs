@@ -1,0 +1,461 @@
+//! Tests runs in containers, started from the host. Tests that need docker and our images are skipped with a message if
+//! these are missing.
+
+use crate::support::verdict::assert_no_alarm;
+use std::io::{BufRead, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+use std::time::{Duration, Instant};
+use std::{env, fs};
+
+/// Only ends a test that hangs. On a busy machine, docker takes more than a minute to build an image and start a cluster.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// `assay run --cluster compose` with additional arguments.
+fn assay(arguments: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+    command.args(["run", "--cluster", "compose"]).args(arguments).stdin(Stdio::null());
+    command
+}
+
+fn ends_with(command: &mut Command, status: i32, say: &[&str]) {
+    let output = command.output().expect("assay runs");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(status), "{command:?}: {said}");
+    for word in say {
+        assert!(said.contains(word), "{command:?}: no {word:?} in {said}");
+    }
+}
+
+fn docker(arguments: &[&str]) -> Output {
+    Command::new("docker").args(arguments).output().expect("docker runs")
+}
+
+/// Whether docker, compose and the images are available. Prints what is missing.
+fn docker_is_there(test: &str) -> bool {
+    let answers = |program: &str, arguments: &[&str]| {
+        Command::new(program).args(arguments).output().is_ok_and(|output| output.status.success())
+    };
+    let mut missing = Vec::new();
+    if !answers("docker", &["version"]) {
+        missing.push("a docker daemon");
+    } else {
+        for image in ["assay-harness:dev", "assay-etcd:3.4.23"] {
+            if !answers("docker", &["image", "inspect", image]) {
+                missing.push(image);
+            }
+        }
+    }
+    if !answers("docker", &["compose", "version"]) && !answers("docker-compose", &["version"]) {
+        missing.push("compose");
+    }
+    if !missing.is_empty() {
+        crate::skip(&format!(
+            "{test} needs {} (.docker/build-images, .docker/build-images etcd)",
+            missing.join(", ")
+        ));
+    }
+    missing.is_empty()
+}
+
+/// Docker's containers, networks and volumes whose owner is a process, so that they belong to runs.
+fn of_runs() -> Vec<String> {
+    let mut all = Vec::new();
+    for (list, name) in [
+        (&["container", "ls", "--all"][..], "{{.Names}}"),
+        (&["network", "ls"], "{{.Name}}"),
+        (&["volume", "ls"], "{{.Name}}"),
+    ] {
+        let format = format!("{name} {{{{.Label \"assay.owner\"}}}}");
+        let output = docker(&[list, &["--filter", "label=assay.owner", "--format", &format]].concat());
+        let listed = String::from_utf8_lossy(&output.stdout).into_owned();
+        all.extend(listed.lines().filter(|line| !line.ends_with(" compose")).map(str::to_owned));
+    }
+    all
+}
+
+/// Those that belong to runs of this process's child `pid`.
+fn of_child(pid: u32) -> Vec<String> {
+    let name = format!("assay-{pid}-");
+    of_runs().into_iter().filter(|line| line.starts_with(&name)).collect()
+}
+
+/// A child process that is killed when the test ends.
+struct Run(Child);
+
+impl Run {
+    /// Fails at once if the run ends first.
+    fn wait_for(&mut self, what: &str, reached: impl Fn() -> bool) {
+        wait_for(what, || {
+            let status = self.0.try_wait().unwrap();
+            let is_reached = reached();
+            assert!(is_reached || status.is_none(), "the run ended before {what}: {status:?}");
+            is_reached
+        });
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        // An error means that it has already ended.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn missing_container_requirements_are_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |arguments: &[&str]| {
+        let mut command = assay(arguments);
+        command.current_dir(dir.path());
+        command
+    };
+    ends_with(&mut run(&["--nodes", "6"]), 2, &["1 to 5 nodes"]);
+    ends_with(&mut run(&["--store", "etcd", "--etcd-bin", "/opt/etcd"]), 2, &["ETCD_IMAGE"]);
+    ends_with(&mut run(&["--faults", "meteor"]), 2, &["meteor"]);
+    ends_with(run(&[]).env("PATH", dir.path()), 3, &["install docker"]);
+    let left: Vec<_> = fs::read_dir(dir.path()).unwrap().collect();
+    assert!(left.is_empty(), "{left:?}");
+}
+
+#[test]
+fn compose_takes_the_files() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let mut tried = 0;
+    for (program, first) in [("docker", &["compose"][..]), ("docker-compose", &[])] {
+        let there = Command::new(program).args(first).arg("version").output();
+        if !there.is_ok_and(|output| output.status.success()) {
+            continue;
+        }
+        tried += 1;
+        for files in [&["docker-compose.yml"][..], &["docker-compose.yml", ".docker/etcd.yml"]] {
+            let mut command = Command::new(program);
+            command.current_dir(&root).args(first);
+            for file in files {
+                command.args(["-f", file]);
+            }
+            let services = command.args(["config", "--services"]).output().expect("compose runs");
+            let said = String::from_utf8_lossy(&services.stderr);
+            assert!(services.status.success() && !said.contains("obsolete"), "{command:?}: {said}");
+            let mut names: Vec<&str> = std::str::from_utf8(&services.stdout).unwrap().lines().collect();
+            names.sort_unstable();
+            assert_eq!(names, ["harness", "n1", "n2", "n3", "n4", "n5"], "{command:?}");
+        }
+    }
+    if tried == 0 {
+        crate::skip("neither `docker compose` nor `docker-compose` is there");
+    }
+}
+
+#[test]
+fn a_daemon_that_does_not_answer_is_named_with_its_remedy() {
+    if Command::new("docker").arg("--version").output().is_err() {
+        crate::skip("a daemon that does not answer needs the docker program");
+        return;
+    }
+    ends_with(assay(&[]).env("DOCKER_HOST", "unix:///nonexistent.sock"), 3, &["start the docker daemon"]);
+}
+
+#[test]
+fn real_etcd_on_containers_is_judged_and_nothing_is_left() {
+    if !docker_is_there("real etcd on containers") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let out = dir.path().join("results");
+    let arguments = [
+        "--store",
+        "etcd",
+        "--time-limit",
+        "12s",
+        "--seed",
+        "5",
+        "--workload",
+        "register",
+        "--faults",
+        "partition-one",
+        "--format",
+        "json",
+        "--out",
+    ];
+    let mut run = Run(assay(&arguments)
+        .arg(&out)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("assay runs"));
+    let (mut said, mut complained) = (String::new(), String::new());
+    run.0.stdout.take().unwrap().read_to_string(&mut said).unwrap();
+    run.0.stderr.take().unwrap().read_to_string(&mut complained).unwrap();
+    let status = run.0.wait().unwrap();
+    let results: serde_json::Value =
+        serde_json::from_str(&said).expect("the results are on stdout, and nothing else");
+    assert_no_alarm(status, &results, &format!("{complained}\n{said}"));
+    assert_eq!(results["run"]["cluster"], "compose");
+    assert!(results["run"]["system"].as_str().unwrap().starts_with("etcd 3."), "{}", results["run"]);
+    assert!(out.join("report.html").is_file() && out.join("register/history.jsonl").is_file());
+    assert!(fs::read_to_string(out.join("nodes/n1.log")).unwrap().contains("etcd"));
+    assert_eq!(of_child(run.0.id()), Vec::<String>::new());
+}
+
+#[test]
+fn system_file_with_an_image_runs_in_containers() {
+    if !docker_is_there("a system file with an image") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let assay = |arguments: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+        command.args(arguments.split(' ')).current_dir(&dir).stdout(Stdio::null()).spawn().unwrap()
+    };
+    assert!(assay("init --store etcd").wait().unwrap().success());
+    let file = dir.path().join("store.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("# image", "image")).unwrap();
+    let mut run =
+        assay("run --system-file store.toml -w lock --faults kill --rate 30 --time-limit 6s --out out");
+    // A busy machine may serve too little for a verdict.
+    assert!(matches!(run.wait().unwrap().code(), Some(0 | 3)));
+    let history = checker::History::load(&dir.path().join("out/lock/history.jsonl")).unwrap();
+    assert!(history.operations().iter().any(|operation| operation.is_ok()));
+    assert!(matches!(history.faults(), [kill] if kill.end.is_some()), "{:?}", history.faults());
+    let left = docker(&["ps", "--all", "--quiet", "--filter", &format!("name=assay-{}-", run.id())]);
+    assert!(left.stdout.is_empty(), "containers are left");
+}
+
+#[tokio::test]
+async fn killed_run_heals_and_leaves_no_containers() {
+    if !docker_is_there("a run that is killed") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let arguments = [
+        "--store",
+        "etcd",
+        "--time-limit",
+        "10m",
+        "--seed",
+        "5",
+        "--workload",
+        "register",
+        "--faults",
+        "partition",
+    ];
+    let mut command = assay(&arguments);
+    command.current_dir(dir.path()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut run = Run(command.spawn().expect("assay runs"));
+    let history = dir.path().join("store/register/latest/register/history.jsonl");
+    run.wait_for("a partition", || has_partition(&history));
+    assert!(!of_child(run.0.id()).is_empty(), "it has made containers");
+
+    run.0.kill().unwrap();
+    run.0.wait().unwrap();
+    let pid = run.0.id();
+    // Each run that starts now sweeps like this.
+    let swept = workloads::cluster::compose::sweep(true).await.unwrap();
+    assert!(!swept.iter().any(|part| part.what.contains(&format!("assay-{pid}-"))), "{swept:?}");
+    wait_for("the removal of the containers", || of_child(pid).is_empty());
+    let history = checker::History::load(&history).unwrap();
+    assert!(history.faults().iter().all(|fault| fault.end.is_some()), "{:?}", history.faults());
+    let mut said = String::new();
+    run.0.stderr.take().unwrap().read_to_string(&mut said).unwrap();
+    assert!(!said.contains("panicked"), "{said}");
+}
+
+fn has_partition(history: &Path) -> bool {
+    let Ok(file) = fs::File::open(history) else { return false };
+    BufReader::new(file).lines().map_while(Result::ok).any(|line| line.contains("\"nemesis_start\""))
+}
+
+fn wait_for(what: &str, mut reached: impl FnMut() -> bool) {
+    let begin = Instant::now();
+    while !reached() {
+        assert!(begin.elapsed() < PATIENCE, "no sign of {what} within {PATIENCE:?}");
+        std::thread::sleep(Duration::from_millis(500));
+    }
+}
+
+/// The store of `assay init` as the service `db`, in a profile. `peer` knocks at its IPv6 address, and fails at its first
+/// start. The image is empty, and the containers take Python from this machine.
+const USERS_FILE: &str = r#"
+x-python: &python
+  image: ${IMAGE}
+  volumes: ["/usr:/usr:ro", "/lib:/lib:ro", "/lib64:/lib64:ro", ".:/app:ro"]
+  networks: [front, back]
+  restart: always
+services:
+  db:
+    <<: *python
+    profiles: [store]
+    command: [/usr/bin/python3, /app/server.py]
+    environment: {DATA: /data, IP: 0.0.0.0, PORT: 37000, SYNC: "yes"}
+  peer:
+    <<: *python
+    command:
+      - /usr/bin/python3
+      - -uc
+      - |
+        import os, socket, time
+        if not os.path.exists("/ran"):
+            open("/ran", "w"), exit(1)
+        listener = socket.create_server(("", 37001))
+        while True:
+            try:
+                with socket.socket(socket.AF_INET6) as knock:
+                    knock.settimeout(0.5), knock.connect(("db", 37002))
+            except OSError as error:
+                print(type(error).__name__), time.sleep(0.1)
+networks:
+  front: {}
+  back: {enable_ipv6: true, ipam: {config: [{subnet: "${SUBNET}"}]}}
+"#;
+
+/// A second file, as an editor on Windows saves it.
+const USERS_OVERRIDE: &str = "\u{feff}services:\r\n  db: {volumes: ['data:/data']}\r\n  peer: {deploy: {replicas: 2}}\r\nvolumes: {data: {}}\r\n";
+
+/// A folder with these files, and their image.
+struct UsersProject {
+    folder: tempfile::TempDir,
+    image: String,
+    subnet: String,
+}
+
+impl UsersProject {
+    /// `number` separates the tests. Returns `None`, with a message, if something is missing.
+    fn new(number: u32) -> Option<UsersProject> {
+        let script =
+            "[ $(id -u) = 0 ] && [ -x /usr/bin/python3 ] && [ -e /lib64 ] && [ -e /proc/net/if_inet6 ] &&
+            [ -e /dev/loop-control ] && { docker compose version || docker-compose version; } &&
+            tar c --files-from /dev/null | docker import - $0";
+        let pid = std::process::id();
+        let image = format!("assay-test-{pid}:{number}");
+        if !Command::new("sh").args(["-c", script, &image]).output().unwrap().status.success() {
+            crate::skip("a user's compose file needs root, docker, compose, IPv6, loop devices and Python");
+            return None;
+        }
+        let subnet = format!("fd36:a55a:{:x}:{number}::/64", pid % 0x10000);
+        let project = UsersProject { folder: tempfile::tempdir().unwrap(), image, subnet };
+        assert!(project.assay("init").status().unwrap().success());
+        let adapter = "#!/bin/sh\nexport PORT=37000\n\
+            until python3 -c \"import socket; socket.create_connection(('$IP', $PORT))\"; do sleep 0.1; done\n\
+            exec python3 adapter.py\n";
+        for (name, text) in [("a.yml", USERS_FILE), ("b.yml", USERS_OVERRIDE), ("adapter", adapter)] {
+            fs::write(project.folder.path().join(name), text).unwrap();
+        }
+        fs::set_permissions(project.folder.path().join("adapter"), fs::Permissions::from_mode(0o755))
+            .unwrap();
+        Some(project)
+    }
+
+    fn assay(&self, arguments: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
+        command.args(arguments.split_whitespace()).current_dir(&self.folder).stdout(Stdio::null());
+        command.env("IMAGE", &self.image).env("SUBNET", &self.subnet);
+        command
+    }
+
+    fn run(&self, arguments: &str) -> Run {
+        let files = "--compose-file a.yml --compose-file b.yml --nodes-from db --adapter ./adapter";
+        Run(self
+            .assay(&format!("run {files} -w lin-kv --rate 30 --seed 1 --out out {arguments}"))
+            .spawn()
+            .unwrap())
+    }
+
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.folder.path().join("out").join(file)).unwrap_or_default()
+    }
+}
+
+impl Drop for UsersProject {
+    fn drop(&mut self) {
+        docker(&["rmi", &self.image]);
+    }
+}
+
+/// The containers, networks, volumes, mounts, loop devices and folders of the run with this process id.
+fn parts_of(pid: u32) -> Vec<String> {
+    let script =
+        "docker ps -a; docker network ls; docker volume ls; cat /proc/mounts; losetup -a; ls /var/tmp";
+    let listed = Command::new("sh").args(["-c", script]).output().unwrap().stdout;
+    let name = format!("assay-{pid}-");
+    String::from_utf8_lossy(&listed).lines().filter(|line| line.contains(&name)).map(str::to_owned).collect()
+}
+
+#[test]
+fn partition_of_a_users_file_cuts_ipv6_between_replicas() {
+    let Some(project) = UsersProject::new(1) else { return };
+    let mut run = project.run("--targets peer --faults partition-one --fault-time 2s --time-limit 5s");
+    // A busy machine may serve too little for a verdict.
+    assert!(matches!(run.0.wait().unwrap().code(), Some(0 | 3)));
+    let history = checker::History::load(&project.folder.path().join("out/lin-kv/history.jsonl")).unwrap();
+    assert!(history.operations().iter().any(|operation| operation.is_ok()));
+    assert!(history.faults().first().is_some_and(|fault| fault.end.is_some()), "{:?}", history.faults());
+    // Whichever node is cut off, one of the peers loses `db`, and finds it again.
+    let logs = ["nodes/peer-1.log", "nodes/peer-2.log"].map(|log| project.read(log));
+    let healed =
+        |log: &String| log.rsplit_once("TimeoutError").is_some_and(|(_, rest)| rest.contains("Refused"));
+    assert!(logs.iter().any(healed), "{logs:?}");
+    assert!(project.read("results.json").contains("before the load, the service `peer` was restarted"));
+    assert_eq!(parts_of(run.0.id()), Vec::<String>::new());
+}
+
+#[test]
+fn killed_run_of_a_users_file_leaves_no_disk() {
+    let Some(project) = UsersProject::new(2) else { return };
+    let mut run = project.run("--faults disk-power-loss --fault-time 1s --time-limit 60s");
+    let history = || project.read("lin-kv/history.jsonl");
+    run.wait_for("a power loss and its end", || history().contains("\"nemesis_end\""));
+    assert!(
+        history().contains("Input/output error") && history().contains("serves_after_ms"),
+        "{}",
+        history()
+    );
+    let pid = run.0.id();
+    assert!(parts_of(pid).iter().any(|part| part.contains("/dev/loop")));
+    run.0.kill().unwrap();
+    wait_for("the removal of all parts", || parts_of(pid).is_empty());
+}
+
+#[tokio::test]
+async fn sweep_removes_only_the_parts_of_a_dead_run() {
+    let Some(project) = UsersProject::new(4) else { return };
+    let mut run = project.run("--faults disk-power-loss --time-limit 60s");
+    run.wait_for("the load", || project.read("lin-kv/history.jsonl").contains("invoke"));
+    let pid = run.0.id();
+    let name = parts_of(pid).pop().expect("the project's folder");
+    let sweep = async |removes| {
+        let found = workloads::cluster::compose::sweep(removes).await.unwrap();
+        found.iter().any(|leftover| leftover.what.contains(&name))
+    };
+    assert!(!sweep(true).await, "the run is alive");
+    // A container as for a script of the run, and one of the user that keeps the run's volume in use.
+    let users = format!("users-{pid}");
+    let script = format!(
+        "docker create --name {name}-script --label assay.project={name} $0 none &&
+        docker create --name {users} --volume {name}_data:/data $0 none &&
+        kill -KILL $(pgrep -P {pid} -f compose-watchdog) {pid}"
+    );
+    assert!(Command::new("sh").args(["-c", &script, &project.image]).status().unwrap().success());
+    run.0.wait().unwrap();
+    assert!(sweep(true).await);
+    assert!(sweep(false).await, "the volume is still known");
+    assert!(docker(&["rm", &users]).status.success(), "the user's container has stayed");
+    sweep(true).await;
+    assert_eq!(parts_of(pid), Vec::<String>::new());
+}
+
+#[test]
+fn image_that_exists_is_built_again_and_named() {
+    let Some(project) = UsersProject::new(3) else { return };
+    let write = |name: &str, text: &str| fs::write(project.folder.path().join(name), text).unwrap();
+    write("Dockerfile", &format!("FROM {}\nENV SOURCES=new DB_PASSWORD=sesame\n", project.image));
+    write("b.yml", "services: {db: {build: ., volumes: [/data]}}");
+    let old = docker(&["images", "--quiet", &project.image]).stdout;
+    assert!(matches!(project.run("--time-limit 1s").0.wait().unwrap().code(), Some(0 | 3)));
+    let results = project.read("results.json");
+    assert!(results.contains("SOURCES=new") && results.contains("-image-1 (sha256:"), "{results}");
+    assert!(!results.contains("sesame"), "{results}");
+    assert_eq!(docker(&["images", "--quiet", &project.image]).stdout, old);
+}

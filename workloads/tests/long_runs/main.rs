@@ -1,0 +1,21 @@
+//! The tests of the program that take long, or need docker or a browser. `cargo long-tests` runs them.
+
+mod broken_nodes;
+mod browser;
+mod check_adapter;
+mod compose;
+mod guest;
+mod load;
+mod patience;
+mod remedies;
+mod rude_clients;
+mod share;
+#[path = "../../../tests/skip.rs"]
+mod skip;
+mod store;
+#[path = "../support/mod.rs"]
+pub mod support;
+mod virtual_time;
+mod workers;
+
+use skip::skip;
