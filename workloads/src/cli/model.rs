@@ -15,6 +15,8 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+const STOPPED: &str = "stopped at a limit; nothing is known of the rest";
+
 /// Arguments of `assay model`.
 #[derive(Debug, clap::Args)]
 pub(super) struct ModelArgs {
@@ -37,10 +39,10 @@ pub(super) struct ModelArgs {
     /// Number of threads [default: all cores].
     #[arg(long, alias = "jobs", value_name = "N")]
     threads: Option<usize>,
-    /// Stop after this number of distinct states.
+    /// Stop after this number of distinct states; the rest is then unknown.
     #[arg(long, value_name = "COUNT")]
     states: Option<usize>,
-    /// Stop at this number of steps from the initial state.
+    /// Stop at this number of steps from the initial state; the rest is then unknown.
     #[arg(long, value_name = "STEPS")]
     depth: Option<usize>,
     /// Stop after this time; the rest is then unknown.
@@ -228,8 +230,8 @@ fn threads(args: &ModelArgs) -> usize {
     args.threads.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from)).max(1)
 }
 
-fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
-    let search = Search {
+fn search_settings(args: &ModelArgs, bounds: Bounds) -> Search {
+    Search {
         bounds,
         symmetry: args.symmetry,
         depth_first: args.search == Strategy::Dfs,
@@ -237,7 +239,11 @@ fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         states_max: args.states,
         time_max: args.time_limit,
         depth_max: args.depth,
-    };
+    }
+}
+
+fn search(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
+    let search = search_settings(args, bounds);
     let mut ticks = 0_u32;
     let report = search.run(|progress| {
         ticks += 1;
@@ -284,7 +290,7 @@ fn report_text(report: &Report) -> String {
     let end = match end {
         End::Exhausted => "exhausted",
         End::Broken => "broken",
-        End::Limit => "stopped at a limit; nothing is known of the rest",
+        End::Limit => STOPPED,
         End::TooManyMessages => "stopped",
     };
     let mut text = format!(
@@ -329,10 +335,21 @@ fn walk(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         report.steps as f64 / cpu,
         sometimes_text(&report.sometimes)
     ))?;
-    let Some((number, found)) = &report.counterexample else { return Ok(0) };
+    let Some((number, found)) = &report.counterexample else {
+        return without_counterexample(report.walks >= args.walks);
+    };
     print(&format!("walk {number} of seed {}:\n", args.seed))?;
     tell_counterexample(args, &walks.bounds, found)?;
     Ok(ANOMALY)
+}
+
+/// The exit status of a search that has found no violation.
+fn without_counterexample(is_finished: bool) -> Result<u8, Failure> {
+    if is_finished {
+        return Ok(0);
+    }
+    print(&format!("{STOPPED}\n"))?;
+    Ok(UNKNOWN)
 }
 
 fn tell_counterexample(args: &ModelArgs, bounds: &Bounds, found: &Counterexample) -> Result<(), Failure> {
@@ -392,21 +409,9 @@ fn replay(file: &Path, bounds: &Bounds) -> Result<u8, Failure> {
 }
 
 fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
-    let model = RaftModel { bounds: bounds.clone() };
-    let mut builder = model.checker().threads(threads(args));
-    if let Some(states) = args.states {
-        builder = builder.target_state_count(states);
-    }
-    if let Some(depth) = args.depth.and_then(std::num::NonZeroUsize::new) {
-        builder = builder.target_max_depth(depth.into());
-    }
-    if let Some(limit) = args.time_limit {
-        builder = builder.timeout(limit);
-    }
-    let Explored { distinct, generated, depth, found } = ticking("searching", || match args.search {
-        Strategy::Dfs => Explored::depth_first(builder),
-        Strategy::Bfs | Strategy::Walk => Explored::breadth_first(builder),
-    });
+    let search = search_settings(args, bounds);
+    let Explored { distinct, generated, depth, is_finished, found } =
+        ticking("searching", || Explored::search(&search));
     let cpu = cpu_s();
     print(&format!(
         "stateright: {distinct} distinct states, {generated} generated, depth {depth}, {cpu:.1} CPU-seconds, \
@@ -414,10 +419,44 @@ fn with_stateright(args: &ModelArgs, bounds: Bounds) -> Result<u8, Failure> {
         distinct as f64 / cpu,
         memory_mib()
     ))?;
-    let Some(actions) = found else { return Ok(0) };
-    let mut replay = model::raft::Replay::new(&bounds);
+    let Some(actions) = found else { return without_counterexample(is_finished) };
+    let mut replay = model::raft::Replay::new(&search.bounds);
     let broken = actions.iter().find_map(|action| replay.step(action)?.broken);
     let broken = broken.ok_or_else(|| Failure::Unknown("its counterexample breaks nothing".into()))?;
-    tell_counterexample(args, &bounds, &Counterexample { actions, broken })?;
+    tell_counterexample(args, &search.bounds, &Counterexample { actions, broken })?;
     Ok(ANOMALY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Command {
+        #[command(flatten)]
+        args: ModelArgs,
+    }
+
+    fn status(check: fn(&ModelArgs, Bounds) -> Result<u8, Failure>, flags: &str) -> u8 {
+        let Command { args } = Command::parse_from(format!("model --threads 1 {flags}").split_whitespace());
+        let mut bounds = args.config.bounds();
+        args.bounds.apply(&mut bounds);
+        check(&args, bounds).unwrap()
+    }
+
+    #[test]
+    fn only_a_finished_check_is_valid() {
+        for engine in [search, with_stateright] {
+            for limit in ["--states 100", "--depth 2", "--depth 0", "--search dfs --states 100"] {
+                assert_eq!(status(engine, limit), UNKNOWN, "{limit}");
+            }
+            assert_eq!(
+                status(engine, "--nodes 2 --terms 1 --states 1000000 --depth 1000 --time-limit 1h"),
+                0
+            );
+        }
+        assert_eq!(status(walk, "--walks 1000000000 --time-limit 1ms"), UNKNOWN);
+        assert_eq!(status(walk, "--walks 3 --time-limit 1h"), 0);
+    }
 }

@@ -2,8 +2,8 @@
 
 use super::Bounds;
 use super::observer::mark;
-use super::state::{RaftModel, State};
-use stateright::Property;
+use super::state::State;
+use stateright::{Model, Property};
 
 /// Returns the behaviour that must occur at least once within these bounds: its bit and its name.
 pub(super) fn sometimes(bounds: &Bounds) -> Vec<(u8, &'static str)> {
@@ -34,22 +34,22 @@ pub const ALWAYS: [&str; 10] = [
     "messages make sense",
 ];
 
-type Condition = fn(&RaftModel, &State) -> bool;
+type Condition<M> = fn(&M, &State) -> bool;
 
-pub(super) fn all(bounds: &Bounds) -> Vec<Property<RaftModel>> {
-    fn holds<const AT: usize>(_: &RaftModel, state: &State) -> bool {
+pub(super) fn all<M: Model<State = State>>(bounds: &Bounds) -> Vec<Property<M>> {
+    fn holds<const AT: usize>(_: &impl Model, state: &State) -> bool {
         state.broken().is_none_or(|broken| broken.name() != ALWAYS[AT])
     }
-    const HOLDS: [Condition; 10] = [
+    let conditions: [Condition<M>; 10] = [
         holds::<0>, holds::<1>, holds::<2>, holds::<3>, holds::<4>, holds::<5>, holds::<6>, holds::<7>,
         holds::<8>, holds::<9>,
     ];
-    fn marked<const BIT: u8>(_: &RaftModel, state: &State) -> bool {
+    fn marked<const BIT: u8>(_: &impl Model, state: &State) -> bool {
         state.marks() & BIT != 0
     }
-    let always = ALWAYS.into_iter().zip(HOLDS).map(|(name, holds)| Property::always(name, holds));
+    let always = ALWAYS.into_iter().zip(conditions).map(|(name, holds)| Property::always(name, holds));
     let sometimes = sometimes(bounds).into_iter().map(|(bit, name)| {
-        let condition: Condition = match bit {
+        let condition: Condition<M> = match bit {
             mark::LED => marked::<{ mark::LED }>,
             mark::PUT_ANSWERED => marked::<{ mark::PUT_ANSWERED }>,
             mark::OLD_ENTRY_COMMITTED => marked::<{ mark::OLD_ENTRY_COMMITTED }>,

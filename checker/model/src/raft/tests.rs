@@ -5,6 +5,7 @@ use super::walk::SplitMix64;
 use super::*;
 use stateright::{Checker, Model};
 use std::ops::ControlFlow;
+use std::time::Duration;
 
 fn search(bounds: Bounds, symmetry: bool) -> Report {
     let search =
@@ -22,6 +23,39 @@ fn small() -> Bounds {
 fn stateright_and_the_own_search_count_the_same_states() {
     let counts = [small(), Bounds { unheard: false, late: false, ..small() }].map(counted);
     assert!(counts[1] * 3 < counts[0] * 2, "{counts:?}: what standard leaves out is worth leaving out");
+}
+
+#[test]
+fn stateright_is_finished_only_if_no_limit_left_out_a_state() {
+    let bounds = Bounds { nodes: 2, terms: 1, ..Named::Smoke.bounds() };
+    for (depth_first, threads) in [(false, 1), (false, 2), (true, 1)] {
+        let unlimited = Search { bounds: bounds.clone(), depth_first, threads, ..Search::of(Named::Smoke) };
+        let all = Explored::search(&unlimited);
+        assert!(all.is_finished && all.generated > all.distinct);
+        for (states_max, depth_max, time_max, is_finished) in [
+            (Some(all.distinct), None, Some(Duration::from_secs(3600)), true),
+            (Some(all.distinct - 1), None, None, false),
+            (None, Some(all.distinct), None, true),
+            (None, Some(2), None, false),
+            (None, Some(0), None, false),
+            (None, None, Some(Duration::ZERO), false),
+        ] {
+            let search = Search { states_max, depth_max, time_max, ..unlimited.clone() };
+            assert_eq!(Explored::search(&search).is_finished, is_finished, "{search:?}");
+        }
+    }
+}
+
+#[test]
+fn both_engines_need_the_same_depth() {
+    let bounds = Bounds { nodes: 2, terms: 1, ..Named::Smoke.bounds() };
+    let unlimited = Search { bounds, threads: 1, ..Search::of(Named::Smoke) };
+    let needed = unlimited.run(|_| {}).progress.depth;
+    for (depth, is_finished) in [(needed, true), (needed - 1, false)] {
+        let search = Search { depth_max: Some(depth), ..unlimited.clone() };
+        assert_eq!(search.run(|_| {}).end == End::Exhausted, is_finished);
+        assert_eq!(Explored::search(&search).is_finished, is_finished);
+    }
 }
 
 fn counted(bounds: Bounds) -> usize {
