@@ -203,6 +203,11 @@ impl Phase<'_> {
     pub async fn run_after(&self, scenario: Option<&Scenario>) -> PhaseResult {
         let mut outcome = PhaseResult::default();
         let steps = self.steps(scenario, &mut outcome).await;
+        if let Some(played) = &mut outcome.played
+            && let Some(traffic) = self.driver.testbed().and_then(|testbed| testbed.hosts().traffic())
+        {
+            played.sent_types = traffic.types().into_keys().collect();
+        }
         outcome.waited_in_vain = self.jobs.iter().find_map(|job| job.waits().in_vain());
         let flushed = self.jobs.iter().try_for_each(|job| job.recorder().flush());
         if let Err(error) = steps.and(flushed) {

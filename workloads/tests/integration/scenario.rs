@@ -101,8 +101,40 @@ fn each_step_needs_its_own_proof() {
         (format!("{never}, {false_assert}"), 0, "whose situation was skipped"),
         (r#"{ run = "missing-client | grep .", on = "n1", assert = "fail" }"#.to_owned(), 3, "could not run"),
     ] {
-        dir.write("s.toml", &format!("steps = [{steps}]"));
+        dir.write("s.toml", &format!("version = 2\nsteps = [{steps}]"));
         dir.run(&format!("{SOUND} s.toml --verbose")).exits(status).prints(text);
+    }
+}
+
+const SPREADING: &str = "run --program @broadcast.py --workload broadcast --seed 1 --scenario";
+/// The nodes send this type, but never with this field.
+const PRECAUTION: &str = r#"{ drop = "spread", where = { urgent = true } }"#;
+
+#[test]
+fn precaution_may_miss_only_in_version_1() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    let pause = r#"{ pause = "n3", for = "10ms" }"#;
+    for (key, steps, status, text) in [
+        ("", format!("{pause}, {PRECAUTION}"), 0, "which missed the store"),
+        ("version = 2", format!("{pause}, {PRECAUTION}"), 3, "it missed the store"),
+        ("", format!(r#"{pause}, {{ drop = "spraed" }}"#), 3, "no node sent the type `spraed`"),
+        ("", PRECAUTION.to_owned(), 3, "no fault of the steps took effect"),
+    ] {
+        dir.write("s.toml", &format!("{key}\nsteps = [{steps}]"));
+        dir.run(&format!("{SPREADING} s.toml --verbose")).exits(status).prints(text);
+    }
+    for (version, verdict) in [(None, "valid"), (Some(2), "unknown")] {
+        let mut session = Session::begin(&dir, &format!("{SPREADING} -"));
+        if let Some(version) = version {
+            assert_eq!(session.ask(json!({"version": version})), json!({"ok": true}));
+        }
+        let steps = json!([{"pause": "n3", "for": "10ms"}, {"drop": "spread", "where": {"urgent": true}}]);
+        assert_eq!(session.ask(steps)["ok"], true);
+        assert_eq!(session.ask(json!({"verdict": true}))["verdict"], verdict);
+        session.assay.wait().unwrap();
     }
 }
 

@@ -26,6 +26,7 @@ mod service;
 pub mod shrink;
 mod step;
 mod trail;
+mod version;
 mod waits;
 
 pub use check::{Check, Vocabulary};
@@ -38,6 +39,4 @@ pub use play::{Line, Scenario, Source};
 pub use print::toml_text;
 pub use step::{Await, Break, Request, Step};
 pub use trail::{Executed, Reach};
-
-/// Version of scenario files, and of the protocol of steps.
-pub const VERSION: u64 = 1;
+pub use version::Version;

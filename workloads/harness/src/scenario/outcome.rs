@@ -1,10 +1,13 @@
 //! The results of steps.
 
 use super::fields::Mistake;
+use super::step::{Break, Damage};
 use super::trail;
+use super::version::Version;
 use crate::Impossible;
 use cluster::ClusterError;
 use cluster::events::Kinds;
+use cluster::faults::Family;
 use cluster::faults::ordered::NoEffect;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -69,6 +72,8 @@ pub struct Played {
     pub skipped: BTreeSet<String>,
     /// The steps that have begun faults, by their place. Only the history shows whether some faults have touched the store.
     pub(super) fault_steps: BTreeMap<String, FaultStep>,
+    /// The types of the messages that the nodes of a program have sent each other, from their start to the end of the phase.
+    pub(crate) sent_types: BTreeSet<String>,
     /// A line for each step, with its time and its result.
     pub trail: Vec<String>,
     /// The calls to the disk that `watch` steps have seen.
@@ -84,11 +89,37 @@ pub(super) struct FaultStep {
     need: Necessity,
 }
 
-#[derive(Clone, Copy, Debug)]
+/// Whether the faults of a step must touch the store.
+#[derive(Clone, Debug)]
 pub(super) enum Necessity {
     Required,
+    /// The step is optional if the store sends messages of this type, or of any type for `None`. Otherwise the type is a mistake.
+    OptionalIfSent(Option<String>),
     OptionalStep,
     OptionalFile,
+}
+
+impl Necessity {
+    /// `has_messages` says whether the hosts see single messages.
+    pub(super) fn of(step: &Break, version: Version, has_messages: bool) -> Necessity {
+        if step.is_optional {
+            return Necessity::OptionalStep;
+        }
+        if version != Version::One {
+            return Necessity::Required;
+        }
+        match (&step.damage, step.damage.fault(has_messages).family()) {
+            (Damage::Intercept { pattern, .. }, Family::Message) => {
+                Necessity::OptionalIfSent(pattern.name.clone())
+            }
+            // These miss by chance, if the store happens to be idle meanwhile.
+            (_, Family::Message | Family::Partition | Family::Packet | Family::Client | Family::Memory) => {
+                Necessity::OptionalStep
+            }
+            // Any other miss shows that the run has the wrong process or the wrong data folder.
+            _ => Necessity::Required,
+        }
+    }
 }
 
 impl Played {
@@ -119,17 +150,30 @@ impl Played {
             let misses: Option<Vec<&str>> = step.faults.iter().map(|number| miss(*number)).collect();
             let Some(why) = misses.and_then(|mut all| all.pop()) else { continue };
             // That flag has no effect on steps.
-            let why = &why
+            let mut why = why
                 .replace("raise --fault-time", "give the fault more time")
                 .replace("time or --rate", "time and requests");
             founded = founded.min(step.violations_before);
-            self.trail.push(trail::of_missed_fault(&place, matches!(step.need, Necessity::Required), why));
-            match step.need {
-                Necessity::Required => self.doubts.push(format!(
+            let is_required = match &step.need {
+                Necessity::Required => true,
+                Necessity::OptionalIfSent(Some(name)) if !self.sent_types.contains(name) => {
+                    why = format!(
+                        "no node sent the type `{name}` in the whole run; `assay events` lists the types"
+                    );
+                    true
+                }
+                Necessity::OptionalIfSent(_) => self.sent_types.is_empty(),
+                Necessity::OptionalStep | Necessity::OptionalFile => false,
+            };
+            self.trail.push(trail::of_missed_fault(&place, is_required, &why));
+            if is_required {
+                self.doubts.push(format!(
                     "{place} was not reached: it missed the store: {why}. If that may happen, add `optional = true` to the step"
-                )),
-                Necessity::OptionalStep => _ = self.skipped.insert(format!("{place} which missed the store")),
-                Necessity::OptionalFile => _ = self.skipped.insert(SOME_SKIPPED.to_owned()),
+                ));
+            } else if matches!(step.need, Necessity::OptionalFile) {
+                self.skipped.insert(SOME_SKIPPED.to_owned());
+            } else {
+                self.skipped.insert(format!("{place} which missed the store"));
             }
         }
         // Such a violation accuses no store, but it has ended the steps.
@@ -142,5 +186,60 @@ impl Played {
 
     pub(crate) fn is_complete(&self) -> bool {
         self.doubts.is_empty() && self.violations.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::Step;
+    use serde_json::{Value, json};
+
+    /// A step of a program that sends messages of these types, whose fault has the number 0.
+    fn played(step: &Value, version: Version, sent_types: &[&str]) -> Played {
+        let Ok(Step::Break(step)) = Step::parse(step.clone()) else { panic!("{step} is no fault") };
+        let sent_types = sent_types.iter().map(ToString::to_string).collect();
+        let mut played = Played { sent_types, ..Played::default() };
+        played.add_faults("the step", &[0], Necessity::of(&step, version, true));
+        played
+    }
+
+    #[test]
+    fn version_decides_which_faults_may_miss() {
+        for (step, sent_types, may_miss) in [
+            (json!({"drop": "vote"}), &["vote"][..], [true, false]),
+            (json!({"hold": "vote", "where": {"granted": true}}), &["vote"], [true, false]),
+            (json!({"copy": "*"}), &["vote"], [true, false]),
+            (json!({"drop": "vote"}), &["append"], [false, false]),
+            (json!({"drop": "*"}), &[], [false, false]),
+            (json!({"drop": "vote", "optional": true}), &[], [true, true]),
+            (json!({"cut": "n1", "from": "n2"}), &[], [true, false]),
+            (json!({"fault": "memory"}), &[], [true, false]),
+            (json!({"kill": "all"}), &["vote"], [false, false]),
+            (json!({"fault": "disk-power-loss"}), &["vote"], [false, false]),
+        ] {
+            for (version, may_miss) in [Version::One, Version::Two].into_iter().zip(may_miss) {
+                let played = played(&step, version, sent_types);
+                let hit = played.clone().with_misses(|_| None);
+                assert!(hit.is_complete() && hit.skipped.is_empty(), "{step} in {version:?}: {hit:?}");
+                let missed = played.with_misses(|_| Some("it met nothing"));
+                assert_eq!(missed.is_complete(), may_miss, "{step} in {version:?}: {missed:?}");
+                assert_eq!(missed.skipped.len(), usize::from(may_miss), "{step} in {version:?}: {missed:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn type_that_was_never_sent_is_named() {
+        let missed = played(&json!({"drop": "veto"}), Version::One, &["vote"]).with_misses(|_| Some(""));
+        assert!(missed.doubts[0].contains("no node sent the type `veto`"), "{missed:?}");
+    }
+
+    #[test]
+    fn failed_assert_after_an_allowed_miss_is_a_doubt() {
+        let mut played = played(&json!({"drop": "vote"}), Version::One, &["vote"]);
+        played.add_miss("the next step", Miss::Violated("it failed".to_owned()));
+        let missed = played.with_misses(|_| Some("it met nothing"));
+        assert!(missed.violations.is_empty() && missed.doubts.len() == 1, "{missed:?}");
     }
 }

@@ -12,6 +12,7 @@ use super::parse::WITHIN;
 use super::requests::Recovery;
 use super::step::{Invocation, Step};
 use super::trail::{self, SKIPPED};
+use super::version::Version;
 use crate::ordered::Orders;
 use crate::{Flag, duration};
 use checker::history::recorder::Recorder;
@@ -38,6 +39,7 @@ const TRAIL_LINES: usize = 10_000;
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub source: Source,
+    pub version: Version,
     pub vocabulary: Vocabulary,
     /// The faults for which the hosts are prepared.
     pub faults: FaultSet,
@@ -83,6 +85,8 @@ pub(crate) struct Stage<'a> {
 /// A scenario that has begun.
 struct Play<'a> {
     scenario: &'a Scenario,
+    /// A test may ask for another one than the scenario has.
+    version: Version,
     recovery: Recovery<'a>,
     director: Director<'a>,
     /// Shared with the thread that reads the lines of a test.
@@ -129,6 +133,7 @@ impl Scenario {
         };
         let mut play = Play {
             scenario: self,
+            version: self.version,
             recovery,
             director,
             own_client: Arc::new(Mutex::new(OwnClient::new(Arc::clone(&recorder), self.promise))),
@@ -204,6 +209,10 @@ impl Play<'_> {
                 }
                 Some(Input::Verdict) => return Ok(()),
                 Some(Input::Steps(values)) => self.checked(values, &mut check),
+                Some(Input::Version(version)) => {
+                    self.version = version;
+                    Ok(Vec::new())
+                }
                 Some(Input::Malformed(mistake)) => Err(mistake),
                 Some(Input::Recorded) => continue,
                 None => {
@@ -293,7 +302,8 @@ impl Play<'_> {
         self.played.steps += u64::from(result.is_ok());
         let begun = std::mem::take(&mut self.director.begun);
         if let Step::Break(step) = step {
-            let of_step = if step.is_optional { Necessity::OptionalStep } else { Necessity::Required };
+            let has_messages = self.director.testbed.hosts().traffic().is_some();
+            let of_step = Necessity::of(step, self.version, has_messages);
             let need = if self.scenario.is_optional { Necessity::OptionalFile } else { of_step };
             self.played.add_faults(place, &begun, need);
         }

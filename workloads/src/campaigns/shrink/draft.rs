@@ -6,7 +6,7 @@ use crate::request::{Flag, Request, flags_of};
 use crate::run::runner::{SCENARIO, may_be_secret};
 use crate::run::setup::scenario_draft::ScenarioDraft;
 use crate::run::setup::scenario_file::SETTINGS;
-use harness::scenario::{Step, VERSION};
+use harness::scenario::Step;
 use serde_json::{Map, Value};
 
 /// If a failure needs luck, its scenario repeats its steps.
@@ -58,7 +58,6 @@ impl Draft {
     pub(super) fn text(&self, about: &str) -> String {
         let Draft { request, steps, repeat, is_optional, needs_virtual_time } = self;
         let mut file = ScenarioDraft::default();
-        file.set("version", VERSION);
         file.set("about", &*report::cut(about, ABOUT_CHARS));
         let mut needs = if *needs_virtual_time { vec!["--virtual-time".to_owned()] } else { Vec::new() };
         for Flag { name, value } in flags_of(request) {

@@ -245,7 +245,7 @@ pub(super) fn report(spec: &RunSpec, collected: &Collected, are_steps_reached: b
     // A step that must touch the store has its own doubt.
     let has_only_optional_misses = are_steps_reached && spec.scenario.is_some() && !failed.is_empty();
     if (spec.has_optional_steps() || has_only_optional_misses) && proved.is_empty() {
-        report(true, "no fault of the optional steps took effect; see steps.txt".to_owned());
+        report(true, "no fault of the steps took effect; see steps.txt".to_owned());
     }
     if spares_members {
         report(

@@ -1,9 +1,9 @@
 //! Writes the text of a scenario file.
 
-use harness::scenario::{Step, toml_text};
+use harness::scenario::{Step, Version, toml_text};
 use serde_json::Value;
 
-/// The keys of a file before its steps.
+/// The keys of a file between its version and its steps.
 #[derive(Default)]
 pub(crate) struct ScenarioDraft(Vec<(String, Value)>);
 
@@ -17,7 +17,8 @@ impl ScenarioDraft {
         let keys: String =
             self.0.iter().map(|(key, value)| format!("{key} = {}\n", toml_text(value))).collect();
         let lines = |steps: &[Step]| steps.iter().map(|step| format!("  {step},\n")).collect::<String>();
-        format!("{keys}steps = [\n{}]\n", paragraphs.into_iter().map(lines).collect::<Vec<_>>().join("\n"))
+        let steps = paragraphs.into_iter().map(lines).collect::<Vec<_>>().join("\n");
+        format!("version = {}\n{keys}steps = [\n{steps}]\n", Version::LATEST.number())
     }
 }
 
@@ -29,6 +30,16 @@ mod tests {
 
     fn steps(text: &str) -> Vec<Step> {
         ScenarioFile::parse("f", text).expect(text).paragraphs().flatten().collect()
+    }
+
+    #[test]
+    fn written_and_built_in_files_have_the_latest_version() {
+        let written = ScenarioDraft::default().text([&[Step::sleep_ms(1)][..]]);
+        let mut files: Vec<(&str, &str)> = STORES.iter().flat_map(Entry::scenarios).collect();
+        files.push(("a draft", &written));
+        for (name, text) in files {
+            assert_eq!(ScenarioFile::parse(name, text).unwrap().version, Version::LATEST, "{name}");
+        }
     }
 
     #[test]

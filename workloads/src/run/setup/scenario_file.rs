@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::request::Flag;
-use harness::scenario::{Line, Mistake, Step, VERSION};
+use harness::scenario::{Line, Mistake, Step, Version};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -31,6 +31,7 @@ pub(crate) const SETTINGS: [&str; 14] = [
 
 #[derive(Debug)]
 pub(crate) struct ScenarioFile {
+    pub(super) version: Version,
     pub(crate) flags: Vec<Flag>,
     pub(crate) lines: Vec<Line>,
     pub(crate) repeat: u32,
@@ -62,6 +63,7 @@ impl ScenarioFile {
         let line_at = |offset: usize| 1 + text[..offset].matches('\n').count();
         let keys: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(malformed)?;
         let mut file = ScenarioFile {
+            version: Version::default(),
             flags: Vec::new(),
             lines: Vec::new(),
             repeat: 1,
@@ -100,12 +102,7 @@ impl ScenarioFile {
         let mut flag = |value: Option<String>| self.flags.push(Flag { name: key.to_owned(), value });
         match (key, value) {
             ("about" | "steps", _) => {}
-            ("version", version) if version == VERSION => {}
-            ("version", version) => {
-                return Err(Mistake(format!(
-                    "the file has version {version}, and this program knows {VERSION}"
-                )));
-            }
+            ("version", number) => self.version = Version::parse("the file", &number)?,
             ("repeat", count) => {
                 let count = count.as_u64().filter(|count| (1..=REPEAT_MAX).contains(count));
                 self.repeat = count
@@ -174,13 +171,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn file_without_a_version_has_the_first() {
+        for (key, version) in
+            [("", Version::One), ("version = 1", Version::One), ("version = 2", Version::Two)]
+        {
+            let file = ScenarioFile::parse("f", &format!("{key}\nsteps = [{{ sleep = 1 }}]")).unwrap();
+            assert_eq!(file.version, version);
+        }
+    }
+
+    #[test]
     fn mistakes_name_their_line() {
         for (text, expected) in [
             ("steps = [\n  { sleep = 1 },\n  { isolat = 'n1' },\n]", "f:3: unknown step `isolat`"),
             ("steps = [\n  { isolat = 'n1' },\n]", "did you mean `isolate`?"),
             ("[[steps]]\nsleep = 1\n\n[[steps]]\nkill = 1", "f:4: `kill`"),
             ("about = ''\nnode = 3\nsteps = [{ sleep = 1 }]", "f:2: unknown key `node`"),
-            ("later = 1\nversion = 2", "f:2: the file has version 2"),
+            ("later = 1\nversion = 3", "f:2: the file has version 3"),
             ("needs = ['TOKEN']", "f:1: `needs`"),
             ("nodes = 3", "f has no steps"),
             ("steps = [{ sleep = 2s }]", "line 1"),
