@@ -1,0 +1,136 @@
+"""Keeps each log and each register in a subject of one stream. As in a bucket, a register's value is its last message."""
+
+import asyncio
+import json
+import os
+import threading
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from maelstrom import Json, Node
+from nats import NATS
+from nats.js import JetStreamContext
+from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
+
+READ = os.environ["READ"]
+if READ not in ("direct", "leader", "confirmed"):
+    raise SystemExit(f"READ is `{READ}`; use `direct`, `leader` or `confirmed`")
+# The server's error codes. Since 2.11 it has a second one for a conflict with a write that is still in flight.
+NO_MESSAGE, WRONG_SEQUENCE = 10037, (10071, 10164)
+# Most messages of one key in the answer to a poll; each takes a request.
+POLL_LIMIT = 10
+
+Handler = Callable[[JetStreamContext, Json], Coroutine[Any, Any, Json]]
+node = Node()
+# The library is asynchronous and gives each request its own reply subject, so all threads share one connection.
+loop = asyncio.new_event_loop()
+connection, connecting = NATS(), asyncio.Lock()
+
+
+class Refused(Exception):
+    """The request had no effect. The arguments are the protocol's error code and a text."""
+
+
+async def connect() -> JetStreamContext:
+    global connection
+    if not connection.is_connected:
+        if connecting.locked():
+            raise Refused(11, "not connected")
+        async with connecting:
+            connection = NATS()
+            try:
+                # A reconnecting client would move to another node.
+                await connection.connect(f"nats://{os.environ['IP']}:{os.environ['PORT']}", allow_reconnect=False, connect_timeout=1)
+            except Exception as error:
+                raise Refused(11, repr(error)) from error
+    return connection.jetstream(timeout=1)
+
+
+def answers(handler: Handler) -> Handler:
+    """Decorator: the coroutine answers the requests that have its name as their type."""
+    async def call(body: Json) -> Json:
+        return await handler(await connect(), body)
+
+    def serve(request: Json) -> None:
+        try:
+            fields = asyncio.run_coroutine_threadsafe(call(request["body"]), loop).result()
+        except Refused as refused:
+            return node.error(request, *refused.args)
+        except NoStreamResponseError:
+            return node.error(request, 11, "no server listens for the stream")
+        node.reply(request, {"type": f"{handler.__name__}_ok", **fields})
+
+    node.on(handler.__name__)(serve)
+    return handler
+
+
+async def get(stream: JetStreamContext, subject: str, direct: bool, start: int | None = None) -> tuple[int, str]:
+    """Sequence number and text of the subject's last message, or of its first one from `start` on. (0, "") if there is none."""
+    try:
+        message = await stream.get_msg("assay", start, subject, direct=direct, next=start is not None)
+    except NotFoundError as error:
+        # A missing stream is "not found" too. The answer to a direct request has no code.
+        if direct or error.err_code == NO_MESSAGE:
+            return 0, ""
+        raise
+    return message.seq, (message.data or b"").decode()
+
+
+async def replace(stream: JetStreamContext, subject: str, sequence: int, text: str) -> None:
+    try:
+        await stream.publish(subject, text.encode(), headers={"Nats-Expected-Last-Subject-Sequence": str(sequence)})
+    except APIError as error:
+        if error.err_code in WRONG_SEQUENCE:
+            raise Refused(30, "the key has a newer message") from error
+        raise
+
+
+@answers
+async def read(stream: JetStreamContext, body: Json) -> Json:
+    subject = f"assay.key.{body['key']}"
+    sequence, text = await get(stream, subject, READ == "direct")
+    if READ == "confirmed":
+        await replace(stream, subject, sequence, text)
+    if not text:
+        raise Refused(20, "the key does not exist")
+    return {"value": json.loads(text)}
+
+
+@answers
+async def write(stream: JetStreamContext, body: Json) -> Json:
+    await stream.publish(f"assay.key.{body['key']}", json.dumps(body["value"]).encode())
+    return {}
+
+
+@answers
+async def cas(stream: JetStreamContext, body: Json) -> Json:
+    subject = f"assay.key.{body['key']}"
+    sequence, text = await get(stream, subject, direct=False)
+    matches = text == json.dumps(body["from"])
+    # A deposed leader may have answered, so the errors below are only true after a write.
+    await replace(stream, subject, sequence, json.dumps(body["to"]) if matches else text)
+    if not matches:
+        raise Refused(22, f"the value is {text}") if text else Refused(20, "the key does not exist")
+    return {}
+
+
+@answers
+async def send(stream: JetStreamContext, body: Json) -> Json:
+    return {"offset": (await stream.publish(f"assay.log.{body['key']}", json.dumps(body["msg"]).encode())).seq}
+
+
+@answers
+async def poll(stream: JetStreamContext, body: Json) -> Json:
+    logs: dict[str, list[Any]] = {key: [] for key in body["offsets"]}
+    for key, start in body["offsets"].items():
+        for _ in range(POLL_LIMIT):
+            sequence, text = await get(stream, f"assay.log.{key}", READ == "direct", start=max(start, 1))
+            if not sequence:
+                break
+            logs[key].append([sequence, json.loads(text)])
+            start = sequence + 1
+    return {"msgs": logs}
+
+
+threading.Thread(target=loop.run_forever, daemon=True).start()
+node.run(threads=20)

@@ -1,0 +1,102 @@
+"""Passes transactions on to PostgreSQL. A list is a row, and its elements are an array. The set is a table."""
+
+import os
+import select
+import threading
+
+import psycopg2
+from maelstrom import Json, Node
+from psycopg2 import errors, extensions
+
+HOSTS = os.environ["IPS"].split()
+SILENCE_MAX_S = 2
+
+node = Node()
+own = threading.local()
+latest: dict[str, str] = {}
+
+
+def wait(connection: extensions.connection) -> None:
+    """Waits for a server, but not forever: the kernel of a paused one keeps its connections alive."""
+    while (state := connection.poll()) != extensions.POLL_OK:
+        readers, writers = ([connection], []) if state == extensions.POLL_READ else ([], [connection])
+        if not any(select.select(readers, writers, [], SILENCE_MAX_S)):
+            raise psycopg2.OperationalError(f"the server was silent for {SILENCE_MAX_S} s")
+
+
+def find(role: str) -> extensions.connection:
+    """Connects to a server with this role. Tries the one that had it last, then the own node, then the others."""
+    reasons = []
+    for host in sorted(HOSTS, key=lambda host: (host != latest.get(role), host != os.environ["IP"])):
+        try:
+            connection = psycopg2.connect(
+                host=host, port=os.environ["PORT"], user="postgres", target_session_attrs=role,
+                connect_timeout=SILENCE_MAX_S)
+        except psycopg2.OperationalError as error:
+            reasons.append(str(error))
+        else:
+            latest[role] = host
+            return connection
+    raise psycopg2.OperationalError(" ".join(reasons))
+
+
+def connect(role="primary"):
+    """Returns the connection of this thread to a server with this role. A lost one is replaced."""
+    connection = getattr(own, role, None)
+    if connection is None or connection.closed:
+        connection = find(role)
+        connection.set_session(isolation_level=os.environ["ISOLATION"])
+        setattr(own, role, connection)
+    return connection
+
+
+def do(cursor, kind, key, value):
+    """Executes a step, and returns it with its result."""
+    if kind == "append":
+        cursor.execute(
+            "INSERT INTO lists VALUES (%s, %s)"
+            " ON CONFLICT (key) DO UPDATE SET elements = lists.elements || excluded.elements", (key, [value]))
+        return [kind, key, value]
+    cursor.execute("SELECT elements FROM lists WHERE key = %s", (key,))
+    row = cursor.fetchone()
+    return [kind, key, row[0] if row else None]
+
+
+@node.on("txn")
+def transact(request):
+    only_reads = all(step[0] == "r" for step in request["body"]["txn"])
+    try:
+        connection = connect(os.environ.get("READ_FROM", "primary")) if only_reads else connect()
+    except psycopg2.OperationalError as error:
+        return node.error(request, 11, f"no connection, so nothing happened: {error}")
+    try:
+        # Commits at the end, or rolls back after an error.
+        with connection, connection.cursor() as cursor:
+            steps = [do(cursor, *step) for step in request["body"]["txn"]]
+    except (errors.SerializationFailure, errors.DeadlockDetected) as error:
+        return node.error(request, 30, f"rolled back: {error}")
+    node.reply(request, {"type": "txn_ok", "txn": steps})
+
+
+@node.on("add")
+def add(request: Json) -> None:
+    try:
+        connection = connect()
+    except psycopg2.OperationalError as error:
+        return node.error(request, 11, f"no connection, so nothing happened: {error}")
+    with connection, connection.cursor() as cursor:
+        cursor.execute("INSERT INTO elements VALUES (%s)", (request["body"]["element"],))
+    node.reply(request, {"type": "add_ok"})
+
+
+@node.on("read")
+def read(request: Json) -> None:
+    with connect() as connection, connection.cursor() as cursor:
+        cursor.execute("SELECT array(SELECT element FROM elements)")
+        elements = cursor.fetchone()[0]
+    node.reply(request, {"type": "read_ok", "value": elements})
+
+
+if len(HOSTS) > 1:
+    extensions.set_wait_callback(wait)
+node.run(threads=20)

@@ -1,0 +1,1 @@
+../../../6aae6425/raft/store/machine.py

@@ -1,0 +1,1 @@
+../../abae03b8/model/model.py

@@ -1,0 +1,1 @@
+../../abae03b8/nats/confirm_repeated_write.py

@@ -1,0 +1,1 @@
+../5084c40/lin_kv_stale.py

@@ -1,0 +1,238 @@
+"""Runs the files that earlier releases shipped or wrote with `assay init`, and compares the verdicts with those of their release.
+
+The unedited files are in tests/released. A sound store must be valid, and one with a bug an anomaly.
+"""
+
+import argparse
+import hashlib
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import tomllib
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+RELEASED = ROOT / "tests/released"
+RELEASES = ["5084c40", "2c59f09", "abae03b8", "6aae6425", "64fcb07b"]
+VALID = "valid"
+ANOMALY = "anomaly"
+# A run may miss its bug, or prove too little. Each try has its own seed.
+TRIES = 3
+TIME_LIMIT_S = 900
+# Another seed would hide that a precaution of a released scenario is taken for a mistake.
+MISSED = "was not reached: it missed the store"
+
+
+@dataclass(frozen=True)
+class Case:
+    """A command for `sh` in a folder of a release, with $ASSAY, $SEED, and the folder $TOOLS that its needs have filled."""
+
+    name: str
+    release: str
+    folder: str
+    command: str
+    verdict: str
+    # Keys of NEEDS, and flags of `assay requirements`.
+    needs: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return f"{self.release}/{self.name}, {'sound' if self.verdict == VALID else 'with a bug'}"
+
+
+@dataclass(frozen=True)
+class Row:
+    """`sound` and `broken` fill the place `{}` in the command. None stands for a store that does not exist."""
+
+    name: str
+    first_release: str
+    folder: str
+    command: str
+    sound: str | None
+    broken: str | None
+    needs: tuple[str, ...] = ()
+
+    def cases(self, release: str) -> Iterator[Case]:
+        for words, verdict in [(self.sound, VALID), (self.broken, ANOMALY)]:
+            if words is not None:
+                yield Case(self.name, release, self.folder, self.command.format(words), verdict, self.needs)
+
+
+RUN = '"$ASSAY" run --seed "$SEED"'
+VIRTUAL = f"{RUN} --virtual-time"
+SYSTEM = f"{RUN} --system-file store.toml"
+SERVER = ("root", "--system-file store.toml")
+# Each row holds for its first release, and for all later ones.
+TABLE = [
+    Row("program", "5084c40", ".", VIRTUAL + " --workload lin-kv --time-limit 3s --rate 50 --faults none --program {}",
+        "./lin_kv.py", "./lin_kv_stale.py", ("virtual time",)),
+    Row("system file", "5084c40", ".", SYSTEM + " --virtual-time --rate 30 {}",
+        "--time-limit 10s", "--time-limit 2s --faults none --nodes 3", ("virtual time",)),
+    Row("model", "abae03b8", "model", SYSTEM + " {}", "--time-limit 7s", "--time-limit 3s --faults none --env BUG=yes", ("namespaces",)),
+    Row("pytest", "6aae6425", "tests", 'BUG={} "$TOOLS/pytest/bin/pytest" -q', "no", "yes", ("namespaces", "pytest")),
+    Row("pytest with the package", "6aae6425", "tests", 'BUG={} "$TOOLS/package/bin/pytest" -q', "no", "yes", ("namespaces", "package")),
+    Row("go test", "6aae6425", "tests", "CGO_ENABLED=0 BUG={} go test", "no", "yes", ("namespaces", "go")),
+    # All cases share one build folder, in which a build must not replace a test that is about to run.
+    Row("cargo test", "6aae6425", "tests",
+        'cp Cargo.toml.in Cargo.toml && touch ./*.rs && CARGO_TARGET_DIR="$TOOLS/target" BUG={} flock "$TOOLS/cargo.lock" cargo test --quiet',
+        "no", "yes", ("namespaces", "cargo")),
+    Row("postgresql", "5084c40", "postgresql", SYSTEM + " --workload txn-list-append --time-limit 8s {}",
+        "--faults kill", "--faults none --env 'ISOLATION=read committed'", (*SERVER, "--store postgresql")),
+    Row("redis", "2c59f09", "redis", SYSTEM + " --workload g-set --faults disk-power-loss --time-limit 8s {}",
+        "", "--env APPENDFSYNC=everysec", SERVER),
+    Row("nats", "2c59f09", "nats", SYSTEM + " --workload kafka --faults disk-power-loss-all --nemesis-interval 10 --time-limit 8s {}",
+        "", "--env SYNC=2m", SERVER),
+]
+# The gate runs the cases whose description has one of these patterns.
+SAMPLE = [
+    r"^5084c40/(program|system file)",
+    r"^abae03b8/model",
+    r"^6aae6425/scenarios/(commit-unverified|stale-vote)",
+]
+# For each need, a command that provides it or shows that it is there, and the reason for a skip if that fails.
+NEEDS = {
+    "root": ('[ "$(id -u)" = 0 ]', "it needs root"),
+    "namespaces": ('[ "$(id -u)" = 0 ] || unshare -Urn true', "it needs root or user namespaces"),
+    "virtual time": ('[ "$(uname -m)" = x86_64 ] && unshare -Urn true', "virtual time needs x86-64 and user namespaces"),
+    "go": ("command -v go", "it needs Go"),
+    "cargo": ("command -v cargo && command -v flock", "it needs cargo and flock"),
+    "pytest": ('python3 -m venv "$TOOLS/pytest" && "$TOOLS/pytest/bin/pip" install pytest', "pip could not install pytest"),
+    # pip builds within the folder, so it gets a copy.
+    "package": (f'cp -rL {shlex.quote(str(ROOT / "workloads/packages/python"))} "$TOOLS/source" && python3 -m venv "$TOOLS/package" && '
+                '"$TOOLS/package/bin/pip" install pytest "$TOOLS/source"', "pip could not install pytest and the Python package"),
+}
+
+
+def scenario_rows(folder: Path) -> Iterator[Row]:
+    """The scenario files of a release, except for the links to an earlier one."""
+    for file in sorted(folder.glob("scenarios/*.toml")):
+        if not file.is_symlink():
+            command = f"python3 raft/plant.py {{}} planted && {VIRTUAL} --program planted/node.py --scenario scenarios/{file.name}"
+            yield Row(f"scenarios/{file.stem}", folder.name, ".", command, "none", file.stem, ("virtual time",))
+    for file in sorted(folder.glob("*/*.scenario.toml")):
+        if not file.is_symlink():
+            store = file.parent.name
+            name = file.name.removesuffix(".scenario.toml")
+            findings = tomllib.loads((ROOT / "examples" / store / "findings.toml").read_text())["finding"]
+            [control] = [finding.get("control") for finding in findings if finding["run"] == f"--scenario {name}"]
+            flags = "--system-file store.toml" if (file.parent / "store.toml").exists() else f"--store {store}"
+            yield Row(f"{store}/{name}", folder.name, store, f"{RUN} {flags} --scenario {file.name} {{}}", control, "", ("root", flags))
+
+
+def all_cases(released: Path) -> Iterator[Case]:
+    for at, release in enumerate(RELEASES):
+        for row in [*TABLE, *scenario_rows(released / release)]:
+            if RELEASES.index(row.first_release) <= at:
+                yield from row.cases(release)
+
+
+def edited_files() -> list[str]:
+    """The files that differ from the list of checksums, or that only one side has."""
+    listed = {line[66:]: line[:64] for line in (RELEASED / "SHA256SUMS").read_text().splitlines()}
+    files = [file for file in RELEASED.glob("*/**/*") if file.is_file() and "__pycache__" not in file.parts]
+    found = {str(file.relative_to(RELEASED)): hashlib.sha256(file.read_bytes()).hexdigest() for file in files}
+    return sorted(name for name in listed.keys() | found.keys() if listed.get(name) != found.get(name))
+
+
+class Runner:
+    def __init__(self, assay: Path, released: Path, work: Path) -> None:
+        self.released = released
+        self.work = work
+        # Some servers run as another user.
+        work.chmod(0o755)
+        self.variables = os.environ | {"ASSAY": str(assay), "TOOLS": str(work), "PYTHONDONTWRITEBYTECODE": "1"}
+        self.lacks: dict[tuple[str, Path], str | None] = {}
+
+    def execute(self, command: str, folder: Path, seed: int = 0) -> subprocess.CompletedProcess[str]:
+        # `timeout` ends the whole group of processes.
+        return subprocess.run(["timeout", str(TIME_LIMIT_S), "sh", "-c", command], cwd=folder, env=self.variables | {"SEED": str(seed)},
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+
+    def lack(self, case: Case) -> str | None:
+        """Why the case cannot run here. Not for several threads, since it installs tools."""
+        for need in case.needs:
+            folder = self.work if need in NEEDS else self.released / case.release / case.folder
+            if (need, folder) not in self.lacks:
+                self.lacks[need, folder] = self.provide(need, folder)
+            if reason := self.lacks[need, folder]:
+                return reason
+        return None
+
+    def provide(self, need: str, folder: Path) -> str | None:
+        if need in NEEDS:
+            command, reason = NEEDS[need]
+            return reason if self.execute(command, folder).returncode else None
+        # If the program refuses a released file, the case must run and fail.
+        missing = self.execute(f'"$ASSAY" requirements {need} 2>/dev/null', folder).stdout
+        return f"the store is not installed; see `assay requirements {need}`" if missing else None
+
+    def verdict(self, case: Case, seed: int) -> tuple[str, str]:
+        """The verdict and the output of one try, in a copy of the release."""
+        with tempfile.TemporaryDirectory(dir=self.work) as copy:
+            shutil.copytree(self.released / case.release, copy, dirs_exist_ok=True)
+            os.chmod(copy, 0o755)
+            folder = Path(copy, case.folder)
+            done = self.execute(case.command, folder, seed)
+            results = folder / "store/latest/results.json"
+            verdict = json.loads(results.read_text())["verdict"] if results.exists() else "no verdict"
+        if (verdict == VALID) != (done.returncode == 0):
+            verdict += f" with exit status {done.returncode}"
+        return verdict, done.stdout
+
+    def check(self, case: Case) -> bool:
+        """A false alarm gets no further try."""
+        began = time.monotonic()
+        verdicts = []
+        for seed in range(1, TRIES + 1):
+            verdict, output = self.verdict(case, seed)
+            verdicts.append(verdict)
+            is_miss = case.verdict == VALID and MISSED in output
+            if verdict == case.verdict or verdict not in (VALID, "unknown") or is_miss:
+                break
+        is_right = verdict == case.verdict
+        line = f"{'right' if is_right else 'WRONG'}  {case}: {', then '.join(verdicts)}, {time.monotonic() - began:.0f} s\n"
+        print(line if is_right else f"{line}{case.command}\n{output}\n", end="", flush=True)
+        return is_right
+
+    def check_all(self, cases: list[Case], jobs: int) -> bool:
+        runnable = []
+        for case in cases:
+            if reason := self.lack(case):
+                print(f"SKIPPED: {case}: {reason}", flush=True)
+            else:
+                runnable.append(case)
+        with ThreadPoolExecutor(jobs) as pool:
+            right = sum(pool.map(self.check, runnable))
+        skipped = len(cases) - len(runnable)
+        print(f"{right} right, {len(runnable) - right} wrong, {skipped} skipped")
+        return right == len(cases if os.environ.get("ASSAY_NO_SKIP") == "1" else runnable)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("assay", metavar="PROGRAM", type=lambda text: Path(text).resolve())
+    parser.add_argument("--sample", action="store_true", help="only a few quick cases")
+    parser.add_argument("--only", metavar="PATTERN", default="", help="only the cases whose description has this regular expression")
+    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)))
+    args = parser.parse_args()
+    if edited := edited_files():
+        sys.exit(f"these files do not match tests/released/SHA256SUMS: {', '.join(edited)}; restore them, since users have them unedited")
+    cases = [case for case in all_cases(RELEASED) if re.search(args.only, str(case))]
+    if args.sample:
+        cases = [case for case in cases if any(re.search(pattern, str(case)) for pattern in SAMPLE)]
+    if not cases:
+        parser.error(f"no case matches {args.only}")
+    with tempfile.TemporaryDirectory() as work:
+        sys.exit(0 if Runner(args.assay, RELEASED, Path(work)).check_all(cases, args.jobs) else 1)
+
+
+if __name__ == "__main__":
+    main()
