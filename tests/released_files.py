@@ -22,6 +22,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 RELEASED = ROOT / "tests/released"
+PACKAGE = shlex.quote(str(ROOT / "workloads/packages/python"))
 RELEASES = ["5084c40", "2c59f09", "abae03b8", "6aae6425", "64fcb07b"]
 VALID = "valid"
 ANOMALY = "anomaly"
@@ -69,7 +70,6 @@ class Row:
 RUN = '"$ASSAY" run --seed "$SEED"'
 VIRTUAL = f"{RUN} --virtual-time"
 SYSTEM = f"{RUN} --system-file store.toml"
-SERVER = ("root", "--system-file store.toml")
 # Each row holds for its first release, and for all later ones.
 TABLE = [
     Row("program", "5084c40", ".", VIRTUAL + " --workload lin-kv --time-limit 3s --rate 50 --faults none --program {}",
@@ -85,11 +85,11 @@ TABLE = [
         'cp Cargo.toml.in Cargo.toml && touch ./*.rs && CARGO_TARGET_DIR="$TOOLS/target" BUG={} flock "$TOOLS/cargo.lock" cargo test --quiet',
         "no", "yes", ("namespaces", "cargo")),
     Row("postgresql", "5084c40", "postgresql", SYSTEM + " --workload txn-list-append --time-limit 8s {}",
-        "--faults kill", "--faults none --env 'ISOLATION=read committed'", (*SERVER, "--store postgresql")),
+        "--faults kill", "--faults none --env 'ISOLATION=read committed'", ("root", "--store postgresql")),
     Row("redis", "2c59f09", "redis", SYSTEM + " --workload g-set --faults disk-power-loss --time-limit 8s {}",
-        "", "--env APPENDFSYNC=everysec", SERVER),
+        "", "--env APPENDFSYNC=everysec", ("root", "--store redis")),
     Row("nats", "2c59f09", "nats", SYSTEM + " --workload kafka --faults disk-power-loss-all --nemesis-interval 10 --time-limit 8s {}",
-        "", "--env SYNC=2m", SERVER),
+        "--env SUITE=trixie", "--env SUITE=trixie --env SYNC=2m", ("root", "--store nats --env SUITE=trixie")),
 ]
 # The gate runs the cases whose description has one of these patterns.
 SAMPLE = [
@@ -106,8 +106,8 @@ NEEDS = {
     "cargo": ("command -v cargo && command -v flock", "it needs cargo and flock"),
     "pytest": ('python3 -m venv "$TOOLS/pytest" && "$TOOLS/pytest/bin/pip" install pytest', "pip could not install pytest"),
     # pip builds within the folder, so it gets a copy.
-    "package": (f'cp -rL {shlex.quote(str(ROOT / "workloads/packages/python"))} "$TOOLS/source" && python3 -m venv "$TOOLS/package" && '
-                '"$TOOLS/package/bin/pip" install pytest "$TOOLS/source"', "pip could not install pytest and the Python package"),
+    "package": (f'cd "$TOOLS" && cp -rL {PACKAGE} source && python3 -m venv package && package/bin/pip install pytest ./source',
+                "pip could not install pytest and the Python package"),
 }
 
 
@@ -124,7 +124,8 @@ def scenario_rows(folder: Path) -> Iterator[Row]:
             findings = tomllib.loads((ROOT / "examples" / store / "findings.toml").read_text())["finding"]
             [control] = [finding.get("control") for finding in findings if finding["run"] == f"--scenario {name}"]
             flags = "--system-file store.toml" if (file.parent / "store.toml").exists() else f"--store {store}"
-            yield Row(f"{store}/{name}", folder.name, store, f"{RUN} {flags} --scenario {file.name} {{}}", control, "", ("root", flags))
+            command = f"{RUN} {flags} --scenario {file.name} {{}}"
+            yield Row(f"{store}/{name}", folder.name, store, command, control, "", ("root", f"--store {store}"))
 
 
 def all_cases(released: Path) -> Iterator[Case]:
@@ -149,7 +150,7 @@ class Runner:
         # Some servers run as another user.
         work.chmod(0o755)
         self.variables = os.environ | {"ASSAY": str(assay), "TOOLS": str(work), "PYTHONDONTWRITEBYTECODE": "1"}
-        self.lacks: dict[tuple[str, Path], str | None] = {}
+        self.lacks: dict[str, str | None] = {}
 
     def execute(self, command: str, folder: Path, seed: int = 0) -> subprocess.CompletedProcess[str]:
         # `timeout` ends the whole group of processes.
@@ -159,19 +160,18 @@ class Runner:
     def lack(self, case: Case) -> str | None:
         """Why the case cannot run here. Not for several threads, since it installs tools."""
         for need in case.needs:
-            folder = self.work if need in NEEDS else self.released / case.release / case.folder
-            if (need, folder) not in self.lacks:
-                self.lacks[need, folder] = self.provide(need, folder)
-            if reason := self.lacks[need, folder]:
+            if need not in self.lacks:
+                self.lacks[need] = self.provide(need)
+            if reason := self.lacks[need]:
                 return reason
         return None
 
-    def provide(self, need: str, folder: Path) -> str | None:
+    def provide(self, need: str) -> str | None:
         if need in NEEDS:
             command, reason = NEEDS[need]
-            return reason if self.execute(command, folder).returncode else None
-        # If the program refuses a released file, the case must run and fail.
-        missing = self.execute(f'"$ASSAY" requirements {need} 2>/dev/null', folder).stdout
+            return reason if self.execute(command, self.work).returncode else None
+        # If this command fails, the case runs and shows why.
+        missing = self.execute(f'"$ASSAY" requirements {need} 2>/dev/null', self.work).stdout
         return f"the store is not installed; see `assay requirements {need}`" if missing else None
 
     def verdict(self, case: Case, seed: int) -> tuple[str, str]:
