@@ -78,10 +78,13 @@ def build(root: Path, drawn: list[Mutant], count: int, profile: str) -> tuple[Pa
 def build_tests(root: Path) -> dict[str, str]:
     """Returns each test program of the tree as it is, with the folder in which cargo would run it."""
     print("cargo build of the tests", flush=True)
-    errors, messages = Tree(root).cargo("build", "--tests", *(f"--package={name}" for name in TESTED))
-    if errors:
-        sys.exit(f"the tests in {root} do not compile:\n{errors[0]['rendered']}")
-    programs = [message for message in messages if message.get("executable") and message["profile"]["test"]]
+    programs: list[dict[str, Any]] = []
+    # `--tests` leaves out the long tests.
+    for targets in "--tests", "--test=*":
+        errors, messages = Tree(root).cargo("build", targets, *(f"--package={name}" for name in TESTED))
+        if errors:
+            sys.exit(f"the tests in {root} do not compile:\n{errors[0]['rendered']}")
+        programs += [message for message in messages if message.get("executable") and message["profile"]["test"]]
     return {program["executable"]: str(Path(program["manifest_path"]).parent) for program in programs}
 
 

@@ -1,6 +1,7 @@
 //! The parts of `.ci/run` that decide whether it passes, and the profiles of builds.
 
-use crate::layering::root;
+use crate::layering::{metadata, root};
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -56,6 +57,19 @@ fn each_test_program_fails_exactly_one_stage() {
         assert!(!passed && output.ends_with(&format!(" s:\n  {stage}\n")), "{output}");
         assert!(output.contains(&format!(" s  {package}/{program}\n")), "{output}");
     }
+}
+
+/// Otherwise no command would run it.
+#[test]
+fn each_program_that_cargo_test_leaves_out_is_a_long_test() {
+    let config = fs::read_to_string(root().join(".cargo/config.toml")).unwrap();
+    let alias = config.lines().find(|line| line.starts_with("long-tests = ")).expect("the alias");
+    let named: BTreeSet<&str> = alias.trim_end_matches('"').split(" --test ").skip(1).collect();
+    let packages = metadata().packages;
+    let programs = packages.iter().flat_map(|package| &package.targets).filter(|target| target.is_test());
+    let (short, long): (Vec<_>, Vec<_>) = programs.partition(|target| target.test);
+    assert_eq!(named, long.iter().map(|target| target.name.as_str()).collect());
+    assert!(short.iter().all(|target| !named.contains(target.name.as_str())), "a program would run twice");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use crate::support::script::{Script, error, options};
-use crate::{stores, synthetic};
+use crate::support::{requests, synthetic};
 
 fn script() -> Script {
     let mut script = Script::new("register");
@@ -123,7 +123,7 @@ fn history_is_loaded_and_its_torn_line_reported() {
 
 #[test]
 fn exhausted_budget_reports_progress() {
-    let events = synthetic::kv(400, 10, 0, 1, stores::mixed(100));
+    let events = synthetic::kv(400, 10, 0, 1, requests::mixed(100));
     // Without revisions only the search can decide.
     let without = |event: &Event| match event.what.clone() {
         What::Ok { p, f, key, value, .. } => {

@@ -8,12 +8,12 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
-use crate::{random_histories, stores, synthetic};
+use crate::support::{random_histories, requests, synthetic};
 
 const CLIENTS: usize = 6;
 
 fn legal(seed: u64, info_percent: u32) -> Vec<Event> {
-    synthetic::kv(300, CLIENTS, info_percent, seed, stores::mixed(100))
+    synthetic::kv(300, CLIENTS, info_percent, seed, requests::mixed(100))
 }
 
 /// Returns the indexes of responses to the function `f`.
@@ -163,7 +163,7 @@ fn a_stale_answer_is_found() {
 #[test]
 fn online_store_check_uses_bounded_memory() {
     for (operations, info_percent) in [(2_000, 0), (20_000, 2)] {
-        let events = synthetic::kv(operations, 20, info_percent, 5, stores::mixed(100));
+        let events = synthetic::kv(operations, 20, info_percent, 5, requests::mixed(100));
         let mut online = KeyValues::new(1);
         assert_eq!(events.iter().find_map(|event| online.event(event)), None);
         let seen = online.seen();
@@ -173,7 +173,7 @@ fn online_store_check_uses_bounded_memory() {
 
 #[test]
 fn shared_store_explains_missing_revisions() {
-    let mut own = stores::mixed(100);
+    let mut own = requests::mixed(100);
     let ask = move |rng: &mut ChaCha8Rng, newest: i64| {
         // A range over all keys would show the keys of other clients.
         let request = own(rng, newest);

@@ -10,10 +10,11 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
+use crate::brute_force;
 use crate::engines::{answer_set, set_op, spoil_set};
 use crate::support::random_histories::{self, Shape};
 use crate::support::script::Script;
-use crate::{brute_force, synthetic};
+use crate::support::synthetic;
 
 fn events(calls: &[Call<SetOp>]) -> Vec<Event> {
     random_histories::events(calls, |op| {

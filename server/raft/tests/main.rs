@@ -1,7 +1,5 @@
-//! The tests of the crate, in one binary: golden scripts, one behaviour each, and a seeded random driver.
+//! The short tests of the crate, in one binary: golden scripts with one behaviour each, and refusals.
 
-mod disk;
-mod random;
+pub mod disk;
 mod refusals;
 mod script;
-mod test_rng;
