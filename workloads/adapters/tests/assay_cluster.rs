@@ -18,6 +18,8 @@ use std::sync::{Arc, Condvar, Mutex, Once};
 use std::thread::{self, ThreadId};
 
 const VERSION: u64 = 1;
+/// In this version, a fault that misses the store makes the verdict `unknown`. Older releases refuse it, which is harmless.
+const STRICT_VERSION: u64 = 2;
 const MISTAKE: &str = "a step or an operation of the test has panicked";
 const NO_VERDICT: &str = "assay has ended; its message is on standard error";
 const UNPOISONED: &str = "no thread panics while it holds a lock of the cluster";
@@ -281,6 +283,8 @@ impl Cluster {
         thread::spawn(move || run.answers.read(output));
         let greeting = cluster.run.answers.take(None).unwrap_or_else(|verdict| ended(verdict));
         assert_eq!(greeting["version"], VERSION, "the cluster did not start: {greeting}");
+        cluster.run.send(&json!({"version": STRICT_VERSION}));
+        cluster.run.answers.take(None).unwrap_or_else(|verdict| ended(verdict));
         cluster.nodes = greeting["nodes"].as_array().cloned().unwrap_or_default();
         cluster.is_judged = false;
         judge_at_exit(&cluster.run);

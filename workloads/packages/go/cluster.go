@@ -24,6 +24,8 @@ import (
 
 const (
 	protocolVersion = 1
+	// In this version, a fault that misses the store makes the verdict `unknown`. Older releases refuse it, which is harmless.
+	strictVersion = 2
 	// The answer to a step has no tag.
 	noTag = 0
 )
@@ -203,6 +205,14 @@ func launchCluster(t clusterOwner, flags []string) (*Cluster, error) {
 	err = c.receive(firstLine, &greeting)
 	if err == nil && greeting.Version != protocolVersion {
 		err = fmt.Errorf("the cluster did not start with version %d of the protocol", protocolVersion)
+	}
+	if err == nil {
+		reply := make(chan []byte, 1)
+		c.lock.Lock()
+		c.waiting[noTag] = reply
+		c.lock.Unlock()
+		c.send([]byte(fmt.Sprintf(`{"version":%d}`, strictVersion)))
+		err = c.receive(reply, &Answer{})
 	}
 	if err != nil {
 		c.stop()
