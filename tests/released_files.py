@@ -88,8 +88,9 @@ TABLE = [
         "--faults kill", "--faults none --env 'ISOLATION=read committed'", ("root", "--store postgresql")),
     Row("redis", "2c59f09", "redis", SYSTEM + " --workload g-set --faults disk-power-loss --time-limit 8s {}",
         "", "--env APPENDFSYNC=everysec", ("root", "--store redis")),
-    Row("nats", "2c59f09", "nats", SYSTEM + " --workload kafka --faults disk-power-loss-all --nemesis-interval 10 --time-limit 8s {}",
-        "--env SUITE=trixie", "--env SUITE=trixie --env SYNC=2m", ("root", "--store nats --env SUITE=trixie")),
+    # The whole cluster needs about 10 s to return, so a short run with that fault serves too little to be valid.
+    Row("nats", "2c59f09", "nats", SYSTEM + " --workload kafka --env SUITE=trixie {}", "--faults kill-one --fault-time 2s --time-limit 15s",
+        "--faults disk-power-loss-all --nemesis-interval 10 --time-limit 8s --env SYNC=2m", ("root", "--store nats --env SUITE=trixie")),
 ]
 # The gate runs the cases whose description has one of these patterns.
 SAMPLE = [
