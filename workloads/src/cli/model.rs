@@ -210,6 +210,7 @@ pub(super) fn model(args: &ModelArgs) -> Result<u8, Failure> {
         return Ok(0);
     }
     print(&format!("bounds: {}\n", bounds.flags()))?;
+    print(&ignored_limits(args))?;
     interrupt::tell_how_far()?;
     interrupt::reached("no counter-example was found until then");
     match (args.search, args.engine) {
@@ -217,6 +218,21 @@ pub(super) fn model(args: &ModelArgs) -> Result<u8, Failure> {
         (_, Engine::Stateright) => with_stateright(args, bounds),
         (Strategy::Bfs | Strategy::Dfs, Engine::Assay) => search(args, bounds),
     }
+}
+
+/// A note for each limit that the chosen search cannot apply.
+fn ignored_limits(args: &ModelArgs) -> String {
+    let is_walk = args.search == Strategy::Walk;
+    let is_own_dfs = args.search == Strategy::Dfs && matches!(args.engine, Engine::Assay);
+    let notes = [
+        (is_walk && args.states.is_some(), "--states has no effect: limit random walks with --walks"),
+        (is_walk && args.depth.is_some(), "--depth has no effect: limit random walks with --steps"),
+        (
+            is_own_dfs && args.depth.is_some(),
+            "--depth has no effect: use --search bfs, or --engine stateright",
+        ),
+    ];
+    notes.iter().filter(|(applies, _)| *applies).map(|(_, note)| format!("note: {note}\n")).collect()
 }
 
 /// Shows the elapsed time during work that has no figures until its end.
@@ -446,9 +462,24 @@ mod tests {
     }
 
     #[test]
+    fn limit_without_effect_gets_a_note() {
+        for (flags, notes) in [
+            ("--depth 2 --states 9", 0),
+            ("--search dfs --depth 2 --states 9", 1),
+            ("--search dfs --depth 2 --engine stateright", 0),
+            ("--search walk --depth 2 --states 9", 2),
+        ] {
+            let Command { args } = Command::parse_from(format!("model {flags}").split_whitespace());
+            assert_eq!(ignored_limits(&args).lines().count(), notes, "{flags}");
+        }
+    }
+
+    #[test]
     fn only_a_finished_check_is_valid() {
         for engine in [search, with_stateright] {
-            for limit in ["--states 100", "--depth 2", "--depth 0", "--search dfs --states 100"] {
+            for limit in
+                ["--states 100", "--depth 2", "--depth 0", "--search dfs --states 100", "--time-limit 1ms"]
+            {
                 assert_eq!(status(engine, limit), UNKNOWN, "{limit}");
             }
             assert_eq!(

@@ -30,7 +30,7 @@ pub struct Search {
     pub states_max: Option<usize>,
     /// Time limit.
     pub time_max: Option<Duration>,
-    /// Maximum depth.
+    /// Maximum depth. [`Search::run`] knows the depth only in a breadth-first search.
     pub depth_max: Option<usize>,
 }
 
@@ -283,9 +283,6 @@ impl<'a> Run<'a> {
             drop(done);
             while finished.recv_timeout(Duration::from_secs(1)) == Err(mpsc::RecvTimeoutError::Timeout) {
                 tell(&self.progress());
-                if self.search.time_max.is_some_and(|limit| self.begun.elapsed() >= limit) {
-                    self.stop(End::Limit);
-                }
             }
         });
         next.into_inner().unwrap_or_else(PoisonError::into_inner)
@@ -404,7 +401,8 @@ impl<'a> Run<'a> {
                 visited.grow(self.search.threads);
             }
         }
-        if self.search.states_max.is_some_and(|limit| self.visited().len() >= limit) {
+        let is_late = self.search.time_max.is_some_and(|limit| self.begun.elapsed() >= limit);
+        if is_late || self.search.states_max.is_some_and(|limit| self.visited().len() >= limit) {
             self.stop(End::Limit);
         }
     }
