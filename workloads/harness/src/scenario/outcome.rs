@@ -87,14 +87,16 @@ pub(super) struct FaultStep {
     /// The number of violations before it. The later ones may rely on it.
     violations_before: usize,
     need: Necessity,
+    /// The type of the messages at which it aims, if it names one.
+    message_type: Option<String>,
 }
 
 /// Whether the faults of a step must touch the store.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Necessity {
     Required,
-    /// The step is optional if the store sends messages of this type, or of any type for `None`. Otherwise the type is a mistake.
-    OptionalIfSent(Option<String>),
+    /// The step is optional if the store sends messages of its type at all. Otherwise the type is a mistake.
+    OptionalIfSent,
     OptionalStep,
     OptionalFile,
 }
@@ -109,9 +111,7 @@ impl Necessity {
             return Necessity::Required;
         }
         match (&step.damage, step.damage.fault(has_messages).family()) {
-            (Damage::Intercept { pattern, .. }, Family::Message) => {
-                Necessity::OptionalIfSent(pattern.name.clone())
-            }
+            (Damage::Intercept { .. }, Family::Message) => Necessity::OptionalIfSent,
             // These miss by chance, if the store happens to be idle meanwhile.
             (_, Family::Message | Family::Partition | Family::Packet | Family::Client | Family::Memory) => {
                 Necessity::OptionalStep
@@ -133,8 +133,11 @@ impl Played {
         }
     }
 
-    pub(super) fn add_faults(&mut self, place: &str, numbers: &[u64], need: Necessity) {
-        let new = FaultStep { faults: Vec::new(), violations_before: self.violations.len(), need };
+    pub(super) fn add_faults(&mut self, place: &str, step: &Break, numbers: &[u64], need: Necessity) {
+        let message_type =
+            if let Damage::Intercept { pattern, .. } = &step.damage { pattern.name.clone() } else { None };
+        let new =
+            FaultStep { faults: Vec::new(), violations_before: self.violations.len(), need, message_type };
         self.fault_steps.entry(place.to_owned()).or_insert(new).faults.extend(numbers);
     }
 
@@ -149,20 +152,20 @@ impl Played {
         for (place, step) in std::mem::take(&mut self.fault_steps) {
             let misses: Option<Vec<&str>> = step.faults.iter().map(|number| miss(*number)).collect();
             let Some(why) = misses.and_then(|mut all| all.pop()) else { continue };
-            // That flag has no effect on steps.
-            let mut why = why
-                .replace("raise --fault-time", "give the fault more time")
-                .replace("time or --rate", "time and requests");
-            founded = founded.min(step.violations_before);
-            let is_required = match &step.need {
-                Necessity::Required => true,
-                Necessity::OptionalIfSent(Some(name)) if !self.sent_types.contains(name) => {
-                    why = format!(
-                        "no node sent the type `{name}` in the whole run; `assay events` lists the types"
-                    );
-                    true
+            let unsent_type = step.message_type.filter(|name| !self.sent_types.contains(name));
+            let why = match &unsent_type {
+                Some(name) => {
+                    format!("no node sent the type `{name}` in the whole run; `assay events` lists the types")
                 }
-                Necessity::OptionalIfSent(_) => self.sent_types.is_empty(),
+                // That flag has no effect on steps.
+                None => why
+                    .replace("raise --fault-time", "give the fault more time")
+                    .replace("time or --rate", "time and requests"),
+            };
+            founded = founded.min(step.violations_before);
+            let is_required = match step.need {
+                Necessity::Required => true,
+                Necessity::OptionalIfSent => unsent_type.is_some() || self.sent_types.is_empty(),
                 Necessity::OptionalStep | Necessity::OptionalFile => false,
             };
             self.trail.push(trail::of_missed_fault(&place, is_required, &why));
@@ -173,7 +176,8 @@ impl Played {
             } else if matches!(step.need, Necessity::OptionalFile) {
                 self.skipped.insert(SOME_SKIPPED.to_owned());
             } else {
-                self.skipped.insert(format!("{place} which missed the store"));
+                let cause = if unsent_type.is_some() { format!(": {why}") } else { String::new() };
+                self.skipped.insert(format!("{place} which missed the store{cause}"));
             }
         }
         // Such a violation accuses no store, but it has ended the steps.
@@ -200,7 +204,7 @@ mod tests {
         let Ok(Step::Break(step)) = Step::parse(step.clone()) else { panic!("{step} is no fault") };
         let sent_types = sent_types.iter().map(ToString::to_string).collect();
         let mut played = Played { sent_types, ..Played::default() };
-        played.add_faults("the step", &[0], Necessity::of(&step, version, true));
+        played.add_faults("the step", &step, &[0], Necessity::of(&step, version, true));
         played
     }
 
@@ -231,8 +235,14 @@ mod tests {
 
     #[test]
     fn type_that_was_never_sent_is_named() {
-        let missed = played(&json!({"drop": "veto"}), Version::One, &["vote"]).with_misses(|_| Some(""));
-        assert!(missed.doubts[0].contains("no node sent the type `veto`"), "{missed:?}");
+        for version in [Version::One, Version::Two] {
+            for is_optional in [false, true] {
+                let step = json!({"drop": "veto", "optional": is_optional});
+                let missed = played(&step, version, &["vote"]).with_misses(|_| Some(""));
+                let text = missed.doubts.iter().chain(&missed.skipped).next();
+                assert!(text.is_some_and(|text| text.contains("no node sent the type `veto`")), "{missed:?}");
+            }
+        }
     }
 
     #[test]

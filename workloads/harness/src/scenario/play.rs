@@ -305,7 +305,7 @@ impl Play<'_> {
             let has_messages = self.director.testbed.hosts().traffic().is_some();
             let of_step = Necessity::of(step, self.version, has_messages);
             let need = if self.scenario.is_optional { Necessity::OptionalFile } else { of_step };
-            self.played.add_faults(place, &begun, need);
+            self.played.add_faults(place, step, &begun, need);
         }
         // Further faults before a recovery could exceed the store's promise.
         let may_skip = self.scenario.is_optional
