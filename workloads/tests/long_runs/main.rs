@@ -6,6 +6,7 @@ mod check_adapter;
 mod compose;
 mod guest;
 mod load;
+mod own_server;
 mod patience;
 mod remedies;
 mod rude_clients;
