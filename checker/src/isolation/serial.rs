@@ -71,7 +71,7 @@ pub fn serial(registers: &Registers, versions: &Versions, order: &[(Txn, Txn)], 
     let happened = |txn: Txn| versions.happened[txn as usize];
     for (before, after) in order {
         let acyclic = state.edge(*before, *after);
-        debug_assert!(acyclic, "the given order has no cycle");
+        assert!(acyclic, "the given order has no cycle");
     }
     for version in &versions.versions {
         let Some(writer) = version.writer.filter(|writer| happened(*writer)) else { continue };

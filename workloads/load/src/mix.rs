@@ -332,7 +332,7 @@ impl Workload {
         let zeros = width.saturating_sub(digits.len());
         out.resize(out.len() + zeros, b'0');
         out.extend_from_slice(&digits[digits.len() - (width - zeros)..]);
-        debug_assert!(out.len() - start >= self.key_bytes, "a key is as long as asked for");
+        assert!(out.len() - start >= self.key_bytes, "a key is as long as asked for");
     }
 
     pub(super) fn prefix_end(&self) -> Vec<u8> {
