@@ -146,7 +146,7 @@ json.dumps = lagging
 #[test]
 fn anomaly_after_a_refusal_counts_only_if_real_time_shows_it() {
     let Some(folder) = Folder::new() else { return };
-    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 2s --rate 40 --seed 1";
+    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 2s --rate 40 --seed 1 --final-reads 10s";
     // `tee` moves no bytes here, and fails only on virtual time.
     let tries = "import ctypes; is_refused = ctypes.CDLL(None).syscall(276, 0, 1, 0, 0) < 0";
     let forgets = "json.loads = lambda text, loads=json.loads: loads(text) if '{' in text else -1";
