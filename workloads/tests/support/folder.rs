@@ -9,6 +9,12 @@ use std::process::{Command, ExitStatus, Output, Stdio};
 
 pub struct Folder(tempfile::TempDir);
 
+impl Default for Folder {
+    fn default() -> Folder {
+        Folder::new()
+    }
+}
+
 impl Folder {
     pub fn new() -> Folder {
         Folder(tempfile::tempdir().unwrap())
