@@ -10,6 +10,7 @@ use crate::history::lint::{self, Problem, ProblemKind};
 use crate::imported;
 use crate::isolation::levels;
 use crate::options::Options;
+use crate::outlook;
 use crate::verdict::{Anomaly, CheckReport, CheckResult, Verdict, Why};
 use crate::witness::{PREMISES_TIME, add_premises, add_writes, fold_repeats};
 #[cfg(doc)]
@@ -45,6 +46,7 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
     }
     if problems.is_empty() {
         imported::review(context, &mut results);
+        outlook::allow_for_lag(context, &mut results);
         explain(context, &mut results);
     }
     // An anomaly counts even in a small history; the absence of anomalies does not.
@@ -68,11 +70,15 @@ fn explain(Context { history, options, budget }: Context<'_>, results: &mut [Che
 }
 
 fn anomalies(context: Context<'_>) -> Vec<Anomaly> {
+    unexplained(context).iter().flat_map(|result| result.verdict.anomalies()).cloned().collect()
+}
+
+/// The results with incomplete witnesses; none if the history cannot be judged.
+pub(crate) fn unexplained(context: Context<'_>) -> Vec<CheckResult> {
     if !lint::check(context.history, context.options.shared_store).is_empty() {
         return Vec::new();
     }
-    let results = imported::checked(context).unwrap_or_default();
-    results.iter().flat_map(|result| result.verdict.anomalies()).cloned().collect()
+    imported::checked(context).unwrap_or_default()
 }
 
 /// Why the checks cannot read an operation of this history, whatever the other operations are.

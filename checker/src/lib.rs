@@ -62,6 +62,8 @@ pub mod linearizability;
 pub mod online;
 mod options;
 #[doc(hidden)]
+pub mod outlook;
+#[doc(hidden)]
 pub mod quorum_levels;
 pub mod render;
 pub mod revision;

@@ -44,6 +44,11 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
     ),
     ("workloads/cluster/src/faults", &["proto::", "tonic", "etcd::", "System"], "faults know no store"),
     ("workloads/cluster/src/testbed", &["proto::", "tonic", "etcd::", "System::"], "hosts know no store"),
+    (
+        "workloads/src/judge",
+        &["std::fs", "std::io", "std::process", "std::net", "tokio", "Instant", "println!", "crate::run"],
+        "the judge does no IO, and knows a run only by its observations",
+    ),
     ("checker/src", &["server::"], "spec and code must not share a bug"),
 ];
 

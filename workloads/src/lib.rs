@@ -6,6 +6,7 @@ mod catalogue;
 pub mod cli;
 mod compat;
 mod failure;
+mod judge;
 mod machine_load;
 mod output;
 pub mod report;

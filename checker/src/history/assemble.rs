@@ -126,6 +126,10 @@ impl History {
         Ok(history)
     }
 
+    pub(crate) fn with_level_of(self, reader: Reader<impl BufRead>) -> History {
+        History { level: reader.level, ..self }
+    }
+
     /// Returns the initial value of every register or counter, as set by [`History::with_initial`].
     pub fn initial(&self) -> Option<&Value> {
         self.initial.as_ref()

@@ -1,9 +1,10 @@
 //! The client processes of one workload, and their history.
 
-use crate::writers::Writers;
+use crate::coverage::{Coverage, Function};
 use crate::{Completion, Flag, Gap, Invocation, Load, Waits, is_answer};
-use checker::history::event::{ProcessId, What};
+use checker::history::event::{OpError, ProcessId, What};
 use checker::history::recorder::Recorder;
+use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -75,18 +76,16 @@ pub struct Clients<L> {
     pub settings: Settings,
     /// Above the numbers of all processes so far.
     next_process: AtomicU64,
-    /// Number of recorded operations that each node has served.
-    served: Vec<AtomicU64>,
-    pub(crate) writers: Writers,
-    /// The evidence that the writes after healing left missing.
-    pub(crate) recovery: OnceCell<Vec<Gap>>,
+    pub(crate) coverage: Mutex<Coverage>,
+    /// The evidence that the second audit left missing.
+    pub(crate) audited: OnceCell<Vec<Gap>>,
 }
 
 /// An operation whose invocation is in the history.
 pub(crate) struct Invoked {
     /// The `i` of its event.
     position: u64,
-    f: &'static str,
+    pub(crate) function: Function,
     key: Option<String>,
 }
 
@@ -100,10 +99,9 @@ pub struct Process<L: Load> {
 
 impl<L: Load> Clients<L> {
     pub fn new(load: L, settings: Settings) -> Clients<L> {
-        let served = settings.nodes.iter().map(|_| AtomicU64::new(0)).collect();
-        let writers = Writers::new(settings.nodes.len(), settings.all_take_writes);
+        let coverage = Mutex::new(Coverage::new(settings.nodes.len()));
         let next_process = AtomicU64::new(settings.first_process);
-        Clients { load, settings, next_process, served, writers, recovery: OnceCell::new() }
+        Clients { load, settings, next_process, coverage, audited: OnceCell::new() }
     }
 
     pub(crate) fn process(&self, id: ProcessId, node: usize, deadline: Duration) -> Process<L> {
@@ -136,23 +134,22 @@ impl<L: Load> Clients<L> {
         let node = Some(self.settings.nodes[process.node].clone());
         let what =
             What::Invoke { p: process.id, node, f: f.to_owned(), key: key.clone(), value: value.into() };
-        Ok(Invoked { position: self.record(what)?, f, key })
+        Ok(Invoked {
+            position: self.record(what)?,
+            function: Function { name: f, is_write: L::is_write(op) },
+            key,
+        })
     }
 
     pub(crate) fn complete(
         &self,
         process: &mut Process<L>,
         op: &L::Op,
-        Invoked { position, f, key }: Invoked,
+        Invoked { position, function, key }: Invoked,
         completion: Completion,
     ) -> io::Result<()> {
-        if is_service(&completion) {
-            self.served[process.node].fetch_add(1, Relaxed);
-        }
-        if L::is_write(op) {
-            self.writers.observe(process.node, &completion);
-        }
-        self.record(completion.into_event(process.id, f, key))?;
+        self.coverage.lock().observe(process.node, function, &completion);
+        self.record(completion.into_event(process.id, function.name, key))?;
         self.load.on_recorded(op, &mut process.client, position);
         Ok(())
     }
@@ -162,9 +159,22 @@ impl<L: Load> Clients<L> {
         self.settings.recorder.append(what)
     }
 
-    pub(crate) fn served_by(&self, node: usize) -> u64 {
-        self.served[node].load(Relaxed)
+    /// Tells the load that an operation that it has drawn is not sent.
+    pub(crate) fn abandon(&self, op: &L::Op) {
+        let error = OpError { kind: "not_sent".to_owned(), text: String::new() };
+        self.load.on_abandoned(op, &Completion::Fail(error));
     }
+
+    /// Whether one node serves at a time, while the others turn all requests away.
+    #[doc(hidden)]
+    pub fn has_sole_server(&self) -> bool {
+        L::IS_AUDITED && self.coverage.lock().has_sole_server()
+    }
+}
+
+/// Whether a node that works has turned the request away, as a follower does.
+pub(crate) fn is_refusal(completion: &Completion) -> bool {
+    matches!(completion, Completion::Fail(error) if ["unavailable", "abort"].contains(&&*error.kind))
 }
 
 /// Whether the store itself has answered.

@@ -1,13 +1,15 @@
 //! The final reads: every node must read back everything that was written.
 
-use crate::open_loop::REFUSED_PAUSE;
-use crate::{Clients, Completion, Gap, GapKind, Load};
+use crate::clients::is_refusal;
+use crate::{Clients, Completion, Gap, GapKind, Load, Settings, Wait};
 use checker::history::event::OpError;
 use futures_util::future::try_join_all;
 use std::collections::VecDeque;
 use std::io;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Kinds of errors that a node would repeat.
 const PERMANENT: [&str; 3] = ["not_supported", "malformed", "malformed_request"];
@@ -15,8 +17,6 @@ const PERMANENT: [&str; 3] = ["not_supported", "malformed", "malformed_request"]
 const BATCH_MIN: usize = 4;
 /// A node that has answered a batch within this time gets a larger one. A slow node would miss its deadlines.
 const BATCH_QUICK: Duration = Duration::from_millis(500);
-/// Batches with a failed read may take this many times the limit for one answer, in all.
-const FAILING_TIMES: u32 = 3;
 const KEYS_SHOWN: usize = 5;
 
 /// Why a node has not answered all final reads.
@@ -39,7 +39,7 @@ impl Unread {
         };
         let sentence = format!("{node} did not answer the final reads{keys}: {}", text(&self.error));
         Gap::new(GapKind::Unread(node.to_owned()), sentence)
-            .outage_if(!self.has_served && !has_backlog && !is_permanent(&self.error))
+            .outage_if(!self.has_served && !has_backlog && !is_permanent(&self.error), Some(node))
     }
 }
 
@@ -50,15 +50,16 @@ impl<L: Load> Clients<L> {
             let sentence = "the rate is 0, so no request was sent; a verdict needs --rate 1 or more";
             return Ok(vec![Gap::new(GapKind::NotServed, sentence)]);
         }
-        let unrecovered = self.recover(limit).await?;
+        let unrecovered = self.audit(limit).await?;
         let open = L::conclude(self, limit).await?;
         let mut gaps: Vec<Gap> = open.into_iter().map(|why| Gap::new(GapKind::NotSettled, why)).collect();
         let (reads, nodes) = (self.load.final_reads(), &self.settings.nodes);
+        let is_read = &AtomicBool::new(false);
         let read = |(node, name): (usize, &String)| {
             // A silent node has had its time.
             let is_silent =
                 unrecovered.iter().any(|gap| gap.is_outage && gap.kind == GapKind::Unread(name.clone()));
-            self.read_all(node, &reads, if is_silent { Duration::ZERO } else { limit })
+            self.read_all(node, &reads, is_read, if is_silent { Duration::ZERO } else { limit })
         };
         let served_late = self.load.served_late();
         let unread = try_join_all(nodes.iter().enumerate().map(read)).await?;
@@ -78,13 +79,20 @@ impl<L: Load> Clients<L> {
     }
 
     /// Sends all reads to a node, in batches. A failed one is repeated as a new operation after all others, so that it hides
-    /// no loss of theirs.
-    async fn read_all(&self, node: usize, reads: &[L::Op], limit: Duration) -> io::Result<Option<Unread>> {
+    /// no loss of theirs. `is_read` tells whether some node has answered them all.
+    async fn read_all(
+        &self,
+        node: usize,
+        reads: &[L::Op],
+        is_read: &AtomicBool,
+        limit: Duration,
+    ) -> io::Result<Option<Unread>> {
+        let Settings { nodes, waits, stop, .. } = &self.settings;
         let mut waiting: VecDeque<(&L::Op, Option<OpError>)> =
             reads.iter().map(|read| (read, None)).collect();
         let (mut processes, mut size) = (Vec::new(), BATCH_MIN);
-        let (mut progress, mut failing) = (Instant::now(), Duration::ZERO);
-        let mut patience = self.settings.waits.service(limit);
+        // The limit begins with a failure, since one lost answer can take all of it.
+        let mut wait: Option<Wait> = None;
         while !waiting.is_empty() {
             size = size.min(L::FINAL_READS_AT_ONCE).min(waiting.len()).max(1);
             processes.resize_with(processes.len().max(size), || self.late_process(node));
@@ -92,13 +100,15 @@ impl<L: Load> Clients<L> {
             let batch = waiting.drain(..size).map(|(read, _)| read).collect::<Vec<_>>();
             let renewed: Vec<L::Op> = batch.iter().map(|read| self.load.renew(read)).collect();
             let calls = renewed.iter().zip(&mut processes).map(|(read, process)| self.call(process, read));
+            let completions = try_join_all(calls).await?;
+            if self.has_sole_server() && is_read.load(Relaxed) && completions.iter().all(is_refusal) {
+                return Ok(None);
+            }
             let mut answered = 0;
-            for (read, completion) in batch.iter().zip(try_join_all(calls).await?) {
+            for (read, completion) in batch.iter().zip(completions) {
                 match completion {
-                    Completion::Ok(..) => (answered, progress) = (answered + 1, Instant::now()),
-                    Completion::Fail(error) if L::answers_read(read, &error) => {
-                        (answered, progress) = (answered + 1, Instant::now())
-                    }
+                    Completion::Ok(..) => answered += 1,
+                    Completion::Fail(error) if L::answers_read(read, &error) => answered += 1,
                     Completion::Fail(error) | Completion::Info(error) => {
                         waiting.push_back((read, Some(error)))
                     }
@@ -106,31 +116,28 @@ impl<L: Load> Clients<L> {
             }
             if answered == size {
                 size *= if begun.elapsed() < BATCH_QUICK { 4 } else { 1 };
+                wait = None;
                 continue;
             }
-            // One lost answer can take the whole limit.
-            if failing.is_zero() {
-                progress = Instant::now();
+            size = answered.max(BATCH_MIN);
+            let wait = wait.get_or_insert_with(|| waits.service(limit, stop));
+            if answered > 0 {
+                wait.note_progress();
             }
-            (size, failing) = (answered.max(BATCH_MIN), failing + begun.elapsed() + REFUSED_PAUSE);
-            let is_hopeless = answered == 0
-                && (waiting.iter().all(|(_, error)| error.as_ref().is_some_and(is_permanent))
-                    || !self.pause().await);
-            let is_overdue = progress.elapsed() >= limit && answered == 0 || failing >= limit * FAILING_TIMES;
             // Only a node that answers no read at all is said not to recover.
-            if is_hopeless || is_overdue && (waiting.len() < reads.len() || !patience.allows_retry()) {
+            let would_accuse = waits.for_service && waiting.len() == reads.len();
+            let lack = format!("{} has not answered {} final reads", nodes[node], waiting.len());
+            if waiting.iter().all(|(_, error)| error.as_ref().is_some_and(is_permanent))
+                || !wait.goes_on(&lack, would_accuse).await
+            {
                 break;
             }
         }
+        is_read.fetch_or(waiting.is_empty(), Relaxed);
         let Some(error) = waiting.iter().rev().find_map(|(_, error)| error.clone()) else { return Ok(None) };
         waiting.make_contiguous().sort_by_key(|(_, error)| error.is_none());
         let keys = waiting.iter().filter_map(|(read, _)| L::invocation(read).key).collect();
         Ok(Some(Unread { has_served: waiting.len() < reads.len(), keys, error }))
-    }
-
-    /// Pauses before another try and returns true, unless the run is stopped.
-    pub(crate) async fn pause(&self) -> bool {
-        self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await.is_some()
     }
 }
 

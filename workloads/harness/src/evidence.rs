@@ -1,5 +1,7 @@
 //! The evidence that a run needs for the verdict `valid`.
 
+use serde::{Deserialize, Serialize};
+
 /// Error kinds that do not count as service. Every other kind, also those of workloads, is a response of the store.
 const NO_SERVICE: [&str; 20] = [
     "refused",
@@ -32,7 +34,7 @@ pub fn is_answer(kind: &str) -> bool {
 }
 
 /// Evidence that a phase lacks.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Gap {
     pub kind: GapKind,
@@ -40,7 +42,9 @@ pub struct Gap {
     /// Whether the store or a node had its full time after healing, and did not serve or took no write.
     #[doc(hidden)]
     pub is_outage: bool,
-    /// For an outage: the end of the log of the node that the sentence names first.
+    /// For an outage: the node that it concerns, and the end of its log.
+    #[doc(hidden)]
+    pub node: Option<String>,
     #[doc(hidden)]
     pub log_tail: String,
     /// The number of the fault that has failed.
@@ -51,16 +55,24 @@ pub struct Gap {
 impl Gap {
     #[doc(hidden)]
     pub fn new(kind: GapKind, sentence: impl Into<String>) -> Gap {
-        Gap { kind, sentence: sentence.into(), is_outage: false, log_tail: String::new(), fault: None }
+        Gap {
+            kind,
+            sentence: sentence.into(),
+            is_outage: false,
+            node: None,
+            log_tail: String::new(),
+            fault: None,
+        }
     }
 
-    pub(crate) fn outage_if(self, is_outage: bool) -> Gap {
-        Gap { is_outage, ..self }
+    pub(crate) fn outage_if(self, is_outage: bool, node: Option<&str>) -> Gap {
+        Gap { is_outage, node: node.map(str::to_owned), ..self }
     }
 }
 
 /// The kinds of missing evidence.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum GapKind {
     /// A planned fault was not seen to take effect, or to end.

@@ -3,7 +3,7 @@
 //! Meant for users too, who can run a store of their own by implementing [`Driver`] and [`Load`].
 //!
 //! ```text
-//! load beside faults, until the plan has ended -> heal -> settle -> a write to each node -> final reads -> settle
+//! load -> first audit -> faults, until the plan has ended -> heal -> settle -> second audit -> final reads -> settle
 //! ```
 //!
 //! A [`Load`] draws the operations of one workload and executes them. [`Clients`] send them when they are due, and record
@@ -126,7 +126,9 @@
 //! # }
 //! ```
 
+mod audit;
 mod clients;
+mod coverage;
 pub mod duration;
 mod ending;
 mod evidence;
@@ -135,23 +137,21 @@ mod load;
 pub mod memory;
 mod open_loop;
 mod ordered;
-mod patience;
 mod phase;
-mod recovery;
 #[doc(hidden)]
 pub mod scenario;
 #[cfg(test)]
 mod tests;
+mod wait;
 mod wanted;
-mod writers;
 
 pub use clients::{Clients, Process, Settings, Show};
 pub use evidence::{Gap, GapKind, is_answer};
 pub use load::{Completion, Invocation, Load};
 pub use open_loop::Sent;
-#[doc(hidden)]
-pub use patience::{Patience, Waits};
 pub use phase::{Driver, Job, Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;
+#[doc(hidden)]
+pub use wait::{ShowWaiting, Wait, Waiting, Waits};
 #[doc(hidden)]
 pub use wanted::{Impossible, Wanted};

@@ -38,6 +38,9 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Maximum number of final reads that a node gets at a time.
     #[doc(hidden)]
     const FINAL_READS_AT_ONCE: usize = 1;
+    /// Whether the audits send each function through each node. They then draw operations that they do not send.
+    #[doc(hidden)]
+    const IS_AUDITED: bool = false;
 
     /// `deadline` is the timeout of each operation.
     fn open(&self, node: usize, process: ProcessId, deadline: Duration) -> Self::Client;

@@ -83,8 +83,9 @@ impl<L: Load> Clients<L> {
                     () = &mut due, if !free.is_empty() => break free.pop_front().expect("one is free"),
                 }
             };
-            let op = self.load.next();
+            let op = self.next_at(slot.process.node);
             let invocation = self.invoke(&slot.process, &op)?;
+            self.coverage.lock().set_drawn(invocation.function, L::IS_AUDITED);
             running.spawn(Arc::clone(self).execute(op, invocation, slot));
             invoked += 1;
         }

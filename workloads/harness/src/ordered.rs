@@ -31,6 +31,9 @@ pub trait Orders: Send + Sync {
         deadline: Duration,
         abort: &Flag,
     ) -> Result<Vec<Call>, Impossible>;
+
+    /// See [`Clients::has_sole_server`].
+    fn has_sole_server(&self) -> bool;
 }
 
 pub(crate) struct Ordered<L: Load> {
@@ -100,7 +103,7 @@ impl<L: Load> Ordered<L> {
             if is_kind && !is_weak && key.as_ref().is_none_or(|name| keys.claim(name, &drawn.key)) {
                 return Ok(op);
             }
-            load.on_abandoned(&op, &Completion::Fail(error("not_sent")));
+            self.clients.abandon(&op);
         }
         Err(Impossible(match key {
             Some(_) if kind == "read" && !functions.contains("read") => {
@@ -137,7 +140,8 @@ impl<L: Load> Ordered<L> {
         let mut process = self.process(node, deadline);
         let invoked = self.clients.invoke(&process, &op)?;
         let answered = abort.run_until_cancelled(load.execute(&op, &mut process.client)).await;
-        let completion = answered.clone().unwrap_or_else(|| Completion::Info(error("aborted")));
+        let aborted = || Completion::Info(OpError { kind: "aborted".to_owned(), text: String::new() });
+        let completion = answered.clone().unwrap_or_else(aborted);
         self.clients.complete(&mut process, &op, invoked, completion.clone())?;
         match answered {
             None => load.on_abandoned(&op, &completion),
@@ -161,8 +165,8 @@ impl<L: Load> Orders for Ordered<L> {
         self.keys.lock().used.extend(operations.iter().filter_map(|op| L::invocation(op).key));
         Ok(operations.into_iter().map(call).collect())
     }
-}
 
-fn error(kind: &str) -> OpError {
-    OpError { kind: kind.to_owned(), text: String::new() }
+    fn has_sole_server(&self) -> bool {
+        self.clients.has_sole_server()
+    }
 }

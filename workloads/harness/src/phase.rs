@@ -1,5 +1,6 @@
 //! One phase of a run: some workloads at the same time, faults during their load, then healing and final reads.
 
+use crate::coverage::Coverage;
 use crate::open_loop::finished;
 use crate::ordered::{Ordered, Orders};
 use crate::scenario::{Played, Scenario, Stage};
@@ -17,8 +18,8 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Time limit for every node to serve, before the first fault begins anyway.
-const FIRST_SERVICE_LIMIT: Duration = Duration::from_secs(10);
+/// Time limit for the first audit, after which the first fault begins anyway.
+const FIRST_AUDIT_LIMIT: Duration = Duration::from_secs(10);
 /// Maximum time for which the load goes on after a plan that has ended late...
 const RECOVERY_MAX: Duration = Duration::from_secs(10);
 /// ...and after a rough one, whose verdict relies on the final reads.
@@ -95,15 +96,21 @@ pub trait Job: Send + Sync {
         Waits::default()
     }
 
+    /// `None` if the job takes no part in the first audit.
+    #[doc(hidden)]
+    fn coverage(&self) -> Option<&parking_lot::Mutex<Coverage>> {
+        None
+    }
+
     /// Returns when the time of the plan may begin.
     #[doc(hidden)]
     async fn warm_up(&self) {}
 
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent>;
 
-    /// Sends the writes that prove the recovery, before the history marks the final reads. [`Job::finish`] reports on them.
+    /// Does the second audit, before the history marks the final reads. [`Job::finish`] reports on it.
     #[doc(hidden)]
-    async fn write_after_healing(self: Arc<Self>, _limit: Duration) -> io::Result<()> {
+    async fn audit_after_healing(self: Arc<Self>, _limit: Duration) -> io::Result<()> {
         Ok(())
     }
 
@@ -126,23 +133,25 @@ impl<L: Load> Job for Clients<L> {
         self.settings.waits.clone()
     }
 
+    fn coverage(&self) -> Option<&parking_lot::Mutex<Coverage>> {
+        L::IS_AUDITED.then_some(&self.coverage)
+    }
+
     fn served(&self) -> Vec<(&str, bool)> {
-        let nodes = self.settings.nodes.iter().enumerate();
-        nodes
-            .map(|(node, name)| (&**name, self.settings.rate_per_s == 0 || self.served_by(node) > 0))
-            .collect()
+        let nodes = self.settings.nodes.iter().zip(self.served_counts());
+        nodes.map(|(name, count)| (&**name, self.settings.rate_per_s == 0 || count > 0)).collect()
     }
 
     fn served_counts(&self) -> Vec<u64> {
-        (0..self.settings.nodes.len()).map(|node| self.served_by(node)).collect()
+        self.coverage.lock().served_counts()
     }
 
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent> {
         self.run(duration, &may_end).await
     }
 
-    async fn write_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {
-        self.recover(limit).await.map(drop)
+    async fn audit_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {
+        self.audit(limit).await.map(drop)
     }
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
@@ -190,6 +199,9 @@ pub struct PhaseResult {
     /// How long the phase waited for data or service that never came.
     #[doc(hidden)]
     pub waited_in_vain: Option<Duration>,
+    /// Whether one node served at a time, while the others turned all requests away.
+    #[doc(hidden)]
+    pub has_sole_server: bool,
 }
 
 impl Phase<'_> {
@@ -209,6 +221,8 @@ impl Phase<'_> {
             played.sent_types = traffic.types().into_keys().collect();
         }
         outcome.waited_in_vain = self.jobs.iter().find_map(|job| job.waits().in_vain());
+        outcome.has_sole_server = self.has_sole_server();
+        self.jobs.iter().for_each(|job| job.waits().close());
         let flushed = self.jobs.iter().try_for_each(|job| job.recorder().flush());
         if let Err(error) = steps.and(flushed) {
             outcome.gaps.push(Gap::new(GapKind::Harness, error.to_string()));
@@ -240,8 +254,8 @@ impl Phase<'_> {
             &self.jobs
         };
         let patience = self.patience(limit).await;
-        let writes = jobs.iter().map(|job| tokio::spawn(Arc::clone(job).write_after_healing(patience)));
-        join_all(writes).await.into_iter().try_for_each(finished)?;
+        let audits = jobs.iter().map(|job| tokio::spawn(Arc::clone(job).audit_after_healing(patience)));
+        join_all(audits).await.into_iter().try_for_each(finished)?;
         self.step("final")?;
         let patience = self.patience(limit).await;
         let ends = jobs.iter().map(|job| tokio::spawn(Arc::clone(job).finish(patience)));
@@ -265,7 +279,7 @@ impl Phase<'_> {
     /// since an adapter may turn to another server.
     async fn hear_restarted(&self, testbed: &Testbed, limit: Duration, outcome: &mut PhaseResult) {
         let waits = self.jobs[0].waits();
-        let mut patience = waits.service(limit);
+        let mut wait = waits.service(limit, self.stop);
         for index in testbed.unheard() {
             let name = &testbed.node(index).name;
             let kind = GapKind::Unread(name.clone());
@@ -274,12 +288,11 @@ impl Phase<'_> {
                 && matches!(testbed.state(index).await, ProcessState::Running { .. })
                 && let Err(why) = testbed.answers(index).await
             {
-                if patience.is_over(waits.for_service) || self.stop.is_cancelled() {
-                    let sentence = format!("{name} has not answered since its restart: {why}");
-                    outcome.gaps.push(Gap::new(kind, sentence).outage_if(true));
+                let sentence = format!("{name} has not answered since its restart: {why}");
+                if !wait.goes_on(&sentence, waits.for_service).await {
+                    outcome.gaps.push(Gap::new(kind, sentence).outage_if(true, Some(name)));
                     break;
                 }
-                sleep(RECOVERY_POLL).await;
             }
         }
     }
@@ -287,9 +300,10 @@ impl Phase<'_> {
     /// Adds the logs.
     fn describe_outages(&self, testbed: &Testbed, outcome: &mut PhaseResult) {
         for gap in outcome.gaps.iter_mut().filter(|gap| gap.is_outage) {
-            // Waits end early after a stop.
-            gap.is_outage = !self.stop.is_cancelled();
-            let mut words = gap.sentence.split([' ', ':', '"']);
+            // The waits have ended early then.
+            gap.is_outage = !self.stop.is_cancelled() && self.jobs[0].waits().proved().is_none();
+            // The error of `Driver::settle` names its node only in words.
+            let mut words = gap.node.as_deref().unwrap_or(&gap.sentence).split([' ', ':', '"']);
             let named = words.find_map(|word| testbed.nodes().iter().find(|node| node.name == word));
             gap.log_tail = named.map(|node| testbed.log_tail(node.index)).unwrap_or_default();
         }
@@ -372,9 +386,10 @@ impl Phase<'_> {
         });
         let (done, summary, (), _) =
             tokio::join!(load, faults, self.driver.beside_load(&recorders, &loaded), watch);
-        if !self.stop.is_cancelled() {
-            let when = if unserved.is_some() { "before the first fault" } else { "during the load" };
-            for node in unserved.unwrap_or_else(|| self.unserved()) {
+        let when = if unserved.is_some() { "before the first fault" } else { "during the load" };
+        let unserved = unserved.unwrap_or_else(|| self.end_first_audit());
+        if !self.stop.is_cancelled() && !self.has_sole_server() {
+            for node in unserved {
                 outcome.gaps.push(Gap::new(GapKind::NotServed, format!("{node} served no request {when}")));
             }
         }
@@ -409,7 +424,7 @@ impl Phase<'_> {
             interrupt: self.interrupt,
         };
         let unserved = unserved.insert(Vec::new());
-        scenario.play(stage, || *unserved = self.unserved()).await
+        scenario.play(stage, || *unserved = self.end_first_audit()).await
     }
 
     /// Injects every fault of the plan, unless the load is stopped. Notes the nodes that had not served before the first.
@@ -428,14 +443,9 @@ impl Phase<'_> {
         if !plan.is_rough && self.jobs.iter().all(|job| job.waits_for_plan()) {
             plan.time_limit_ms = u64::MAX;
         }
-        let all_serve = async {
-            let wait = async {
-                while !self.unserved().is_empty() {
-                    sleep(Duration::from_millis(10)).await;
-                }
-            };
-            let _ = timeout(FIRST_SERVICE_LIMIT, wait).await;
-            unserved.get_or_insert_with(|| self.unserved());
+        let first_audit = async {
+            let _ = timeout(FIRST_AUDIT_LIMIT, self.first_audit()).await;
+            unserved.get_or_insert_with(|| self.end_first_audit());
         };
         let stop = self.stop.run_until_cancelled(loaded.cancelled());
         let recovery = |fault| async move {
@@ -443,10 +453,39 @@ impl Phase<'_> {
                 slow_recoveries.lock().await.push(format!("after {fault}, {why}"));
             }
         };
-        faults::run_with_recovery(&plan, Arc::clone(testbed), sink, all_serve, recovery, async {
+        faults::run_with_recovery(&plan, Arc::clone(testbed), sink, first_audit, recovery, async {
             stop.await.unwrap_or_default()
         })
         .await
+    }
+
+    fn coverages(&self) -> impl Iterator<Item = parking_lot::MutexGuard<'_, Coverage>> {
+        self.jobs.iter().filter_map(|job| job.coverage()).map(|coverage| coverage.lock())
+    }
+
+    /// Waits until each node has served, and the load has sent each function through each node. The faults of a rough plan begin
+    /// before the load has drawn all functions.
+    async fn first_audit(&self) {
+        const POLL: Duration = Duration::from_millis(10);
+        while !self.unserved().is_empty() {
+            sleep(POLL).await;
+        }
+        if !self.plan.is_rough {
+            self.coverages().for_each(|mut coverage| coverage.begin_first_audit());
+        }
+        while !self.coverages().all(|coverage| coverage.is_first_audit_complete()) {
+            sleep(POLL).await;
+        }
+    }
+
+    /// Returns the nodes that have not served.
+    fn end_first_audit(&self) -> Vec<String> {
+        self.coverages().for_each(|mut coverage| coverage.end_first_audit());
+        self.unserved()
+    }
+
+    fn has_sole_server(&self) -> bool {
+        self.jobs.iter().all(|job| job.coverage().is_some_and(|coverage| coverage.lock().has_sole_server()))
     }
 
     /// Waits until the store has recovered from the fault that has just ended. A crashed server would never do so.
@@ -455,7 +494,9 @@ impl Phase<'_> {
         let (begun, before) = (Instant::now(), self.served_counts());
         while self.crashed().await.is_empty() {
             sleep(RECOVERY_POLL).await;
-            let lack = match self.served_counts().iter().zip(&before).position(|(now, then)| now == then) {
+            let now = self.served_counts();
+            let idle = now.iter().zip(&before).position(|(now, then)| now == then);
+            let lack = match idle.filter(|_| now == before || !self.has_sole_server()) {
                 Some(node) => Err(format!("{} served no request", self.jobs[0].served()[node].0)),
                 None => self.driver.recovered().await,
             };
@@ -550,11 +591,13 @@ impl Phase<'_> {
             }
         };
         let settle = async {
-            let mut patience = self.jobs[0].waits().service(limit);
+            let waits = self.jobs[0].waits();
+            let mut wait = waits.service(limit, self.stop);
             loop {
-                let settled = self.driver.settle(limit).await;
-                if settled.is_ok() || self.stop.is_cancelled() || !patience.allows_retry() {
-                    return settled;
+                match self.driver.settle(limit).await {
+                    // Each try has taken the usual limit.
+                    Err(lack) if waits.for_service && wait.goes_on(&lack, true).await => {}
+                    settled => return settled,
                 }
             }
         };
@@ -569,7 +612,7 @@ impl Phase<'_> {
             }
             Err(missing) => {
                 let sentence = format!("the members did not come to agree after healing: {missing}");
-                outcome.gaps.push(Gap::new(GapKind::NotSettled, sentence).outage_if(true));
+                outcome.gaps.push(Gap::new(GapKind::NotSettled, sentence).outage_if(true, None));
                 Ok(false)
             }
         }

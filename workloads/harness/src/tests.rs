@@ -71,7 +71,11 @@ impl Driver for Fake {
 }
 
 /// Runs 100 operations on three nodes.
-async fn run(processes: usize, answer: fn(&str, usize) -> &'static str) -> (PhaseResult, History) {
+async fn run(processes: usize, answer: Answers) -> (PhaseResult, History) {
+    run_load(processes, Fake(answer)).await
+}
+
+pub(crate) async fn run_load(processes: usize, load: impl Load) -> (PhaseResult, History) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("history.jsonl");
     let (scenario, faults, system) = Default::default();
@@ -84,9 +88,10 @@ async fn run(processes: usize, answer: fn(&str, usize) -> &'static str) -> (Phas
     (settings.rate_per_s, settings.processes) = (10, processes);
     let show = Arc::clone(&settings.show);
     let duration = Duration::from_secs(10);
-    let jobs = vec![Arc::new(Clients::new(Fake(answer), settings)) as _];
+    let jobs = vec![Arc::new(Clients::new(load, settings)) as _];
     let plan = Plan::again(Vec::new(), duration);
-    let phase = Phase { driver: &Fake(answer), jobs, plan, duration, show, interrupt: &flag, stop: &flag };
+    let phase =
+        Phase { driver: &Fake(|_, _| "ok"), jobs, plan, duration, show, interrupt: &flag, stop: &flag };
     (phase.run().await, History::load(&path).unwrap())
 }
 

@@ -14,7 +14,6 @@ use crate::transport::sdk_files::{AssertionFile, SdkFiles};
 use crate::workload::Sender;
 use crate::{
     Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Program, RunError, Subject, WorkloadName,
-    system_file,
 };
 use async_trait::async_trait;
 use checker::isolation::levels::STRONGEST;
@@ -245,12 +244,17 @@ impl Store {
         let has_own_limit = self.subject.final_limit().is_some();
         // A store that promises current reads is wrong at once. A model has its own setting.
         let chosen = &self.workloads[at];
+        let guarantee = chosen.guarantee();
         settings.waits.for_data &=
             chosen.built_in().is_none() || !has_own_limit && !chosen.levels.contains(&STRONGEST);
         settings.waits.for_service &= !has_own_limit;
         let write = self.new_workload(at).last_write();
         let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
-        let requests = Requests::new(Arc::clone(&self.connections), workload, support, self.seed, &settings);
+        if guarantee.decides {
+            settings.waits.watch(&settings.recorder);
+        }
+        let connections = Arc::clone(&self.connections);
+        let requests = Requests::new(connections, workload, guarantee, support, self.seed, &settings);
         Arc::new(Clients::new(requests, settings))
     }
 
@@ -270,7 +274,7 @@ impl Store {
 
     /// Whether the system file says that a crash is an anomaly.
     pub fn is_crash_an_anomaly(&self) -> bool {
-        self.subject.system_file().is_some_and(|(file, _)| file.crash == system_file::Crash::Anomaly)
+        self.subject.system_file().is_some_and(|(file, _)| file.is_crash_an_anomaly())
     }
 
     /// Ends all processes, and removes the hosts. After a run that `is_complete`, complains about nodes that fell silent.

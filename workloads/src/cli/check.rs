@@ -4,8 +4,10 @@ mod files;
 mod joined;
 mod maelstrom;
 mod map;
+mod runs;
 
 use super::{Failure, colour, interrupt, levels, print, print_json};
+use crate::judge::{Part, Terms};
 use crate::report::{self, Conclusion, Results, WorkloadResult};
 use crate::request::model;
 use crate::run::runner;
@@ -36,7 +38,7 @@ pub(super) struct CheckArgs {
     /// Histories, folders with histories or runs, or `-` for standard input. Supported are history.jsonl of a run,
     /// Jepsen's history.edn, history.txt and jepsen.log, the same events as JSON or in a table, Porcupine's key-value
     /// logs, transactions by session in the text formats of AWDIT and Plume, and the folders of Maelstrom's runs and of etcd's
-    /// robustness tests; plain, gzip or zstd. With several files,
+    /// robustness tests; plain, gzip or zstd. The folder of a run gets that run's verdict again. With several files,
     /// unreadable ones are reported, and the overall verdict is then at least unknown.
     #[arg(required_unless_present = "explain")]
     files: Vec<PathBuf>,
@@ -138,11 +140,12 @@ pub(super) fn check(mut args: CheckArgs) -> Result<u8, Failure> {
     let drawings = matches!(args.format, CheckFormat::Html).then(tempfile::tempdir).transpose()?;
     let drawings = drawings.as_ref().map(tempfile::TempDir::path);
     interrupt::tell_how_far()?;
-    let mut results = judge_files(&args, drawings)?;
+    let mut runs = runs::Runs::new(&args);
+    let mut results = judge_files(&args, &mut runs, drawings)?;
     if args.keep_checks {
         // A model gets the operations as they were written, so the built-in checks need a reading of their own.
         args.model = None;
-        for usual in judge_files(&args, drawings)? {
+        for usual in judge_files(&args, &mut runs, drawings)? {
             match results.iter_mut().find(|result| result.history == usual.history) {
                 Some(result) => {
                     result.name = format!("{}+{}", result.name, usual.name);
@@ -152,6 +155,10 @@ pub(super) fn check(mut args: CheckArgs) -> Result<u8, Failure> {
                 None => results.push(usual),
             }
         }
+    }
+    let worse = runs.judge(&mut results);
+    if results.len() > 1 && matches!(args.format, CheckFormat::Text) {
+        print(&worse.concat())?;
     }
     let mut all = Results { v: report::VERSION, workloads: results, ..Results::default() };
     all.weigh();
@@ -192,7 +199,11 @@ fn check_model(args: &CheckArgs) -> Result<(), Failure> {
     Err(Failure::Usage(refusal.to_owned()))
 }
 
-fn judge_files(args: &CheckArgs, drawings: Option<&Path>) -> Result<Vec<WorkloadResult>, Failure> {
+fn judge_files(
+    args: &CheckArgs,
+    runs: &mut runs::Runs,
+    drawings: Option<&Path>,
+) -> Result<Vec<WorkloadResult>, Failure> {
     let mapping = map::mapping(&args.map).map_err(Failure::Usage)?;
     let mapping = if args.model.is_some() { mapping.verbatim() } else { mapping };
     let mut files = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
@@ -205,7 +216,7 @@ fn judge_files(args: &CheckArgs, drawings: Option<&Path>) -> Result<Vec<Workload
         joined::logs_of_clients(&files, &mapping, &budget()).map_err(Failure::Usage)?
     {
         let place = files[0].parent().unwrap_or(Path::new("."));
-        let (mut result, _) = judge(args, &mapping, place, form, history, drawings);
+        let (mut result, _) = judge(args, &mapping, place, (form, history), None, drawings);
         let note = format!(
             "the {} files have different clients and the same time, so they are one history",
             files.len()
@@ -223,7 +234,8 @@ fn judge_files(args: &CheckArgs, drawings: Option<&Path>) -> Result<Vec<Workload
         drop(alive);
         let result = match read {
             Ok((form, history)) => {
-                let (result, history) = judge(args, &mapping, file, form, history, drawings);
+                let (result, history) =
+                    judge(args, &mapping, file, (form, history), runs.part_of(file), drawings);
                 if files.len() == 1 && !args.keep_checks {
                     // The program ends soon, and it takes long to free millions of values.
                     std::mem::forget(history);
@@ -291,8 +303,8 @@ fn judge(
     args: &CheckArgs,
     mapping: &Mapping,
     path: &Path,
-    form: Form,
-    mut history: History,
+    (form, mut history): (Form, History),
+    recorded: Option<(&Terms, &Part)>,
     drawings: Option<&Path>,
 ) -> (WorkloadResult, History) {
     // A history never names a program to run.
@@ -335,10 +347,11 @@ fn judge(
     };
     report::measure(&history, &mut result);
     let alive = Alive::new(format!("checking {}, {} operations", path.display(), history.operations().len()));
-    let report = match (&model, &run) {
-        (Some(model), _) => model.check(&history, &options),
-        (None, Some(run)) => run.check(&history, &options),
-        (None, None) => checker::check(&history, &options),
+    let report = match (recorded, &model, &run) {
+        (Some(recorded), ..) => runner::report_as_run(&history, &options, model.as_ref(), recorded),
+        (None, Some(model), _) => model.check(&history, &options),
+        (None, None, Some(run)) => run.check(&history, &options),
+        (None, None, None) => checker::check(&history, &options),
     };
     runner::conclude(&report, &mut result, None);
     if let Some(folder) = drawings.and_then(|all| tempfile::tempdir_in(all).ok()) {

@@ -37,6 +37,7 @@ pub(super) fn requirements(args: &RequirementsArgs) -> Result<u8, Failure> {
         commands.extend(own.into_iter().filter(|command| !commands.contains(command)).collect::<Vec<_>>());
     }
     // `sh -e` ignores a failure in the middle of `a && b`, and a command must not read the rest of the script.
-    print(&commands.iter().map(|command| format!("({command}) </dev/null\n")).collect::<String>())?;
+    // A command may begin with `(` too, and bash takes `((` for arithmetic.
+    print(&commands.iter().map(|command| format!("( {command} ) </dev/null\n")).collect::<String>())?;
     Ok(0)
 }

@@ -32,6 +32,12 @@ impl Availability {
         (self.due > 0).then(|| self.served as f64 / self.due as f64)
     }
 
+    /// The sum over these faults.
+    pub(crate) fn during<'a>(faults: impl IntoIterator<Item = &'a FaultResult>) -> Availability {
+        let all = faults.into_iter().filter_map(|fault| fault.impact).map(|impact| impact.during);
+        all.fold(Availability::default(), Availability::plus)
+    }
+
     /// The sum of both.
     #[must_use]
     pub fn plus(self, other: Availability) -> Availability {

@@ -3,7 +3,6 @@
 use super::availability::{Availability, Impact};
 use super::doubt::{Doubt, DoubtKind};
 use super::latency::Percentiles;
-use super::served::during_faults;
 use checker::text_file;
 use schemars::JsonSchema;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -373,7 +372,7 @@ impl Results {
             }
             _ => format!("every check passed, and {proved} of {all} faults are proved to have taken effect"),
         };
-        if let Some(share) = during_faults(self).share() {
+        if let Some(share) = Availability::during(&self.faults).share() {
             text.push_str(&format!("; {:.0} % of the load was served during faults", share * 100.0));
         }
         for what in &self.left_out {

@@ -1,10 +1,10 @@
 //! The results of a run on one screen: the verdict and its reason, what was covered, and where the rest is.
 
+use super::availability::Availability;
 use super::fact::{Fact, UNTESTED};
 use super::inert::{inert, without_commands};
 use super::page::without_middle;
 use super::results::{Conclusion, Results};
-use super::served::during_faults;
 use super::text::{paint, reasons, verdict_line};
 use super::{figures, losses};
 use std::collections::{BTreeMap, BTreeSet};
@@ -208,7 +208,7 @@ fn faults(results: &Results) -> Option<String> {
         }
         unproved => format!("{unproved} without proof"),
     };
-    let served = during_faults(results).share();
+    let served = Availability::during(&results.faults).share();
     let served = served.map(|share| format!("; {:.0} % of the load was served meanwhile", share * 100.0));
     (!counts.is_empty()).then(|| format!("{}, {proof}{}", counts.join(", "), served.unwrap_or_default()))
 }

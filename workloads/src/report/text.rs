@@ -6,7 +6,6 @@ use super::latency::Percentiles;
 use super::progress::describe;
 use super::proof::proof_text;
 use super::results::{Anomaly, Check, Conclusion, Counts, FaultResult, Results, Run, WorkloadResult};
-use super::served::during_faults;
 use super::summary::percent;
 use super::{figures, losses};
 use crate::words::counted;
@@ -69,7 +68,7 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
     }
     if results.availability.due > 0 {
         let Availability { due, served } = results.availability;
-        let faults = during_faults(results).share();
+        let faults = Availability::during(&results.faults).share();
         let faults =
             faults.map_or(String::new(), |share| format!("; during faults: {}", percent(Some(share))));
         let share = percent(results.availability.share());

@@ -1,12 +1,14 @@
 //! Whether a fault touched the store. A cut link that the store does not use, or a disk without its data, tests nothing.
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 const TOUCHED: &str = "touched";
 const MISSED: &str = "missed";
 
 /// An observation on the store's side of a fault, as a sentence. That of a miss ends with the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Reach {
     Touched(String),
     Missed(String),

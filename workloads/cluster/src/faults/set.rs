@@ -6,7 +6,7 @@ use crate::{Lack, virtual_time};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The requested faults.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct FaultSet(BTreeSet<Fault>);
 
 impl FaultSet {

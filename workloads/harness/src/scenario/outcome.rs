@@ -9,6 +9,7 @@ use cluster::ClusterError;
 use cluster::events::Kinds;
 use cluster::faults::Family;
 use cluster::faults::ordered::NoEffect;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
@@ -56,7 +57,8 @@ impl From<io::Error> for Miss {
 }
 
 /// The results of all steps of a scenario.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Played {
     /// Number of steps that were completed.
     pub steps: u64,
@@ -75,12 +77,14 @@ pub struct Played {
     /// The types of the messages that the nodes of a program have sent each other, from their start to the end of the phase.
     pub(crate) sent_types: BTreeSet<String>,
     /// A line for each step, with its time and its result.
+    #[serde(skip)]
     pub trail: Vec<String>,
     /// The calls to the disk that `watch` steps have seen.
+    #[serde(skip)]
     pub disk_calls: Kinds,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct FaultStep {
     /// The numbers of its faults, in all repetitions.
     faults: Vec<u64>,
@@ -92,7 +96,8 @@ pub(super) struct FaultStep {
 }
 
 /// Whether the faults of a step must touch the store.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Necessity {
     Required,
     /// The step is optional if the store sends messages of its type at all. Otherwise the type is a mistake.

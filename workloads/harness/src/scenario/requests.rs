@@ -6,7 +6,7 @@ use super::director::{Director, limited};
 use super::nodes::{Binding, Nodes};
 use super::outcome::Miss;
 use super::step::{Pace, Request, Step};
-use crate::clients::is_service;
+use crate::clients::{is_refusal, is_service};
 use crate::open_loop::REFUSED_PAUSE;
 use crate::ordered::Call;
 use crate::{Completion, Wanted, duration};
@@ -17,6 +17,8 @@ use futures_util::future::{BoxFuture, try_join_all};
 use serde_json::{Value, json};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -89,12 +91,17 @@ impl Director<'_> {
     /// Sends requests to each member until it has served one, so that the store has data, and is known to work.
     pub(super) async fn open_with_requests(&self, limit: Duration) -> Result<(), Miss> {
         let end = Instant::now() + limit;
+        let has_served = &AtomicBool::new(false);
         let serve = |node| async move {
             // A replica may serve only reads.
             for kind in ["write", "any"].into_iter().cycle() {
                 let calls = self.calls(&Wanted::of_kind(kind), node, self.deadline);
                 for call in calls.or_else(|_| self.calls(&Wanted::of_kind("any"), node, self.deadline))? {
-                    if is_service(&call.await?) || Instant::now() >= end {
+                    let completion = call.await?;
+                    has_served.fetch_or(is_service(&completion), Relaxed);
+                    let follows =
+                        self.orders.has_sole_server() && is_refusal(&completion) && has_served.load(Relaxed);
+                    if is_service(&completion) || follows || Instant::now() >= end {
                         return Ok(());
                     }
                 }

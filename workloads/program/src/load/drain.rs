@@ -1,5 +1,6 @@
 //! Empties queues at the end of a run. An acknowledged element that has not come out then is lost.
 
+use super::converge::{look, note_if_cut_short};
 use super::requests::Requests;
 use crate::protocol::error_code::refuses_release;
 use harness::{Clients, Completion, Load, is_answer};
@@ -9,7 +10,7 @@ use std::io;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// Pause before queues that lack elements are asked again.
+/// Pause after an error.
 const TRY_EVERY: Duration = Duration::from_millis(250);
 
 /// Pause after an element that came out before, which bounds the history of a queue that never ends.
@@ -28,10 +29,10 @@ const SWEEP_EVERY: Duration = Duration::from_secs(5);
 /// Sends the closing requests of a model one by one, to the next node after an error. Returns why they did not end.
 pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<&'static str>> {
     // Only the model knows whether it waits for missing data.
-    let mut patience = clients.settings.waits.data(limit);
+    let wait = clients.settings.waits.data(limit, &clients.settings.stop);
     // A drain grows with the load before it.
     let end =
-        Instant::now() + 3 * patience.long_limit() + Duration::from_nanos(clients.settings.recorder.now_ns());
+        Instant::now() + 3 * wait.long_limit() + Duration::from_nanos(clients.settings.recorder.now_ns());
     let mut node = 0;
     let mut process = None;
     loop {
@@ -39,7 +40,7 @@ pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::R
         if requests.is_empty() {
             return Ok(None);
         }
-        patience.announce();
+        wait.show("the model's `drain` has not ended", end.saturating_duration_since(Instant::now()));
         for request in &requests {
             match clients.call(process.get_or_insert_with(|| clients.late_process(node)), request).await? {
                 Completion::Ok(..) => {}
@@ -59,7 +60,7 @@ pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::R
     }
 }
 
-/// Takes elements until all have come out, or the patience for `limit` is over. The requests go to one node, and to the next
+/// Takes elements until all have come out, or the wait for `limit` is over. The requests go to one node, and to the next
 /// one after an error. If an element is still missing, they also go through every node and client. `sent` is the number of
 /// requests of the load. Returns why a queue ended neither complete nor empty.
 pub(crate) async fn drain(
@@ -69,7 +70,10 @@ pub(crate) async fn drain(
 ) -> io::Result<Option<&'static str>> {
     let (mut process, mut at) = (clients.late_process(0), 0);
     let (mut progress, mut taken) = (Instant::now(), BTreeSet::new());
-    let mut patience = clients.settings.waits.data(limit);
+    let new_wait = || clients.settings.waits.data(limit, &clients.settings.stop);
+    let mut wait = new_wait();
+    // Whether the checks miss elements, and the number of those that had come out when they were asked.
+    let mut outlook: Option<(bool, usize)> = None;
     let mut swept: Option<Instant> = None;
     // The wait goes on, since the check would take the last empty answers for a loss.
     let mut has_silent_consumer = false;
@@ -103,7 +107,10 @@ pub(crate) async fn drain(
                 }
             }
         }
-        let is_accusing = would_accuse(clients);
+        if lacks_elements(clients) && outlook.is_none_or(|(_, count)| count < taken.len()) {
+            outlook = Some((look(clients, Vec::new()).await?.pending.is_some(), taken.len()));
+        }
+        let is_accusing = lacks_elements(clients) && outlook.is_some_and(|(lacks, _)| lacks);
         // Unanswered dequeues excuse missing elements, but these may lie at a node that has left the cluster.
         if swept.map_or(lacks_elements(clients), |at| is_accusing && at.elapsed() >= SWEEP_EVERY) {
             // An unanswered request would excuse the loss that it was meant to rule out.
@@ -112,13 +119,15 @@ pub(crate) async fn drain(
         }
         // The elements are finite, so this progress needs no bound.
         if taken.len() > taken_before && taken.len() as u64 <= sent {
-            patience = clients.settings.waits.data(limit);
+            wait = new_wait();
         }
-        if requests.is_empty()
-            || patience.is_over(has_silent_consumer || would_accuse(clients))
-            || clients.settings.stop.run_until_cancelled(sleep(TRY_EVERY)).await.is_none()
-        {
-            return Ok((has_silent_consumer && lacks_elements(clients)).then_some(CONSUMER_IS_SILENT));
+        if clients.load.with_workload(|workload| workload.drains()).is_empty() {
+            return Ok(None);
+        }
+        if !wait.goes_on("some elements have not come out", has_silent_consumer || is_accusing).await {
+            let is_cut_short = lacks_elements(clients) && note_if_cut_short(clients, &wait)?;
+            return Ok((has_silent_consumer && lacks_elements(clients) && !is_cut_short)
+                .then_some(CONSUMER_IS_SILENT));
         }
         progress = Instant::now();
     }
@@ -126,10 +135,6 @@ pub(crate) async fn drain(
 
 fn lacks_elements(clients: &Clients<Requests>) -> bool {
     clients.load.with_workload(|workload| workload.drains()).iter().any(|request| request.f == "dequeue")
-}
-
-fn would_accuse(clients: &Clients<Requests>) -> bool {
-    clients.load.with_workload(|workload| workload.would_accuse(&[]))
 }
 
 /// Empties the incomplete queues through each node and each earlier client, since consumers prefetch. Returns whether all

@@ -1,7 +1,7 @@
 //! A workload of the protocol as the load of the run loop: sends its requests, and records their answers.
 
 use super::completion::{REFUSED, judge, judge_and_complain};
-use super::converge::{SETTLE_LIMIT, converge, read_back};
+use super::converge::{SETTLE_LIMIT, converge};
 use super::drain::{close, drain};
 use super::late::{LateAnswers, Overdue};
 use super::shared::{Shared, State};
@@ -11,7 +11,7 @@ use crate::protocol::complaint::ComplaintKind;
 use crate::protocol::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, name};
 use crate::transport::connections::Connections;
 use crate::transport::network::Network;
-use crate::workload::{Request, Sender, abridge, failure_of};
+use crate::workload::{Guarantee, Request, Sender, abridge, failure_of};
 use checker::history::event::{OpError, ProcessId};
 use harness::{Clients, Completion, Impossible, Invocation, Load, Settings, Wanted, is_answer};
 use parking_lot::{Mutex, MutexGuard};
@@ -23,6 +23,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot::Receiver;
+use tokio::time::sleep;
 
 /// Maximum number of requests for one read.
 const PARTS_MAX: usize = 10_000;
@@ -39,6 +40,7 @@ pub(crate) const STREAM: u64 = 102;
 pub(crate) struct Requests {
     shared: Arc<Shared>,
     late: LateAnswers,
+    guarantee: Guarantee,
 }
 
 pub(crate) struct Client {
@@ -55,6 +57,7 @@ impl Requests {
     pub(crate) fn new(
         connections: Arc<Connections>,
         workload: Box<dyn Sender>,
+        guarantee: Guarantee,
         support: Support,
         seed: u64,
         settings: &Settings,
@@ -72,7 +75,12 @@ impl Requests {
             is_closing: false,
         };
         let shared = Arc::new(Shared { connections, state: Mutex::new(state) });
-        Requests { late: LateAnswers::new(Arc::clone(&shared), Arc::clone(&settings.recorder)), shared }
+        let late = LateAnswers::new(Arc::clone(&shared), Arc::clone(&settings.recorder));
+        Requests { late, shared, guarantee }
+    }
+
+    pub(crate) fn guarantee(&self) -> Guarantee {
+        self.guarantee
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -93,7 +101,7 @@ impl Requests {
     }
 
     /// Sends a request, and the further ones that a long read needs. The workload does not learn of it.
-    pub(crate) async fn ask(&self, request: &Request, client: &mut Client) -> Completion {
+    async fn ask(&self, request: &Request, client: &mut Client) -> Completion {
         if let Some(error) = failure_of(request) {
             return Completion::Fail(error);
         }
@@ -142,6 +150,7 @@ impl Load for Requests {
     /// A node may still work through the load.
     const FINAL_DEADLINE: Duration = Duration::from_secs(5);
     const FINAL_READS_AT_ONCE: usize = 64;
+    const IS_AUDITED: bool = true;
 
     fn open(&self, node: usize, process: ProcessId, deadline: Duration) -> Client {
         Client { node, process, deadline, completion: None, overdue: None }
@@ -220,9 +229,14 @@ impl Load for Requests {
         let drawn = load.lock().drawn + settings.nodes.len() as u64;
         let limit = limit.max(SETTLE_LIMIT);
         let undrained = close(clients, limit).await?.or(drain(clients, drawn, limit).await?);
-        converge(clients, limit, load.network().is_maelstrom).await;
-        // Maelstrom lets nodes that share nothing pass at weak levels, and one of its challenges relies on that.
-        let behind = if load.network().is_maelstrom { None } else { read_back(clients, limit).await };
+        let mut behind = None;
+        if load.network().is_maelstrom && load.with_workload(|workload| workload.is_read_once()) {
+            // As in Maelstrom, a node whose reads only become fresh by repetition fails.
+            settings.stop.run_until_cancelled(sleep(SETTLE_LIMIT)).await;
+        } else if load.guarantee.may_differ() && !load.final_reads().is_empty() {
+            // Other workloads have an anomaly for a node that stays behind.
+            behind = converge(clients, limit).await?.filter(|_| load.guarantee.is_of_transactions);
+        }
         Ok(undrained.map(str::to_owned).or(behind))
     }
 

@@ -1,5 +1,6 @@
 //! Violations of the protocol by a node. They are no anomalies, but no run with them is valid.
 
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -8,7 +9,8 @@ use std::sync::{Mutex, PoisonError};
 const QUOTE_CHARS: usize = 240;
 
 /// The kinds of violations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum ComplaintKind {
     /// A line on standard output is no message.
     NoMessage,

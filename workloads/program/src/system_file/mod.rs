@@ -237,8 +237,14 @@ impl SystemFile {
     }
 
     /// Whether the file tells data from settings.
-    pub(crate) fn names_files(&self) -> bool {
+    #[doc(hidden)]
+    pub fn names_files(&self) -> bool {
         !self.data_files.is_empty() || !self.log_files.is_empty()
+    }
+
+    #[doc(hidden)]
+    pub fn is_crash_an_anomaly(&self) -> bool {
+        self.crash == Crash::Anomaly
     }
 
     /// Time limit until a server is ready, and of each script that changes something.

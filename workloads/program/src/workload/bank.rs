@@ -5,7 +5,6 @@ use super::{ProtocolWorkload, Request, Sender};
 use crate::protocol::error_code::{PRECONDITION_FAILED, name};
 use crate::protocol::message::Body;
 use checker::history::event::OpError;
-use harness::Completion;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 use workload::generator::Source;
@@ -19,8 +18,8 @@ pub(super) const BANK: ProtocolWorkload = ProtocolWorkload {
     settings: &["keys", "amount"],
     create: |mix| {
         let source = Source::new(mix.shape(BANK.weights));
-        let changes = vec![(0, 0); source.shape.accounts()];
-        Box::new(Bank { first: mix.first_key as usize, source, changes, payer: 0 })
+        let accounts = source.shape.accounts();
+        Box::new(Bank { first: mix.first_key as usize, source, accounts, payer: 0 })
     },
 };
 
@@ -30,8 +29,7 @@ const TRANSFERS_COVERED: i64 = 4;
 struct Bank {
     first: usize,
     source: Source,
-    /// For each account, the least and the greatest possible sum of its transfers.
-    changes: Vec<(i64, i64)>,
+    accounts: usize,
     /// The account from which the next write after healing takes.
     payer: usize,
 }
@@ -41,17 +39,6 @@ impl Bank {
         TRANSFERS_COVERED * self.source.shape.amount
     }
 
-    /// `bounds` gives the least and the greatest effect of an amount on its account.
-    fn count(&mut self, request: &Request, bounds: fn(i64) -> (i64, i64)) {
-        let Some(amount) = request.value["amount"].as_i64() else { return };
-        for (side, amount) in [("from", -amount), ("to", amount)] {
-            let account = request.value[side].as_u64().expect("an account") as usize;
-            let (least, most) = &mut self.changes[account - self.first];
-            *least += bounds(amount).0;
-            *most += bounds(amount).1;
-        }
-    }
-
     fn transfer(&self, from: usize, to: usize, amount: i64) -> Request {
         let (from, to) = (self.first + from, self.first + to);
         let message = json!({ "type": "transfer", "from": from, "to": to, "amount": amount, "initial": self.initial() });
@@ -59,7 +46,7 @@ impl Bank {
     }
 
     fn read(&self) -> Request {
-        let accounts: Vec<usize> = (self.first..self.first + self.changes.len()).collect();
+        let accounts: Vec<usize> = (self.first..self.first + self.accounts).collect();
         let message = json!({ "type": "balances", "accounts": accounts, "initial": self.initial() });
         Request { read_only: true, result: balances, ..Request::new("read", None, Value::Null, message) }
     }
@@ -75,34 +62,19 @@ impl Sender for Bank {
 
     /// All these transfers go the same way, so that they do not cancel each other in the final reads.
     fn last_write(&mut self) -> Request {
-        self.transfer(self.payer, (self.payer + 1) % self.changes.len(), 1)
+        self.transfer(self.payer, (self.payer + 1) % self.accounts, 1)
     }
 
     fn any_write(&mut self) -> Request {
-        let from = self.changes.len();
-        self.changes.extend([(0, 0); 2]);
+        let from = self.accounts;
+        self.accounts += 2;
         self.transfer(from, from + 1, 1)
-    }
-
-    /// The request already counts as possible.
-    fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
-        self.count(request, |amount| (-amount.min(0), -amount.max(0)));
-        self.learn(request, completion);
-        true
     }
 
     fn on_fail(&mut self, request: &Request, error: &OpError) {
         if error.kind == name(PRECONDITION_FAILED) && request.value["from"] == self.first + self.payer {
-            self.payer = (self.payer + 1) % self.changes.len();
+            self.payer = (self.payer + 1) % self.accounts;
         }
-    }
-
-    fn on_ok(&mut self, request: &Request, _result: &Value) {
-        self.count(request, |amount| (amount, amount));
-    }
-
-    fn on_info(&mut self, request: &Request) {
-        self.count(request, |amount| (amount.min(0), amount.max(0)));
     }
 
     fn first_reads(&self) -> Vec<Request> {
@@ -115,16 +87,6 @@ impl Sender for Bank {
 
     fn final_reads(&self) -> Vec<Request> {
         vec![Request { value: json!({ "initial": self.initial(), "final": true }), ..self.read() }]
-    }
-
-    fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
-        let is_explained = |balances: &Value| {
-            (self.first..).zip(&self.changes).all(|(account, (least, most))| {
-                let possible = self.initial() + least..=self.initial() + most;
-                balances[account.to_string()].as_i64().is_some_and(|balance| possible.contains(&balance))
-            })
-        };
-        Some(answers.windows(2).all(|pair| pair[0] == pair[1]) && answers.iter().flatten().all(is_explained))
     }
 }
 

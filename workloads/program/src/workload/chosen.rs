@@ -4,7 +4,6 @@ use super::WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter};
 use super::generated::Generated;
 use super::{Mix, Sender};
 use crate::model::Model;
-use checker::isolation::levels::STRONGEST;
 use checker::quorum_levels::QuorumLevel;
 use checker::workloads::BANK_WITH_DEBT;
 use serde_json::json;
@@ -27,6 +26,28 @@ pub struct Chosen {
     pub levels: Vec<&'static str>,
 }
 
+/// The built-in checks of a workload, by which a run decides whether to wait for lagging nodes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Guarantee {
+    /// The checker's name of the workload; `None` for the requests of a model.
+    pub(crate) workload: Option<&'static str>,
+    level: Option<&'static str>,
+    pub(crate) is_of_transactions: bool,
+    /// Whether these checks take part in the verdict. A model may replace them.
+    pub(crate) decides: bool,
+}
+
+impl Guarantee {
+    pub(crate) fn may_lag(self) -> bool {
+        self.workload.is_some_and(|workload| checker::outlook::may_lag(workload, self.level))
+    }
+
+    /// Without consensus, nodes may differ by unanswered writes even if none lags.
+    pub(crate) fn may_differ(self) -> bool {
+        self.may_lag() || self.workload.is_some() && self.level.and_then(QuorumLevel::named).is_some()
+    }
+}
+
 impl Chosen {
     pub fn new(name: WorkloadName, mix: Mix) -> Chosen {
         Chosen { source: Source::BuiltIn(name), mix, model: None, levels: Vec::new() }
@@ -47,13 +68,26 @@ impl Chosen {
 
     /// The workload in the header of the history.
     pub fn judged_as(&self) -> &'static str {
-        let built_in = match self.built_in() {
-            Some(GSet | Broadcast) if !self.levels.is_empty() => "set",
-            Some(GCounter | PnCounter) if !self.levels.is_empty() => "linearizable-counter",
-            Some(_) if self.mix.allows_debt => BANK_WITH_DEBT,
-            name => name.map_or(Model::NAME, WorkloadName::judged_as),
-        };
+        let built_in = self.built_in_checks().unwrap_or(Model::NAME);
         self.model.as_ref().map_or(built_in, |model| model.scenario(built_in))
+    }
+
+    fn built_in_checks(&self) -> Option<&'static str> {
+        Some(match self.built_in()? {
+            GSet | Broadcast if !self.levels.is_empty() => "set",
+            GCounter | PnCounter if !self.levels.is_empty() => "linearizable-counter",
+            _ if self.mix.allows_debt => BANK_WITH_DEBT,
+            name => name.judged_as(),
+        })
+    }
+
+    pub(crate) fn guarantee(&self) -> Guarantee {
+        Guarantee {
+            workload: self.built_in_checks(),
+            level: self.levels.first().copied(),
+            is_of_transactions: self.built_in().is_some_and(WorkloadName::has_levels),
+            decides: self.built_in().is_some() && self.has_built_in_checks(),
+        }
     }
 
     pub fn has_built_in_checks(&self) -> bool {
@@ -77,12 +111,7 @@ impl Chosen {
 
     pub(crate) fn create(&self, seed: u64, nodes: &[String]) -> Box<dyn Sender> {
         match &self.source {
-            Source::BuiltIn(name) => {
-                let mut mix = self.mix.clone();
-                mix.quorum_level = self.levels.iter().copied().find_map(QuorumLevel::named);
-                mix.is_weak = self.levels.iter().any(|level| *level != STRONGEST);
-                name.create(&mix)
-            }
+            Source::BuiltIn(name) => name.create(&self.mix),
             Source::Model(_, model) => {
                 let Mix { first_key, settings, .. } = &self.mix;
                 let start = json!({ "type": "start", "seed": seed, "nodes": nodes, "first_key": first_key, "settings": settings });

@@ -168,23 +168,6 @@ pub(crate) trait Sender: Send {
         read.clone()
     }
 
-    /// For objects whose nodes may differ for a while: whether the results of the final reads, a list per node, are
-    /// complete. `None` if nodes must never differ.
-    fn has_converged(&self, _answers: &[Vec<Value>]) -> Option<bool> {
-        None
-    }
-
-    /// Whether the store would not pass if the run ended with these results of the final reads, or with the drain so far. Nodes
-    /// that have not converged may still pass if unanswered requests explain it.
-    fn would_accuse(&self, answers: &[Vec<Value>]) -> bool {
-        self.has_converged(answers) == Some(false)
-    }
-
-    /// Reads of the acknowledged writes after healing, if the checks would let a node miss them. Each must find data.
-    fn read_back(&self) -> Vec<Request> {
-        Vec::new()
-    }
-
     /// Whether Maelstrom gives each node only one final read.
     fn is_read_once(&self) -> bool {
         false

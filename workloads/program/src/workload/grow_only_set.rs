@@ -4,7 +4,6 @@ use super::{Mix, ProtocolWorkload, Request, Sender, Topology, field_or};
 use crate::protocol::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use workload::generator::Source;
 
 pub(super) const G_SET: ProtocolWorkload = ProtocolWorkload {
@@ -27,15 +26,11 @@ pub(super) const BROADCAST: ProtocolWorkload = ProtocolWorkload {
 
 struct GrowOnlySet {
     source: Source,
-    /// Elements whose addition was acknowledged.
-    added: BTreeSet<u64>,
     /// Type and field of the request that adds an element.
     add: (&'static str, &'static str),
     result: fn(&Request, &Body) -> Option<Value>,
     /// Only a `broadcast` has one.
     topology: Option<Topology>,
-    /// Whether an unanswered addition must end on all nodes or none. Stores with quorums do not promise that.
-    must_agree: bool,
 }
 
 impl GrowOnlySet {
@@ -52,14 +47,7 @@ impl GrowOnlySet {
     fn g_set(mix: &Mix) -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "value");
         let source = Source::new(mix.shape(&[]));
-        GrowOnlySet {
-            source,
-            added: BTreeSet::new(),
-            add: ("add", "element"),
-            result,
-            topology: None,
-            must_agree: mix.quorum_level.is_none(),
-        }
+        GrowOnlySet { source, add: ("add", "element"), result, topology: None }
     }
 
     fn read(&self) -> Request {
@@ -91,53 +79,11 @@ impl Sender for GrowOnlySet {
         Request::new("add", None, element.into(), json!({ "type": kind, field: element }))
     }
 
-    fn on_ok(&mut self, request: &Request, _result: &Value) {
-        self.added.extend(request.value.as_u64());
-    }
-
     fn final_reads(&self) -> Vec<Request> {
         vec![self.read()]
     }
 
     fn is_read_once(&self) -> bool {
         true
-    }
-
-    fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
-        let sets: Vec<BTreeSet<String>> = answers
-            .iter()
-            .map(|answer| answer.iter().filter_map(Value::as_array).flatten().map(Value::to_string).collect())
-            .collect();
-        let complete =
-            |set: &BTreeSet<String>| self.added.iter().all(|element| set.contains(&element.to_string()));
-        Some(sets.windows(2).all(|pair| pair[0] == pair[1]) && sets.iter().all(complete))
-    }
-
-    fn would_accuse(&self, answers: &[Vec<Value>]) -> bool {
-        let compared = if self.must_agree { usize::MAX } else { 1 };
-        answers.chunks(compared).any(|nodes| self.has_converged(nodes) == Some(false))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use rand::SeedableRng;
-
-    #[test]
-    fn nodes_converge_when_all_have_each_acknowledged_element() {
-        let mut set = GrowOnlySet::g_set(&Mix::default());
-        let mut rng = ChaCha8Rng::seed_from_u64(1);
-        let (first, _second) = (set.next(&mut rng), set.next(&mut rng));
-        set.on_ok(&first, &Value::Null);
-        for (answers, converged) in [
-            ([json!([0]), json!([0])], true),
-            ([json!([0, 1]), json!([1, 0])], true),
-            ([json!([0, 1]), json!([0])], false),
-            ([json!([1]), json!([1])], false),
-        ] {
-            let answers = answers.map(|answer| vec![answer]);
-            assert_eq!(set.has_converged(&answers), Some(converged), "{answers:?}");
-        }
     }
 }

@@ -6,7 +6,7 @@ use crate::protocol::message::{Body, body};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use workload::generator::{KeyPool, Weights};
 
 pub(super) const KAFKA: ProtocolWorkload = ProtocolWorkload {
@@ -50,10 +50,6 @@ struct Kafka {
 
 #[derive(Clone, Default)]
 struct Log {
-    /// Acknowledged messages.
-    sent: BTreeSet<u64>,
-    /// Their offsets.
-    offsets: BTreeSet<u64>,
     /// The offset after the highest polled one.
     position: u64,
     /// The offset after the highest acknowledged one.
@@ -112,8 +108,6 @@ impl Sender for Kafka {
     fn on_ok(&mut self, request: &Request, result: &Value) {
         if let ("send", Some(name)) = (request.f, &request.key) {
             let log = self.logs.entry(name.clone()).or_default();
-            log.sent.extend(request.value.as_u64());
-            log.offsets.extend(result.as_u64());
             log.end = log.end.max(result.as_u64().map_or(0, |offset| offset.saturating_add(1)));
         }
         self.has_listings |= request.f == "list_committed_offsets";
@@ -145,23 +139,6 @@ impl Sender for Kafka {
             .map(|(name, _)| name)
             .collect();
         self.keys.all().map(read).chain(committed.chunks(LOGS_MAX).map(|names| list(json!(names)))).collect()
-    }
-
-    /// Two messages with one offset are an anomaly that no wait can undo.
-    fn would_accuse(&self, answers: &[Vec<Value>]) -> bool {
-        self.logs.values().all(|log| log.offsets.len() == log.sent.len())
-            && self.has_converged(answers) == Some(false)
-    }
-
-    fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
-        let complete = |(key, found): (u64, &Value)| {
-            let found = found.as_array().into_iter().flatten().filter_map(|message| message[1].as_u64());
-            self.logs.get(&key.to_string()).is_none_or(|log| log.sent.is_subset(&found.collect()))
-        };
-        // The listings of commits follow the logs. Each node may keep its own.
-        let logs = self.keys.all().count();
-        let same = answers.windows(2).all(|pair| pair[0].iter().take(logs).eq(pair[1].iter().take(logs)));
-        Some(same && answers.iter().all(|found| self.keys.all().zip(found).all(complete)))
     }
 }
 

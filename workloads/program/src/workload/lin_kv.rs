@@ -122,22 +122,6 @@ impl Sender for LinKv {
     fn final_reads(&self) -> Vec<Request> {
         self.source.keys.all().map(read).collect()
     }
-
-    fn has_converged(&self, answers: &[Vec<Value>]) -> Option<bool> {
-        let may_lag = self.mix.quorum_level?.allows_lag();
-        // All nodes may lag alike. If another write than the last has won, only the time limit ends the wait.
-        let is_last = |(key, value): (u64, &Value)| self.last.get(&key).is_none_or(|(last, _)| last == value);
-        let is_current = |values: &Vec<Value>| !may_lag || self.source.keys.all().zip(values).all(is_last);
-        Some(answers.windows(2).all(|pair| pair[0] == pair[1]) && answers.iter().all(is_current))
-    }
-
-    /// Without lag, a missing write is an anomaly at once. Nodes that agree on another value than the last may be right.
-    fn would_accuse(&self, answers: &[Vec<Value>]) -> bool {
-        let is_missing = |(key, value): (u64, &Value)| value.is_null() && self.last.contains_key(&key);
-        self.mix.quorum_level.is_some_and(|level| level.allows_lag())
-            && (answers.windows(2).any(|pair| pair[0] != pair[1])
-                || answers.iter().any(|values| self.source.keys.all().zip(values).any(is_missing)))
-    }
 }
 
 fn write(key: u64, value: Value) -> Request {

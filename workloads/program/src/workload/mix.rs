@@ -2,7 +2,6 @@
 
 use super::topology::Topology;
 use crate::toml_file::unknown;
-use checker::quorum_levels::QuorumLevel;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -62,12 +61,6 @@ pub struct Mix {
     /// Whether the table is named `set`, which promises more than `g-set`.
     #[serde(skip)]
     pub(super) is_linearizable: bool,
-    /// The level, if it lets the nodes differ for a while.
-    #[serde(skip)]
-    pub(super) quorum_level: Option<&'static QuorumLevel>,
-    /// Whether transactions are checked against a level below the strongest.
-    #[serde(skip)]
-    pub(super) is_weak: bool,
     /// Whether the workload or its table is named `bank-with-debt`.
     #[serde(skip)]
     pub(super) allows_debt: bool,

@@ -24,6 +24,7 @@ mod topology;
 mod txn;
 mod unique_ids;
 
+pub(crate) use chosen::Guarantee;
 pub use chosen::{Chosen, Source};
 use definition::{ProtocolWorkload, as_written, field_or};
 pub(crate) use definition::{Request, Sender};

@@ -1,7 +1,6 @@
 //! `queue` and `total-queue`: every acknowledged element comes out, in any order.
 
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
-use harness::Completion;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -47,8 +46,6 @@ struct Queue {
     dequeued: BTreeSet<String>,
     /// Whether it was found empty after the last of these. Otherwise it may still hold a second copy of an element.
     is_emptied: bool,
-    /// Number of unanswered dequeues. Each may have taken an element.
-    excuses: usize,
 }
 
 impl Queues {
@@ -77,21 +74,6 @@ impl Sender for Queues {
             "enqueue" => queue.enqueued.insert(request.value.to_string()),
             _ => queue.dequeued.insert(result.to_string()),
         };
-    }
-
-    fn on_info(&mut self, request: &Request) {
-        self.queue(request).excuses += usize::from(request.f == "dequeue");
-    }
-
-    fn learn_late(&mut self, request: &Request, completion: &Completion) -> bool {
-        let excuses = &mut self.queue(request).excuses;
-        *excuses = excuses.saturating_sub(usize::from(request.f == "dequeue"));
-        self.learn(request, completion);
-        true
-    }
-
-    fn would_accuse(&self, _: &[Vec<Value>]) -> bool {
-        self.all.iter().any(|queue| queue.enqueued.difference(&queue.dequeued).count() > queue.excuses)
     }
 
     fn drains(&self) -> Vec<Request> {

@@ -123,16 +123,6 @@ fn last_transfer_moves_on_from_an_empty_account() {
 }
 
 #[test]
-fn late_transfer_counts_once() {
-    let mut bank = WorkloadName::Bank.create(&toml::from_str("keys = 2\namount = 1").unwrap());
-    let transfer = bank.last_write();
-    bank.on_info(&transfer);
-    assert!(bank.learn_late(&transfer, &harness::Completion::Ok(Value::Null, None)));
-    let is_final = |from: i64| bank.has_converged(&[vec![json!({ "0": from, "1": 8 - from })]]);
-    assert_eq!([4, 3, 2].map(is_final), [false, true, false].map(Some));
-}
-
-#[test]
 fn held_locks_are_released_at_the_end() {
     let mut locks = WorkloadName::Lock.create(&Mix::default());
     let mut rng = ChaCha8Rng::seed_from_u64(1);

@@ -4,7 +4,6 @@ use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
 use crate::protocol::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use workload::generator::{Source, Step};
 
 pub(super) const LIST_APPEND: ProtocolWorkload = ProtocolWorkload {
@@ -31,17 +30,10 @@ struct Txn {
     mix: Mix,
     /// The kind of step that writes.
     write: &'static str,
-    /// The keys of the writes after healing, each with whether its write was acknowledged.
-    last_keys: BTreeMap<u64, bool>,
 }
 
 fn create(mix: &Mix, ProtocolWorkload { weights, .. }: &ProtocolWorkload) -> Box<dyn Sender> {
-    Box::new(Txn {
-        source: Source::new(mix.shape(weights)),
-        mix: mix.clone(),
-        write: weights[0].0,
-        last_keys: BTreeMap::new(),
-    })
+    Box::new(Txn { source: Source::new(mix.shape(weights)), mix: mix.clone(), write: weights[0].0 })
 }
 
 impl Txn {
@@ -66,21 +58,7 @@ impl Sender for Txn {
 
     fn last_write(&mut self) -> Request {
         let step = Step { key: self.source.keys.fresh(), written: Some(self.source.value()) };
-        self.last_keys.insert(step.key, false);
         self.request(&[step])
-    }
-
-    fn on_ok(&mut self, request: &Request, _result: &Value) {
-        let key = if request.read_only { None } else { request.body["txn"][0][1].as_u64() };
-        if let Some(is_acknowledged) = key.and_then(|key| self.last_keys.get_mut(&key)) {
-            *is_acknowledged = true;
-        }
-    }
-
-    fn read_back(&self) -> Vec<Request> {
-        let written =
-            self.last_keys.iter().filter(|(_, is_acknowledged)| **is_acknowledged && self.mix.is_weak);
-        written.map(|(key, _)| self.request(&[Step::read(*key)])).collect()
     }
 
     fn final_reads(&self) -> Vec<Request> {

@@ -305,9 +305,9 @@ impl Job for BenchJob {
         spawn_blocking(generate).await?
     }
 
-    async fn write_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {
+    async fn audit_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {
         let Some(job) = self.after_load() else { return Ok(()) };
-        job.write_after_healing(limit).await
+        job.audit_after_healing(limit).await
     }
 
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {

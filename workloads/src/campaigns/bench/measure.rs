@@ -10,7 +10,7 @@ use crate::report::{
     self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, Results,
     WorkloadResult,
 };
-use crate::run::runner::{Evidence, Started};
+use crate::run::runner::{self, Evidence, Started};
 use checker::History;
 use cluster::task::WaitFor;
 use std::path::Path;
@@ -65,32 +65,35 @@ impl Session<'_> {
             let history = History::load(file)
                 .map_err(|error| Failure::Unknown(format!("{}: {error}", file.display())))?;
             let began_s = began.duration_since(job.origin).as_secs_f64();
-            evidence.faults = started.faults(&history);
-            for fault in &mut evidence.faults {
+            evidence.bench.faults = started.faults(&history);
+            for fault in &mut evidence.bench.faults {
                 measured.proofs_s.insert(fault.number, fault.start_s - fault.act_s());
                 fault.start_s -= began_s;
                 fault.end_s = fault.end_s.map(|end_s| end_s - began_s);
             }
             let timeline = &measured.timeline;
-            measured.figures.faults = report::set_impacts(timeline, &mut evidence.faults, |from, to| {
-                let sum = timeline.between(from, to);
-                Availability { due: sum.due.max(sum.served) as u64, served: sum.served as u64 }
-            });
+            measured.figures.faults =
+                report::set_impacts(timeline, &mut evidence.bench.faults, |from, to| {
+                    let sum = timeline.between(from, to);
+                    Availability { due: sum.due.max(sum.served) as u64, served: sum.served as u64 }
+                });
         }
         job.generator.doubt_route(&mut measured);
         let figures = &measured.figures;
         // Each objective takes account of the lag by itself.
         let flaws =
             measured.flaws.iter().filter(|flaw| self.args.require.is_empty() || flaw.kind != FlawKind::Lag);
-        evidence.flaws = flaws.map(|flaw| flaw.sentence.clone()).collect();
-        evidence.load.name.clone_from(&bench.plan.workload.name);
+        evidence.bench.flaws = flaws.map(|flaw| flaw.sentence.clone()).collect();
+        evidence.bench.has_objectives = !self.args.require.is_empty();
+        evidence.bench.is_closed_loop = matches!(self.load, load::Load::Closed { .. });
+        evidence.bench.load.name.clone_from(&bench.plan.workload.name);
         for (name, op) in &figures.ops {
-            evidence.load.counts.insert(name.clone(), Counts { ok: op.ok, fail: 0, info: op.failed });
+            evidence.bench.load.counts.insert(name.clone(), Counts { ok: op.ok, fail: 0, info: op.failed });
         }
-        evidence.availability =
+        evidence.bench.availability =
             Availability { due: figures.all.ok + figures.all.failed, served: figures.all.ok };
         let best_per_s = figures.rows.iter().map(|row| row.ok as f64 / row.length_s).fold(0.0, f64::max);
-        evidence.possible = (best_per_s * figures.measured_s) as u64;
+        evidence.bench.possible = (best_per_s * figures.measured_s) as u64;
         if self.checked_keys.is_some() && !figures.partial {
             let lost = || Failure::Unknown("the run ended before the final reads".into());
             evidence.histories = match &job.generator.route {
@@ -134,6 +137,8 @@ impl Session<'_> {
 
     /// `results` are those of the run around the load.
     fn write(&self, dir: &Path, judged: &JudgedBench, results: &Results) -> io::Result<()> {
+        let objective = judged.checks.iter().filter(|check| check.name == OBJECTIVE);
+        runner::amend(dir, |observed| observed.checks.extend(objective.cloned()));
         fs::write(dir.join(report::RESULTS), serde_json::to_vec_pretty(judged)?)?;
         fs::write(dir.join(report::PAGE), report::judged_html(judged))?;
         let mut for_ci = results.clone();

@@ -1,18 +1,17 @@
 //! Gives a phase of the run loop its files, its checks during the load, and its progress.
 
-use super::collected::Part;
 use super::online::Online;
 use super::spec::RunSpec;
 use super::store::{Running, Workload};
 use crate::cluster::faults::{Plan, PlanFile};
-use crate::generator::Rate;
+use crate::judge::{self, Part, Sent};
 use crate::recorder::Recorder;
-use crate::report::{Progress, Tally};
+use crate::report::{Progress, Tally, inert_line};
 use checker::history::event::{Header, VERSION, What};
 use harness::scenario::{Promise, Scenario};
-use harness::{Flag, Phase, PhaseResult, Settings, Show};
+use harness::{Flag, Phase, Settings, Show, Waiting};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -52,7 +51,7 @@ impl Phases<'_> {
         number: usize,
         workloads: &[Workload],
         plan: Plan,
-    ) -> io::Result<(Vec<Part>, PhaseResult)> {
+    ) -> io::Result<(Vec<Part>, judge::Phase)> {
         let (spec, store) = (self.spec, self.store);
         let base = store.begin(number, workloads.len()).await.map_err(io::Error::other)?;
         let no_latency = |error| io::Error::other(format!("--latency did not take effect: {error}"));
@@ -68,6 +67,7 @@ impl Phases<'_> {
         let has_load = !spec.ends_with_steps() || steps.is_some_and(|steps| steps.has_load);
         let waits = self.waits();
         let mut parts = Vec::new();
+        let mut tallies = Vec::new();
         let mut jobs = Vec::new();
         let mut checks = Vec::new();
         for workload in workloads {
@@ -97,18 +97,20 @@ impl Phases<'_> {
             settings.late_limit = if spec.is_rough() { Duration::ZERO } else { LATE_LIMIT };
             settings.waits = waits.clone();
             jobs.push(store.job(workload, &base, settings));
+            tallies.push(tally);
             parts.push(Part {
-                name: workload.name,
+                name: workload.name.to_owned(),
+                phase: number,
                 lasts: workload.lasts,
                 history,
-                rate: if has_load { rate } else { Rate::ZERO },
-                tally,
-                online: None,
+                rate_per_s: if has_load { rate.per_s() } else { 0 },
+                further_levels: workload.further_levels.clone(),
+                ..Part::default()
             });
         }
         self.plan_file.plan(number, &plan);
         self.write_plan();
-        let show = self.show(number, &parts);
+        let show = self.show(number, &parts, tallies.clone());
         let duration = self.duration;
         let interrupt = self.interrupt;
         let outcome =
@@ -121,11 +123,22 @@ impl Phases<'_> {
         self.plan_file.carried_out(number, &outcome.faults);
         self.write_plan();
         store.conclude(number, outcome.is_settled).await;
-        for (part, check) in parts.iter_mut().zip(checks) {
+        for (at, (part, check)) in parts.iter_mut().zip(checks).enumerate() {
             // The check may still be busy with its current window.
-            part.online = tokio::task::spawn_blocking(|| check.map(Online::end)).await.ok().flatten();
+            match tokio::task::spawn_blocking(|| check.map(|check| check.end().check())).await {
+                Ok(Some(Ok(check))) => part.online = Some(check),
+                Ok(Some(Err(why))) => part.online_lack = Some(why),
+                Ok(None) | Err(_) => {}
+            }
+            let sent = outcome.sent.get(at).copied().flatten();
+            part.sent = sent.map(|sent| Sent {
+                due: sent.due,
+                invoked: sent.invoked,
+                took_s: sent.took.as_secs_f64(),
+            });
+            part.malformed = tallies[at].malformed();
         }
-        Ok((parts, outcome))
+        Ok((parts, outcome.into()))
     }
 
     fn waits(&self) -> harness::Waits {
@@ -134,23 +147,27 @@ impl Phases<'_> {
         let mut waits = harness::Waits::default();
         waits.for_data = true;
         waits.for_service = self.spec.must_recover && self.spec.final_reads.is_none();
-        waits.on_outwait = Some(Arc::new(move |limit| {
-            let limit = harness::duration::format(limit);
-            progress.phase(
-                &format!("the store has not caught up; waiting until it has made no progress for {limit}"),
-                Vec::new(),
-            );
-            if let Err(error) = fs::write(&marker, "") {
-                tracing::warn!(%error, "a search may cut this wait short");
+        let marked = Once::new();
+        waits.show = Some(Arc::new(move |Waiting { lack, left, outwaits }| {
+            progress.update(format!(
+                "waiting up to {} s more, unless the store makes progress: {}",
+                left.as_secs(),
+                inert_line(lack)
+            ));
+            if outwaits {
+                marked.call_once(|| {
+                    if let Err(error) = fs::write(&marker, "") {
+                        tracing::warn!(%error, "a search may cut this wait short");
+                    }
+                });
             }
         }));
         waits
     }
 
-    fn show(&self, number: usize, parts: &[Part]) -> Show {
-        let names: Vec<&str> = parts.iter().map(|part| part.name).collect();
+    fn show(&self, number: usize, parts: &[Part], tallies: Vec<Arc<Tally>>) -> Show {
+        let names: Vec<&str> = parts.iter().map(|part| &*part.name).collect();
         let name = format!("phase {number}: {}", names.join(", "));
-        let tallies: Vec<Arc<Tally>> = parts.iter().map(|part| Arc::clone(&part.tally)).collect();
         let (progress, duration) = (Arc::clone(self.progress), self.duration);
         Arc::new(move |what| match what {
             What::Phase { f } if f == "load" => progress.phase_of(&name, tallies.clone(), duration),

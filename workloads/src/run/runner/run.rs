@@ -2,14 +2,17 @@
 
 use super::collected::{Collected, SharedCollected, lock};
 use super::kept::Kept;
+use super::observed;
 use super::phase::{Phases, header};
-use super::spec::RunSpec;
+use super::spec::{Recorded, RunSpec};
 use super::stop::Stop;
 use super::store::{Running, Store};
-use super::verdict::{judge_all, write_early};
+use super::verdict::{judge_run, write_early};
 use super::yardstick::Yardstick;
 use crate::cluster::faults::{Plan, PlanFile, Rough};
 use crate::cluster::testbed::{Need, Testbed};
+use crate::judge::{Incident, Machine};
+use crate::machine_load;
 use crate::report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run, RunResults};
 use cluster::task::erased;
 use harness::duration;
@@ -61,7 +64,7 @@ pub(crate) async fn run_and_keep(
     let spec = Arc::new(spec);
     let progress = Arc::new(Progress::new(start, spec.quiet));
     progress.set_terse(spec.is_terse);
-    let collected = SharedCollected::default();
+    let collected = Collected::new(&*store, &spec);
     lock(&collected).keeps_cluster = keep.is_some();
     let body = tokio::spawn(erased(body(
         Arc::clone(&store),
@@ -72,15 +75,10 @@ pub(crate) async fn run_and_keep(
         Arc::clone(&collected),
     )));
     if let Err(error) = body.await {
-        lock(&collected)
-            .doubts
-            .push(Doubt::new(DoubtKind::HarnessError, format!("the harness failed: {error}")));
+        lock(&collected).observed.incidents.push(Incident::HarnessFailed(error.to_string()));
     }
     let mut collected = std::mem::take(&mut *lock(&collected));
     let kept = collected.kept.take();
-    if collected.has_lost_host {
-        collected.drop_checks();
-    }
     if let Some(usage) = collected.usage {
         return Err(RunError::Usage(usage));
     }
@@ -93,17 +91,23 @@ pub(crate) async fn run_and_keep(
     if is_virtual {
         supervisor::Request::Release.send::<()>().map_err(RunError::Report)?;
     }
+    let mut observed = collected.observed;
+    let was_stopped = stop.is_stopped();
+    observed.incidents.extend(was_stopped.then_some(Incident::Interrupted));
+    observed.machine = collected
+        .speed
+        .map(|speed| Machine { runnable_threads: speed.runnable_threads, cores: machine_load::cores() });
+    observed::write(&spec.out, &observed);
     // If the checks crash this process, there is still a report.
     if !spec.is_round && !is_virtual {
-        write_early(&spec.out, &results, &[]);
+        write_early(&spec.out, results.clone());
     }
     let cancel = checker::Cancel::default();
     let checking = tokio::task::spawn_blocking({
         let spec = Arc::clone(&spec);
         let cancel = cancel.clone();
-        let stopped = stop.is_stopped() || collected.has_lost_host;
         move || {
-            judge_all(&*store, &spec, collected, &cancel, stopped, &mut results);
+            judge_run(&spec, &observed, &cancel, &mut results);
             results
         }
     });
@@ -113,8 +117,8 @@ pub(crate) async fn run_and_keep(
         () = async { stop.stopped().await; cancel.cancel() }, if !stop.is_stopped() => checking.await,
     };
     let mut results = judged.map_err(|error| RunError::Report(io::Error::other(error)))?;
-    if stop.is_stopped() {
-        let sentence = "the run was interrupted: faults are healed and all processes ended";
+    if stop.is_stopped() && !was_stopped {
+        let sentence = "the run was interrupted during its checks: faults are healed and all processes ended";
         results.doubt(Doubt::new(DoubtKind::Interrupted, sentence));
     }
     if is_virtual {
@@ -126,6 +130,7 @@ pub(crate) async fn run_and_keep(
         && !stop.is_stopped()
     {
         let check = report::compare_all(&results, baselines, *tolerance);
+        observed::amend(&spec.out, |observed| observed.checks.push(check.clone()));
         results.add_check(check);
     }
     match (kept, keep) {
@@ -269,12 +274,12 @@ async fn body(
                 break;
             }
             match phases.run(number, &workloads, plan).await {
-                Ok(outcome) => lock(&collected).phases.push(outcome),
-                Err(error) => {
-                    lock(&collected)
-                        .doubts
-                        .push(Doubt::new(DoubtKind::NoStore, format!("phase {number}: {error}")));
+                Ok((parts, phase)) => {
+                    let observed = &mut lock(&collected).observed;
+                    observed.parts.extend(parts);
+                    observed.phases.push(phase);
                 }
+                Err(error) => lock(&collected).no_store(format!("phase {number}: {error}")),
             }
             // After a crash, further phases would show little.
             if let Some(testbed) = running.testbed()
@@ -304,10 +309,7 @@ pub(super) async fn while_hosts_last(
         Some(loss) = async { Some(testbed?.hosts().lost().await) } => loss,
         () = &mut work => return,
     };
-    lock(collected).has_lost_host = true;
-    lock(collected)
-        .doubts
-        .push(Doubt::new(DoubtKind::NoStore, format!("a host was lost, so nothing is judged: {loss}")));
+    lock(collected).observed.incidents.push(Incident::LostHost(loss.to_string()));
     stop.stop();
     work.await;
 }
@@ -345,6 +347,9 @@ pub(super) fn skeleton(
         ..Results::default()
     };
     let mut results = RunResults { results, facts: collected.facts.clone() };
-    super::judge::name_checks(store, spec, &mut results);
+    super::checks::name_checks(store, spec, &mut results);
+    if spec.recorded == Recorded::All {
+        store.levels().into_iter().for_each(|level| results.state(level));
+    }
     results
 }

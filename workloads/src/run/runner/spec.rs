@@ -5,7 +5,8 @@ use crate::catalogue::Entry;
 use crate::cluster::Delays;
 use crate::cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
 use crate::generator::Rate;
-use crate::report::{Duty, Results, Tolerance};
+use crate::judge::{StepTerms, StoreTerms, Terms};
+use crate::report::{Results, Tolerance};
 use crate::request::DiskModel;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -96,16 +97,36 @@ pub(crate) struct RunSpec {
 impl RunSpec {
     /// Whether faults come without regard to the store's service, and some of them may miss it.
     pub(super) fn is_rough(&self) -> bool {
-        self.rough.is_some() || self.has_optional_steps()
+        self.rough.is_some() || self.scenario.as_ref().is_some_and(|scenario| scenario.steps.is_optional)
     }
 
-    pub(super) fn duty(&self) -> Duty {
-        if self.is_rough() {
-            Duty::Sometimes
-        } else if self.has_failover {
-            Duty::WithMajority
-        } else {
-            Duty::WithAllNodes
+    /// The settings on which the verdict depends.
+    pub(super) fn terms(&self, store: StoreTerms) -> Terms {
+        let steps = self.scenario.as_ref().map(|scenario| StepTerms {
+            is_test: scenario.text.is_none(),
+            is_optional: scenario.steps.is_optional,
+            has_load_after: !self.ends_with_steps(),
+        });
+        Terms {
+            faults: self.faults.clone(),
+            planned: self.faults_to_inject().into_iter().collect(),
+            required: self.required.clone(),
+            faults_named: self.faults_named,
+            prepares_disks: self.faults_to_prepare().into_iter().any(Fault::needs_disks),
+            has_overlap: self.overlap > 1,
+            has_trigger: self.fault_at.is_some(),
+            has_rough_plan: self.rough.is_some(),
+            is_replay: self.replay.is_some(),
+            is_round: self.is_round,
+            steps,
+            must_recover: self.must_recover,
+            has_failover: self.has_failover,
+            may_be_brief: self.may_be_brief,
+            has_model: self.model.is_some(),
+            has_built_in_checks: self.model.as_ref().is_none_or(program::Model::keeps_built_in),
+            deadline: self.deadline,
+            availability: self.availability,
+            store,
         }
     }
 
@@ -114,24 +135,11 @@ impl RunSpec {
         self.scenario.is_some() && self.time_limit.is_zero()
     }
 
-    pub(super) fn has_optional_steps(&self) -> bool {
-        self.scenario.as_ref().is_some_and(|scenario| scenario.steps.is_optional)
-    }
-
-    pub(super) fn has_built_in_checks(&self) -> bool {
-        self.model.as_ref().is_none_or(program::Model::keeps_built_in)
-    }
-
     /// On virtual time, a run without some of its faults must begin exactly as with them.
     pub(crate) fn faults_to_prepare(&self) -> Vec<Fault> {
         let possible = self.faults.iter().filter(|_| self.schedule.is_some());
         let of_steps = self.scenario.iter().flat_map(|scenario| scenario.steps.faults.iter());
         possible.chain(self.faults_to_inject()).chain(of_steps).collect()
-    }
-
-    /// Whether a single write and a single read are enough for a verdict. Steps choose their requests on purpose.
-    pub(super) fn needs_few_operations(&self) -> bool {
-        self.may_be_brief || self.scenario.is_some()
     }
 
     pub(crate) fn faults_to_inject(&self) -> Vec<Fault> {

@@ -1,28 +1,23 @@
 //! A run whose caller brings the load, as a benchmark does. Start, faults and verdict are those of every run.
 
 use super::collected::{Collected, SharedCollected, lock};
-use super::judge::{self, conclude};
+use super::observed;
 use super::phase::header;
 use super::run::{fault_names, plans, skeleton, start_store, while_hosts_last};
 use super::spec::RunSpec;
 use super::stop::Stop;
 use super::store::{Running, Store};
-use super::verdict::judge_all;
-use super::{effect, writes};
+use super::verdict::judge_run;
 use crate::cluster::faults::{self, Plan};
 use crate::failure::Failure;
-use crate::report::{
-    self, Availability, Check, Conclusion, Doubt, DoubtKind, FaultResult, Progress, Results, WorkloadResult,
-};
+use crate::judge::{self, Bench, Incident, Part};
+use crate::report::{FaultResult, Progress, Results};
 use checker::History;
 use checker::history::event::Header;
 use harness::{Flag, Job, Phase};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
-
-/// Time limit for the check of one history. Those of benchmarks are long.
-const CHECK_LIMIT: Duration = Duration::from_secs(120);
 
 /// A store that serves. [`Started::end`] must follow.
 pub(crate) struct Started {
@@ -40,16 +35,9 @@ pub(crate) struct Started {
 /// The results of the caller's load that the verdict needs.
 #[derive(Default)]
 pub(crate) struct Evidence {
-    /// Its name and its counts.
-    pub load: WorkloadResult,
-    pub faults: Vec<FaultResult>,
-    pub availability: Availability,
-    /// Number of due operations within the store's throughput.
-    pub possible: u64,
+    pub bench: Bench,
     /// The name of each history, with its file or the reason why it is missing.
     pub histories: Vec<(String, Result<PathBuf, Failure>)>,
-    /// Reasons why the figures are not those of the store.
-    pub flaws: Vec<String>,
 }
 
 impl Started {
@@ -62,7 +50,7 @@ impl Started {
     ) -> Result<Started, Failure> {
         let plan = plan(&*store, &spec, calm)?;
         let spec = Arc::new(spec);
-        let collected = SharedCollected::default();
+        let collected = Collected::new(&*store, &spec);
         let progress = Progress::new(Instant::now(), true);
         let stop = Stop::of(&stop.flag().child_token());
         let Some(running) = start_store(&*store, &spec, &collected, &progress, &stop).await else {
@@ -126,19 +114,14 @@ impl Started {
         };
         let work = async {
             let outcome = phase.run().await;
-            lock(&self.collected).phases.push((Vec::new(), outcome));
+            lock(&self.collected).observed.phases.push(outcome.into());
         };
         while_hosts_last(work, self.running.testbed(), &self.collected, &self.stop).await;
     }
 
     /// The faults in the history of the phase, with their proofs.
     pub(crate) fn faults(&self, history: &History) -> Vec<FaultResult> {
-        let mut faults = report::faults(history, 1);
-        let collected = lock(&self.collected);
-        if let Some((_, phase)) = collected.phases.first() {
-            effect::add_reach(&mut faults, &phase.faults, history, &collected.nodes);
-        }
-        faults
+        judge::faults_of(&lock(&self.collected).observed, 1, history)
     }
 
     /// Whether the user or the loss of a host has stopped the run.
@@ -179,77 +162,23 @@ fn plan(store: &dyn Store, spec: &RunSpec, calm: Duration) -> Result<Plan, Failu
 fn verdict(
     store: &dyn Store,
     spec: &RunSpec,
-    mut collected: Collected,
+    collected: Collected,
     stop: &Stop,
-    evidence: Evidence,
+    Evidence { bench, histories }: Evidence,
 ) -> Results {
-    let Evidence { load, faults, availability, possible, histories, flaws } = evidence;
     let mut results = skeleton(store, spec, &collected, SystemTime::now());
-    results.faults = faults;
-    results.availability = availability;
-    results.workloads.push(load);
-    results.workloads.extend(histories.into_iter().map(|(name, file)| check(spec, name, file)));
-    results.weigh();
-    let mut doubts: Vec<Doubt> =
-        flaws.into_iter().map(|flaw| Doubt::new(DoubtKind::HarnessError, flaw)).collect();
-    if collected.has_lost_host {
-        collected.drop_checks();
-    } else if stop.is_stopped() {
-        collected.doubts.insert(0, Doubt::new(DoubtKind::Interrupted, "the run was interrupted"));
-    } else {
-        doubts.extend(faults_without_time(spec, &collected, &mut results.notes));
-        doubts.extend(report::too_little(&results, possible, spec.duty()));
+    let mut observed = collected.observed;
+    observed.bench = Some(bench);
+    if stop.is_stopped() && !observed.has_lost_host() {
+        observed.incidents.push(Incident::Interrupted);
     }
-    judge_all(store, spec, collected, &checker::Cancel::default(), stop.is_stopped(), &mut results);
-    doubts.into_iter().for_each(|doubt| results.doubt(doubt));
+    for (name, file) in histories {
+        let missing = file.as_ref().err().map(|failure| format!("keys are unchecked: {failure}"));
+        let file = file.unwrap_or_default();
+        let history = file.strip_prefix(&spec.out).unwrap_or(&file).to_owned();
+        observed.parts.push(Part { name, history, missing, ..Part::default() });
+    }
+    observed::write(&spec.out, &observed);
+    judge_run(spec, &observed, &checker::Cancel::default(), &mut results);
     results.results
-}
-
-/// Notes the faults that the fixed duration of the load has left out, and doubts one that the user named.
-fn faults_without_time(spec: &RunSpec, collected: &Collected, notes: &mut Vec<String>) -> Option<Doubt> {
-    let records = &collected.phases.first()?.1.faults.outcomes;
-    let reached = records.iter().filter(|record| record.result != faults::Result::NotReached);
-    let count = reached.clone().count();
-    notes.extend(
-        (count < records.len())
-            .then(|| format!("the load had time for {count} of {} planned faults", records.len())),
-    );
-    let reached: faults::FaultSet = reached.map(|record| record.planned.fault).collect();
-    // A whole family without effect has its own doubt.
-    let fault = spec
-        .required
-        .iter()
-        .find(|fault| !reached.contains(*fault) && reached.families().contains(&fault.family()))?;
-    Some(Doubt::new(
-        DoubtKind::FaultWithoutEffect,
-        format!("the load ended before {fault} began; raise --time-limit"),
-    ))
-}
-
-/// Checks a history, and draws its witnesses next to it.
-fn check(spec: &RunSpec, name: String, file: Result<PathBuf, Failure>) -> WorkloadResult {
-    let mut result = WorkloadResult::default();
-    let lack = match file.map(|file| (History::load(&file), file)) {
-        Ok((Ok(history), file)) => {
-            let options = checker::Options { time_limit: CHECK_LIMIT, ..checker::Options::default() };
-            report::measure(&history, &mut result);
-            let report = judge::report(&history, &options, spec.model.as_ref(), false);
-            conclude(&report, &mut result, file.parent());
-            // A load of reads writes each key only once.
-            writes::missing(&history, true).filter(|_| spec.has_built_in_checks())
-        }
-        Ok((Err(error), file)) => Some(format!("{}: {error}", file.display())),
-        Err(failure) => Some(format!("keys are unchecked: {failure}")),
-    };
-    if let Some(reason) = lack {
-        let verdict = Conclusion::Unknown;
-        result.verdict = result.verdict.max(verdict);
-        result.checks.push(Check {
-            name: "history".into(),
-            verdict,
-            reasons: vec![reason],
-            ..Check::default()
-        });
-    }
-    WorkloadResult { name, ..result }
 }

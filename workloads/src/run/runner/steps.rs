@@ -1,21 +1,18 @@
-//! The steps of a run's scenario, and their part in its folder and its verdict.
+//! The steps of a run's scenario, and their files in its folder.
 
-use crate::report::{Anomaly, Check, Conclusion, FaultResult, Results};
+use crate::judge::{Observations, with_misses};
+use crate::report::FaultResult;
 use checker::render::visible;
 use harness::scenario::{Played, Scenario};
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-pub(super) const CHECK: &str = "scenario";
 /// The name of the scenario in the folder of a run or a finding.
 pub(crate) const SCENARIO: &str = "scenario.toml";
 /// A line for each step, with its time and its result.
 pub(crate) const TRAIL: &str = "steps.txt";
 /// A line for each kind of call that `watch` steps have seen.
 pub(crate) const DISK_CALLS: &str = "disk-calls.txt";
-/// The keys of [`Played::situations`] and [`Played::reached_situations`] in the counts of the check.
-pub(crate) const SITUATIONS: [&str; 2] = ["situations", "reached situations"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Steps {
@@ -43,37 +40,11 @@ fn lines<'a>(all: impl Iterator<Item = &'a str>) -> String {
     all.map(|line| format!("{}\n", visible(line))).collect()
 }
 
-/// Whether every step was reached, and every `assert` held. Adds the skipped steps to the results.
-pub(super) fn judge(played: &Played, faults: &[FaultResult], out: &Path, results: &mut Results) -> Check {
-    let misses: BTreeMap<u64, &str> =
-        faults.iter().filter_map(|fault| Some((fault.number, fault.miss()?))).collect();
-    let played = &played.clone().with_misses(|number| misses.get(&number).copied());
-    if let Err(error) = write_trail(played, out) {
+/// Adds the faults that have missed the store to the trail. A run with steps has one phase.
+pub(super) fn write_misses(observed: &Observations, faults: &[FaultResult], out: &Path) {
+    if let Some(played) = observed.phases.last().and_then(|phase| phase.played.as_ref())
+        && let Err(error) = write_trail(&with_misses(played, faults), out)
+    {
         tracing::warn!(%error, "the steps cannot be written");
-    }
-    results.left_out.extend(played.skipped.clone());
-    let anomaly = |sentence: &String| Anomaly {
-        kind: "failed-assert".into(),
-        sentence: sentence.clone(),
-        ..Anomaly::default()
-    };
-    let verdict = match played {
-        Played { violations, .. } if !violations.is_empty() => Conclusion::Anomaly,
-        Played { doubts, .. } if !doubts.is_empty() => Conclusion::Unknown,
-        Played { .. } => Conclusion::Valid,
-    };
-    let mut counts = BTreeMap::from([("steps".to_owned(), played.steps)]);
-    if played.situations > 0 {
-        counts.extend(
-            SITUATIONS.map(str::to_owned).into_iter().zip([played.situations, played.reached_situations]),
-        );
-    }
-    Check {
-        name: CHECK.into(),
-        verdict,
-        reasons: played.doubts.clone(),
-        anomalies: played.violations.iter().map(anomaly).collect(),
-        counts,
-        ..Check::default()
     }
 }

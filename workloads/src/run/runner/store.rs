@@ -4,11 +4,12 @@ use super::collected::SharedCollected;
 use super::spec::RunSpec;
 use crate::cluster::Cluster;
 use crate::cluster::faults::{Fault, FaultSet, Plan, Planned};
-use crate::report::{FaultResult, Progress, RunResults, WorkloadResult};
+use crate::judge::StoreTerms;
+use crate::report::{Fact, Progress};
 use crate::request::RATE_PER_S;
 use async_trait::async_trait;
+use checker::Options;
 use checker::online::Check;
-use checker::{History, Options};
 use harness::{Driver, Flag, Job, Settings};
 use serde_json::Value;
 use std::sync::Arc;
@@ -19,13 +20,15 @@ pub(crate) fn weight(mix: &program::Mix) -> u64 {
     mix.rate_per_s().unwrap_or(RATE_PER_S)
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Workload {
     pub name: &'static str,
     /// The checks that judge its history.
     pub judged_as: &'static str,
     /// The consistency level of its transactions; `None` for the strongest.
     pub level: Option<&'static str>,
+    /// The levels that they must have besides.
+    pub further_levels: Vec<String>,
     /// Whether its operations last for seconds by design.
     pub lasts: bool,
     pub processes_min: usize,
@@ -45,11 +48,6 @@ pub(crate) trait Store: Send + Sync {
 
     /// The workloads of each phase. Those of one phase run at the same time.
     fn phases(&self) -> Vec<Vec<Workload>>;
-
-    /// The levels that transactions must have besides [`Workload::level`].
-    fn further_levels(&self, _workload: &str) -> &[&'static str] {
-        &[]
-    }
 
     /// The faults that the workloads of a phase allow.
     fn faults_of(&self, spec: &RunSpec, _phase: usize) -> FaultSet {
@@ -74,15 +72,13 @@ pub(crate) trait Store: Send + Sync {
         stop: &Flag,
     ) -> Option<Box<dyn Running>>;
 
-    /// Adds what only this kind of store knows to the checks of a history.
-    fn review(
-        &self,
-        spec: &RunSpec,
-        history: &History,
-        faults: &[FaultResult],
-        workload: &mut WorkloadResult,
-        results: &mut RunResults,
-    );
+    /// What the verdict needs to know about this kind of store.
+    fn terms(&self, spec: &RunSpec) -> StoreTerms;
+
+    /// The consistency levels that the results name.
+    fn levels(&self) -> Vec<Fact> {
+        Vec::new()
+    }
 }
 
 /// The interface through which a load generator reaches the nodes.

@@ -15,6 +15,7 @@ mod supervise;
 
 use crate::failure::Failure;
 use crate::report::{Conclusion, RunResults};
+use crate::request::DiskModel;
 use crate::run::runner::{self, RunSpec, Stop, Store};
 use execution::Execution;
 use proof::Proof;
@@ -41,6 +42,13 @@ pub(crate) async fn run(
     if results.verdict == Conclusion::Anomaly && record.outcome.power_losses > 0 {
         let note = disks::needed_model(&execution, &results, is_candidate).await;
         results.notes.splice(..0, note);
+    }
+    if results.verdict == Conclusion::Valid
+        && record.outcome.power_losses > 0
+        && spec.disk_model == DiskModel::Ext4
+    {
+        results
+            .note_untested("file systems that keep less than ext4 in a power loss; add --disk-model posix");
     }
     if !stop.is_stopped() {
         let proof = match replayed.filter(|earlier| record::has_plan(earlier, &plan)) {

@@ -5,7 +5,7 @@ use super::record::FOLDER;
 use crate::failure::Failure;
 use crate::report::{self, Conclusion, Results};
 use crate::request::{Clock, Request};
-use crate::run::runner::{RunSpec, Stop};
+use crate::run::runner::{self, RunSpec, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -50,8 +50,9 @@ pub(super) async fn review(
             format!("a run on real time failed: {}", failure.to_string().lines().next().unwrap_or_default())
         }
     };
-    results
-        .withdraw_anomalies(&format!("{refused}, which may be its cause; {why}; run without --virtual-time"));
+    let why = format!("{refused}, which may be its cause; {why}; run without --virtual-time");
+    results.withdraw_anomalies(&why);
+    runner::amend(&spec.out, |observed| observed.unconfirmed = Some(why));
 }
 
 /// Returns the folder of a run on real time that has one of the anomalies.

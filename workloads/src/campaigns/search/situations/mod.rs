@@ -15,8 +15,8 @@ mod textbook;
 mod write;
 
 use crate::campaigns::turns::Turn;
+use crate::judge::SITUATIONS;
 use crate::report::Results;
-use crate::run::runner::SITUATIONS;
 use crate::run::setup::scenario_file::BYTES_MAX;
 use act::Situation;
 use draw::Visited;

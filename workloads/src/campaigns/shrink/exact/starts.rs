@@ -5,9 +5,9 @@ use crate::campaigns::shrink::draft::Draft;
 use crate::campaigns::shrink::steps;
 use crate::campaigns::turns::{Turn, turns_of};
 use crate::cluster::faults::PlanFile;
+use crate::judge::SITUATIONS;
 use crate::report::{FaultResult, Results};
 use crate::request::Request;
-use crate::run::runner::SITUATIONS;
 use harness::scenario::{Step, shrink};
 
 /// The most turns, and the most faults, that a draft begins with.

@@ -1,7 +1,6 @@
 //! Stores with etcd's API as the [`Store`](super::store::Store) of a run: clusters that it starts, and those that run.
 
 mod guest;
-mod handover;
 mod identity;
 mod load;
 mod member;

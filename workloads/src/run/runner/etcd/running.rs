@@ -9,6 +9,7 @@ use super::{Deployment, EtcdStore, Member, remove_keys};
 use crate::cluster::faults::{Family, Fault};
 use crate::cluster::testbed::Testbed;
 use crate::cluster::{Cluster, System};
+use crate::judge::Ended;
 use crate::recorder::Recorder;
 use crate::report::Progress;
 use crate::run::runner::Stop;
@@ -217,7 +218,7 @@ impl Running for RunningEtcd {
         if let Some(users) = self.users.take() {
             users.end().await;
             let mut collected = lock(collected);
-            collected.checks.push(permissions::check(permissions.iter().map(Option::as_ref)));
+            collected.observed.checks.push(permissions::check(permissions.iter().map(Option::as_ref)));
             collected
                 .notes
                 .push(format!("an administrator made {changes} changes of users and roles during the load"));
@@ -245,6 +246,7 @@ impl Running for RunningEtcd {
                 lock(collected).notes.extend(remarks);
             }
         }
-        lock(collected).crashes = Some(crashes);
+        let ended = crashes.into_iter().map(|crash| Ended { crash, sentence: String::new() });
+        lock(collected).observed.ended.extend(ended);
     }
 }

@@ -3,12 +3,11 @@
 use super::running::RunningEtcd;
 use super::settle::refusal;
 use super::users::Users;
-use super::{Deployment, Member, handover};
+use super::{Deployment, Member};
 use crate::cluster::faults::{self, Plan, Planned};
 use crate::cluster::{Cluster, Spec, System, Tuning, etcd};
-use crate::report::{
-    Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Progress, RunResults, WorkloadResult,
-};
+use crate::judge::StoreTerms;
+use crate::report::{NodeResult, Progress};
 use crate::request::RATE_PER_S;
 use crate::run::runner::Stop;
 use crate::run::runner::collected::{SharedCollected, lock};
@@ -18,7 +17,6 @@ use crate::scenario::{WorkloadName, phases};
 use crate::words::counted;
 use crate::workload::TxnRevisions;
 use async_trait::async_trait;
-use checker::History;
 use harness::Flag;
 use program::Mix;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +55,7 @@ impl Store for EtcdStore {
             name: name.name(),
             judged_as: name.definition().judged_as,
             level: None,
+            further_levels: Vec::new(),
             lasts: name.lasts(),
             processes_min: name.processes_min(),
             weight: self.mix(name).map_or(RATE_PER_S, |(_, mix)| weight(mix)),
@@ -109,8 +108,7 @@ impl Store for EtcdStore {
             match Users::create(started, &members, &self.workloads).await {
                 Ok(created) => users = Some(created),
                 Err(error) => {
-                    let sentence = format!("authentication was not enabled: {error}");
-                    lock(collected).doubts.push(Doubt::new(DoubtKind::NoStore, sentence));
+                    lock(collected).no_store(format!("authentication was not enabled: {error}"));
                     started.testbed().stop().await;
                     return None;
                 }
@@ -123,20 +121,13 @@ impl Store for EtcdStore {
         Some(Box::new(RunningEtcd { store, spec, cluster, members, users, stop, seen: Default::default() }))
     }
 
-    fn review(
-        &self,
-        spec: &RunSpec,
-        _: &History,
-        faults: &[FaultResult],
-        workload: &mut WorkloadResult,
-        results: &mut RunResults,
-    ) {
-        if self.txn_rewrites && workload.name == WorkloadName::Kv.name() {
-            distrust(workload);
-        }
-        let is_etcd = matches!(self.deployment, Deployment::Start { system: System::Etcd { .. }, .. });
-        if is_etcd && !spec.faults_named && handover::leave_out(workload, faults) {
-            results.left_out.push(handover::LEFT_OUT.to_owned());
+    fn terms(&self, _: &RunSpec) -> StoreTerms {
+        StoreTerms {
+            has_etcd_api: true,
+            is_crash_an_anomaly: true,
+            has_txn_rewrites: self.txn_rewrites,
+            is_etcd: matches!(self.deployment, Deployment::Start { system: System::Etcd { .. }, .. }),
+            ..StoreTerms::default()
         }
     }
 }
@@ -162,7 +153,7 @@ impl EtcdStore {
                 let usage = if run.recorded == Recorded::All { refusal(members).await } else { None };
                 let mut collected = lock(collected);
                 (collected.usage, collected.system) = (usage, Some("a running store".into()));
-                collected.nodes = members.iter().map(|member| node(member, None)).collect();
+                collected.set_nodes(members.iter().map(|member| node(member, None)).collect());
                 return collected.usage.is_none().then(|| (None, members.clone()));
             }
         };
@@ -189,62 +180,12 @@ impl EtcdStore {
                     cluster.nodes().iter().map(|node| Member::new(&node.name, &node.client_url)).collect();
                 collected.system = Some(format!("{system} {}", cluster.version()));
                 let log = |member: &Member| Path::new("nodes").join(format!("{}.log", member.name));
-                collected.nodes = members.iter().map(|member| node(member, Some(log(member)))).collect();
+                collected.set_nodes(members.iter().map(|member| node(member, Some(log(member)))).collect());
                 return Some((Some(Arc::new(cluster)), members));
             }
             Err(error) if error.is_usage() => collected.usage = Some(error.to_string()),
-            Err(error) => {
-                collected
-                    .doubts
-                    .push(Doubt::new(DoubtKind::NoStore, format!("the cluster did not start: {error}")));
-            }
+            Err(error) => collected.no_store(format!("the cluster did not start: {error}")),
         }
         None
-    }
-}
-
-/// Turns anomalies of a workload's history into doubts. The checks of `kv` assume that a created key was absent at the
-/// revision before. So if a transaction puts a key that it has just deleted, they may blame another write.
-fn distrust(workload: &mut WorkloadResult) {
-    for check in &mut workload.checks {
-        // Convergence compares members, and makes no such assumption.
-        if check.verdict == Conclusion::Anomaly && check.name != "convergence" {
-            check.verdict = Conclusion::Unknown;
-            let doubts = check.anomalies.drain(..).map(|anomaly| {
-                format!("perhaps {}, or a key that was put again: {}", anomaly.kind, anomaly.sentence)
-            });
-            check.reasons.extend(doubts);
-        }
-    }
-    if workload.verdict == Conclusion::Anomaly {
-        workload.verdict = workload.checks.iter().map(|check| check.verdict).max().unwrap_or_default();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::report::{Anomaly, Check};
-
-    #[test]
-    fn distrusted_checks_find_no_anomaly() {
-        let check = |name: &str| Check {
-            name: name.into(),
-            verdict: Conclusion::Anomaly,
-            anomalies: vec![Anomaly { kind: "stale-read".into(), ..Anomaly::default() }],
-            ..Check::default()
-        };
-        let result = |checks: Vec<Check>| {
-            let mut result =
-                WorkloadResult { verdict: Conclusion::Anomaly, checks, ..WorkloadResult::default() };
-            distrust(&mut result);
-            result
-        };
-        let doubted = result(vec![check("linearizable")]);
-        assert_eq!(doubted.verdict, Conclusion::Unknown);
-        assert!(
-            doubted.checks[0].anomalies.is_empty() && doubted.checks[0].reasons[0].contains("stale-read")
-        );
-        assert_eq!(result(vec![check("linearizable"), check("convergence")]).verdict, Conclusion::Anomaly);
     }
 }

@@ -1,6 +1,8 @@
 //! Leaves out a known bug of etcd: a leader that was paused, and has been replaced, can still revoke leases that clients
 //! have renewed since (etcd-io/etcd#16822).
 
+use super::Checked;
+use super::findings::Findings;
 use crate::report::{Conclusion, FaultResult, WorkloadResult};
 
 /// The kind of anomaly that the bug causes.
@@ -9,8 +11,17 @@ const ANOMALY: &str = "lease-expired-early";
 const FAULT: &str = "pause";
 
 /// The text for the verdict.
-pub(super) const LEFT_OUT: &str = "leases whose leader was paused and replaced: it can still revoke them although they \
+const LEFT_OUT: &str = "leases whose leader was paused and replaced: it can still revoke them although they \
      were renewed (etcd-io/etcd#16822); `--faults kill,pause,partition` tests them";
+
+pub(super) fn known_bug_is_left_out(
+    Checked { observed, faults, workload, .. }: &mut Checked<'_>,
+    findings: &mut Findings,
+) {
+    if observed.terms.store.is_etcd && !observed.terms.faults_named && leave_out(workload, faults) {
+        findings.left_out.push(LEFT_OUT.to_owned());
+    }
+}
 
 fn pauses_leader(fault: &FaultResult) -> bool {
     let nodes = fault.value["nodes"].as_array();
@@ -18,7 +29,7 @@ fn pauses_leader(fault: &FaultResult) -> bool {
 }
 
 /// Removes leases that ended early after a leader was paused. Returns whether there were any.
-pub(super) fn leave_out(workload: &mut WorkloadResult, faults: &[FaultResult]) -> bool {
+fn leave_out(workload: &mut WorkloadResult, faults: &[FaultResult]) -> bool {
     let begins = faults.iter().filter(|fault| pauses_leader(fault)).map(|fault| fault.start_s);
     let Some(first) = begins.min_by(f64::total_cmp) else { return false };
     let mut found = false;

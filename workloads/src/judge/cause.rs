@@ -1,6 +1,8 @@
-//! Finds the reason for an `unknown` verdict from which the others follow, and puts it first.
+//! Finds the cause of a lack of service in the errors of the requests, so that an `unknown` verdict names it first.
 
-use crate::report::{Conclusion, Doubt, DoubtKind, FaultResult, Results, cut};
+use super::Case;
+use super::findings::{Findings, Rank};
+use crate::report::{Conclusion, DoubtKind, FaultResult, cut};
 use checker::history::event::OpError;
 use checker::history::{History, Operation, Outcome};
 use harness::duration;
@@ -8,40 +10,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Minimum number of failed requests that explain anything.
-const FAILED_MIN: usize = 3;
+pub(super) const FAILED_MIN: usize = 3;
 /// A load with fewer operations may be too small for a verdict even if all succeed.
 const FEW: u64 = 100;
 const QUOTE_CHARS: usize = 160;
 
-/// A reason can follow from those of earlier ranks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
-    Harness,
-    /// A process did not start, ended, or broke the protocol.
-    Process,
-    /// Requests failed before any fault.
-    Requests,
-    NotUndone,
-    /// A node has not served since some moment.
-    Outage,
-    NotSettled,
-    /// Some nodes refused requests before any fault, as followers may by design.
-    Refusals,
-    TooLittle,
-    Miss,
-    Symptom,
-}
-
 /// The timeout of requests, and the time that the slowest late answer took.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Deadline {
+struct Deadline {
     limit: Duration,
     slowest_late: Option<Duration>,
 }
 
 impl Deadline {
     /// `seen` has timeouts where `judged` has late answers. Faults explain late answers, so only those before them count.
-    pub(super) fn of(limit: Duration, seen: &History, judged: &History) -> Deadline {
+    fn of(limit: Duration, seen: &History, judged: &History) -> Deadline {
         let first_fault = judged.faults().first().map(|fault| fault.start);
         let both = seen.operations().iter().zip(judged.operations());
         let late = both.filter(|(seen, judged)| seen.ended() != judged.ended()).filter_map(|(_, late)| {
@@ -52,68 +35,48 @@ impl Deadline {
     }
 }
 
-/// The evidence for the causes of a run's verdict.
-#[derive(Default)]
-pub(super) struct Causes {
-    /// The sentences whose rank does not follow from their kind.
-    ranks: BTreeMap<String, Rank>,
-    /// Explanations of failed requests. They are reported only if the run lacks service.
-    diagnoses: Vec<(Rank, String)>,
+/// `seen` is the `judged` history with timeouts in place of its late answers.
+pub(super) fn diagnose(
+    seen: &History,
+    judged: &History,
+    faults: &[FaultResult],
+    deadline: Duration,
+    findings: &mut Findings,
+) {
+    findings.diagnoses.extend(diagnoses(seen.operations(), faults, Deadline::of(deadline, seen, judged)));
 }
 
-impl Causes {
-    pub(super) fn rank(&mut self, sentence: &str, rank: Rank) {
-        self.ranks.insert(sentence.to_owned(), rank);
+fn diagnoses(operations: &[Operation], faults: &[FaultResult], deadline: Deadline) -> Vec<(Rank, String)> {
+    let mut failures =
+        operations.iter().filter(|operation| operation.f == checker::user_model::GENERATOR_FAILED);
+    if let Some(error) = failures.find_map(lack_of_service) {
+        // The store has had no request since.
+        return vec![(Rank::Requests, cut(&error.text, QUOTE_CHARS))];
     }
+    let first_fault_s = faults.first().map_or(f64::INFINITY, FaultResult::act_s);
+    let calm = &operations[..operations.partition_point(|operation| start_s(operation) < first_fault_s)];
+    let outage = lasting_outage(operations, faults).map(|sentence| (Rank::Outage, sentence));
+    failing_requests(calm, deadline).into_iter().chain(outage).collect()
+}
 
-    pub(super) fn examine(&mut self, operations: &[Operation], faults: &[FaultResult], deadline: Deadline) {
-        let mut failures =
-            operations.iter().filter(|operation| operation.f == checker::user_model::GENERATOR_FAILED);
-        if let Some(error) = failures.find_map(lack_of_service) {
-            // The store has had no request since.
-            return self.diagnoses.push((Rank::Requests, cut(&error.text, QUOTE_CHARS).to_string()));
-        }
-        let first_fault_s = faults.first().map_or(f64::INFINITY, FaultResult::act_s);
-        let calm = &operations[..operations.partition_point(|operation| start_s(operation) < first_fault_s)];
-        self.diagnoses.extend(failing_requests(calm, deadline));
-        self.diagnoses.extend(lasting_outage(operations, faults).map(|sentence| (Rank::Outage, sentence)));
+/// Adds the likeliest cause to a run that lacks service, unless a process or the harness has failed.
+pub(super) fn explain_lack_of_service(case: &Case<'_>, findings: &mut Findings) {
+    let verdicts = || case.workloads.iter().map(|workload| workload.verdict);
+    let is_anomaly =
+        verdicts().chain(findings.all_checks().map(|check| check.verdict)).max() == Some(Conclusion::Anomaly);
+    let lacks_service = findings.has(Rank::NotSettled)
+        || findings.has(Rank::TooLittle)
+        || verdicts().any(|verdict| verdict == Conclusion::Unknown);
+    let is_explained =
+        [Rank::Interrupted, Rank::Harness, Rank::Process].iter().any(|rank| findings.has(*rank));
+    if is_anomaly || !lacks_service || is_explained || case.observed.bench.is_some() {
+        return;
     }
-
-    /// Orders the doubts and reasons of an `unknown` verdict, causes first.
-    pub(super) fn lead(mut self, results: &mut Results) {
-        if results.verdict != Conclusion::Unknown {
-            return;
-        }
-        let has =
-            |rank| results.doubts.iter().any(|doubt| self.rank_of(&doubt.sentence, &results.doubts) == rank);
-        let lacks_service = has(Rank::NotSettled)
-            || has(Rank::TooLittle)
-            || results.workloads.iter().any(|workload| workload.verdict == Conclusion::Unknown);
-        if lacks_service && !has(Rank::Harness) && !has(Rank::Process) {
-            let diagnosis =
-                self.diagnoses.drain(..).min().or_else(|| Some((Rank::Outage, small_load(results)?)));
-            if let Some((rank, sentence)) = diagnosis {
-                self.rank(&sentence, rank);
-                results.doubt(Doubt::new(DoubtKind::HardlyServed, sentence));
-            }
-        }
-        let doubts = results.doubts.clone();
-        results.doubts.sort_by_cached_key(|doubt| self.rank_of(&doubt.sentence, &doubts));
-        results.reasons.sort_by_cached_key(|reason| self.rank_of(reason, &doubts));
-    }
-
-    fn rank_of(&self, sentence: &str, doubts: &[Doubt]) -> Rank {
-        let of_kind = || match doubts.iter().find(|doubt| doubt.sentence == sentence).map(|doubt| doubt.kind)
-        {
-            Some(DoubtKind::Interrupted | DoubtKind::HarnessError) => Rank::Harness,
-            Some(DoubtKind::NoStore | DoubtKind::MalformedAnswers) => Rank::Process,
-            Some(DoubtKind::NotHealed) => Rank::NotUndone,
-            Some(DoubtKind::NotSettled) => Rank::NotSettled,
-            Some(DoubtKind::HardlyServed | DoubtKind::HardlyAnyWrite) => Rank::TooLittle,
-            Some(DoubtKind::FaultWithoutEffect) => Rank::Miss,
-            None => Rank::Symptom,
-        };
-        self.ranks.get(sentence).copied().unwrap_or_else(of_kind)
+    // The refusals of followers are no lack of service.
+    let has_followers = case.observed.phases.iter().any(|phase| phase.has_sole_server);
+    let likeliest = findings.diagnoses.drain(..).min().filter(|_| !has_followers);
+    if let Some((rank, sentence)) = likeliest.or_else(|| Some((Rank::Outage, small_load(case, findings)?))) {
+        findings.doubt(rank, DoubtKind::HardlyServed, sentence);
     }
 }
 
@@ -180,7 +143,7 @@ fn failing_requests(operations: &[Operation], deadline: Deadline) -> Option<(Ran
         ),
         ("deadline", None, Some(f)) => format!("check that each `{f}` gets an answer, or raise --deadline; see {logs}"),
         ("deadline", ..) => format!("if the store is slow, lower --rate or raise --deadline above {}; if it never answers, see {logs}", duration::format(deadline.limit)),
-        ("unavailable" | "abort", Some(_), _) => "every node must serve: let a replica, or its adapter, pass requests on to the leader".to_owned(),
+        ("unavailable" | "abort", Some(_), _) => "either every node serves, or one at a time: let a replica, or its adapter, pass requests on to the leader".to_owned(),
         ("no_leader" | "leader_changed" | "server_timeout" | "too_many_requests", ..) => format!("the store cannot keep up: lower --rate, or give it a quieter machine; see {logs}"),
         _ => format!("the store or its adapter gives this error even without a fault; see {logs}"),
     };
@@ -228,21 +191,21 @@ fn lasting_outage(operations: &[Operation], faults: &[FaultResult]) -> Option<St
 }
 
 /// Describes a load that was too small, although the store served most of it.
-fn small_load(results: &Results) -> Option<String> {
-    let is_served = results.availability.share().is_some_and(|share| share > 0.5);
-    let has_only_steps = results.run.time_limit_s == 0.0
-        && results.checks.iter().any(|check| check.name == super::steps::CHECK);
-    let has_few_writes = results.doubts.iter().any(|doubt| doubt.kind == DoubtKind::HardlyAnyWrite);
-    results
-        .workloads
-        .iter()
-        .filter(|workload| has_few_writes || workload.verdict == Conclusion::Unknown)
-        .find_map(|workload| {
+fn small_load(
+    Case { observed, workloads, availability, .. }: &Case<'_>,
+    findings: &Findings,
+) -> Option<String> {
+    let is_served = availability.share().is_some_and(|share| share > 0.5);
+    let has_only_steps = observed.terms.steps.is_some_and(|steps| !steps.has_load_after);
+    let has_few_writes = findings.doubts.iter().any(|(_, doubt)| doubt.kind == DoubtKind::HardlyAnyWrite);
+    workloads.iter().filter(|workload| has_few_writes || workload.verdict == Conclusion::Unknown).find_map(
+        |workload| {
             let sent: u64 = workload.counts.values().map(|counts| counts.total()).sum();
             (is_served && sent < FEW && !has_only_steps).then(|| {
                 format!("{} had only {sent} operations; raise --rate or --time-limit", workload.name)
             })
-        })
+        },
+    )
 }
 
 #[cfg(test)]
@@ -270,40 +233,29 @@ pub(super) mod tests {
         }
     }
 
-    /// The first reason of a run of 6 s with a kill at 3 s. `fails` selects requests by their time in ms, node and function.
-    fn first_reason(kind: &str, fails: impl Fn(u64, &str, &str) -> bool) -> String {
+    /// The likeliest cause in a run of 6 s with a kill at 3 s. `fails` selects requests by their time in ms, node and function.
+    fn cause(kind: &str, fails: impl Fn(u64, &str, &str) -> bool) -> String {
         let operation = |at: usize| {
             let [node, f] = [["n1", "n2", "n3"][at % 3], ["read", "add"][at % 2]];
             let ms = at as u64 * 50;
             request(ms, node, f, fails(ms, node, f).then_some(kind))
         };
         let kill = FaultResult { f: "kill".into(), start_s: 3.0, end_s: Some(4.0), ..FaultResult::default() };
-        let mut causes = Causes::default();
-        causes.examine(
-            &Vec::from_iter((0..120).map(operation)),
-            &[kill],
-            Deadline { limit: Duration::from_secs(1), slowest_late: None },
-        );
-        let mut results = Results::default();
-        results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, "a miss"));
-        results.doubt(Doubt::new(DoubtKind::HardlyServed, "too little"));
-        causes.lead(&mut results);
-        results.reasons.remove(0)
+        let deadline = Deadline { limit: Duration::from_secs(1), slowest_late: None };
+        let all = diagnoses(&Vec::from_iter((0..120).map(operation)), &[kill], deadline);
+        all.into_iter().min().map_or("none".to_owned(), |(_, sentence)| sentence)
     }
 
     #[test]
-    fn the_cause_comes_before_its_consequences() {
+    fn errors_of_requests_tell_the_cause() {
         for (reason, wanted) in [
-            (first_reason("crash", |_, _, _| true), "60 of 60 requests failed, most often with `crash`"),
-            (first_reason("deadline", |_, _, _| true), "raise --deadline"),
-            (first_reason("deadline", |_, _, f| f == "add"), "each `add` gets an answer"),
-            (first_reason("unavailable", |_, node, _| node != "n1"), "requests to n2 failed"),
-            (first_reason("unavailable", |ms, _, _| ms < 2400), "ready only during the load"),
-            (
-                first_reason("crash", |ms, node, _| ms > 3000 && node == "n3"),
-                "n3 has served nothing since the kill",
-            ),
-            (first_reason("crash", |ms, _, _| (3000..4000).contains(&ms)), "too little"),
+            (cause("crash", |_, _, _| true), "60 of 60 requests failed, most often with `crash`"),
+            (cause("deadline", |_, _, _| true), "raise --deadline"),
+            (cause("deadline", |_, _, f| f == "add"), "each `add` gets an answer"),
+            (cause("unavailable", |_, node, _| node != "n1"), "requests to n2 failed"),
+            (cause("unavailable", |ms, _, _| ms < 2400), "ready only during the load"),
+            (cause("crash", |ms, node, _| ms > 3000 && node == "n3"), "n3 has served nothing since the kill"),
+            (cause("crash", |ms, _, _| (3000..4000).contains(&ms)), "none"),
         ] {
             assert!(reason.contains(wanted), "{wanted}: {reason}");
         }

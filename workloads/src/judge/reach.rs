@@ -1,13 +1,11 @@
-//! Whether the faults of a run touched the store.
+//! Whether a fault touched the store, as far as its clients can tell.
 
+use super::Observations;
 use super::cause::lack_of_service;
-use super::collected::Collected;
-use super::spec::RunSpec;
-use crate::cluster::faults::{self, DiskTrouble, Family, Fault, FaultSet, PowerLoss, Reach};
-use crate::report::{Conclusion, Doubt, DoubtKind, FaultResult, NodeResult, Results};
+use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss, Reach};
+use crate::report::{self, FaultResult};
 use checker::History;
 use checker::history::Operation;
-use checker::sort::SharedSort;
 use std::ops::Range;
 
 /// This number of undisturbed requests shows that a fault has missed.
@@ -16,27 +14,23 @@ const UNDISTURBED_MIN: usize = 5;
 const UNDISTURBED_PER_SLOW: usize = 5;
 /// A request that takes this long, in s, or half of the fault's time, may have been held up by the fault.
 const DELAY_MIN_S: f64 = 0.5;
-/// Workloads that a store should serve without any message between its nodes.
-const UNCOORDINATED: [&str; 2] = ["echo", "unique-ids"];
 
-/// Adds to each proof what the nemesis or the clients have seen on the store's side.
-pub(super) fn add_reach(
-    faults: &mut [FaultResult],
-    summary: &faults::Summary,
-    history: &History,
-    members: &[NodeResult],
-) {
-    let members: Vec<_> = members.iter().map(|node| &*node.name).collect();
+/// The faults in a history of this phase. Each proof also has what the nemesis or the clients have seen on the store's side.
+pub(crate) fn faults(observed: &Observations, phase: usize, history: &History) -> Vec<FaultResult> {
+    let mut faults = report::faults(history, phase);
+    let Some(seen) = observed.phases.get(phase - 1) else { return faults };
+    let members: Vec<_> = observed.nodes.iter().map(String::as_str).collect();
     for fault in faults.iter_mut().filter(|fault| fault.proof.is_object()) {
-        let Some(in_force) = summary.in_force.get(&fault.number) else { continue };
+        let Some(in_force) = seen.in_force.get(&fault.number) else { continue };
         let undo_s = fault.start_s + in_force.as_secs_f64();
         let reach = missed_clients(fault, undo_s, history.operations(), &members)
-            .or_else(|| summary.reaches.get(&fault.number).cloned())
+            .or_else(|| seen.reaches.get(&fault.number).cloned())
             .or_else(|| missed_memory(fault, undo_s, history.operations()));
         if let Some(reach) = reach {
             reach.add_to(&mut fault.proof);
         }
     }
+    faults
 }
 
 /// A miss if clients were served as usual although the fault left them no way to a server until `undo_s`.
@@ -142,142 +136,6 @@ fn requests<'a>(
 
 fn seconds(ns: u64) -> f64 {
     ns as f64 / 1e9
-}
-
-/// The faults of all phases, by what became of them.
-#[derive(Default)]
-struct Fates {
-    proved: Vec<Fault>,
-    skipped: Vec<Fault>,
-    /// These have a doubt or a note already.
-    failed: Vec<Fault>,
-    missed: Vec<(Fault, String)>,
-}
-
-impl Fates {
-    fn of(collected: &Collected, results: &Results) -> Fates {
-        let mut fates = Fates::default();
-        for (phase, (_, outcome)) in (1..).zip(&collected.phases) {
-            for faults::FaultRecord { planned, result, .. } in &outcome.faults.outcomes {
-                let recorded = results
-                    .faults
-                    .iter()
-                    .find(|fault| (fault.phase, fault.number) == (phase, planned.number));
-                match (recorded.and_then(FaultResult::miss), result) {
-                    // Its step answers for it.
-                    (Some(_), _) if planned.is_ordered => fates.failed.push(planned.fault),
-                    (Some(seen), _) => fates.missed.push((planned.fault, seen.to_owned())),
-                    // A fault has taken effect even if it could not be undone.
-                    _ if recorded.is_some_and(FaultResult::is_proved) => fates.proved.push(planned.fault),
-                    (None, faults::Result::Skipped) => fates.skipped.push(planned.fault),
-                    (None, faults::Result::Failed { .. }) => fates.failed.push(planned.fault),
-                    (None, faults::Result::Proved { .. } | faults::Result::NotReached) => {}
-                }
-            }
-        }
-        fates
-    }
-}
-
-/// Tells which faults never touched the store. That is a doubt if no fault did. In a run that is not rough it is also one if
-/// the user named them, or if a whole family missed.
-pub(super) fn report(spec: &RunSpec, collected: &Collected, are_steps_reached: bool, results: &mut Results) {
-    let Fates { proved, skipped, failed, mut missed } = Fates::of(collected, results);
-    let proved = FaultSet::from_iter(proved);
-    let is_strict = !spec.is_rough();
-    // Maelstrom's challenges ask for availability in partitions, also of nodes that only use its services.
-    let may_be_silent =
-        spec.may_be_brief || results.workloads.iter().all(|one| UNCOORDINATED.contains(&&*one.name));
-    let has_ended_early = collected.lacks_answers
-        || results.verdict == Conclusion::Anomaly
-        || collected.checks.iter().any(|check| check.verdict != Conclusion::Valid);
-    let is_member = |node: &serde_json::Value| collected.nodes.iter().any(|member| *node == member.name);
-    let hits_only_others = |fault: &FaultResult| {
-        fault.value["nodes"].as_array().is_some_and(|hit| !hit.is_empty() && !hit.iter().any(is_member))
-    };
-    let spares_members = is_strict
-        && spec.scenario.is_none()
-        && !proved.is_empty()
-        && results.faults.iter().all(hits_only_others);
-    let mut report = |is_doubt: bool, text: String| {
-        if is_doubt {
-            results.doubt(Doubt::new(DoubtKind::FaultWithoutEffect, text))
-        } else {
-            results.note_untested(&text)
-        }
-    };
-    let planned = spec.faults_to_inject().into_iter().collect::<FaultSet>().families();
-    let mut missing = &planned - &proved.families();
-    let is_required = |fault: Fault| is_strict && spec.required.contains(fault);
-
-    missed.shared_sort_by_key(|(fault, _)| *fault);
-    missed.dedup_by_key(|(fault, _)| *fault);
-    for (fault, seen) in missed.iter().filter(|(fault, _)| !proved.contains(*fault)) {
-        // A sound server in a sound setup often needs no more memory for a while.
-        let lacks_family = missing.contains(&fault.family()) && fault.family() != Family::Memory;
-        let is_doubt = proved.is_empty() || is_required(*fault) || is_strict && lacks_family;
-        let is_excused = may_be_silent && fault.family() == Family::Partition;
-        report(is_doubt && !is_excused, format!("{fault} missed the store: {seen}"));
-    }
-    for fault in missed.iter().map(|(fault, _)| fault).chain(failed.iter().filter(|_| is_strict)) {
-        missing.remove(&fault.family());
-    }
-    for &family in &missing {
-        let why = match skipped.iter().find(|fault| fault.family() == family) {
-            Some(fault) => format!("{fault} {}", why_skipped(*fault, spec)),
-            None if has_ended_early => "the run ended before its turn".to_owned(),
-            None if spec.faults.iter().any(|fault| fault.compacts() && fault.family() == family) => {
-                "raise --time-limit; faults that compact the store also need at least two workloads"
-                    .to_owned()
-            }
-            None => "a longer --time-limit gives it more chances".to_owned(),
-        };
-        let is_named = spec.faults_named || spec.required.families().contains(&family);
-        report(
-            is_strict && is_named || proved.is_empty(),
-            format!("no fault of the kind {family} took effect; {why}"),
-        );
-    }
-    // Shrinking may have removed all faults from the plan of a replay.
-    if spec.rough.is_some() && planned.is_empty() && spec.replay.is_none() {
-        report(true, "a rough run needs a fault; name some with --faults".to_owned());
-    }
-    // A step that must touch the store has its own doubt.
-    let has_only_optional_misses = are_steps_reached && spec.scenario.is_some() && !failed.is_empty();
-    if (spec.has_optional_steps() || has_only_optional_misses) && proved.is_empty() {
-        report(true, "no fault of the steps took effect; see steps.txt".to_owned());
-    }
-    if spares_members {
-        report(
-            false,
-            "faults on the nodes that get requests: all have hit others; raise --time-limit".to_owned(),
-        );
-    }
-    let is_test = spec.scenario.as_ref().is_some_and(|steps| steps.text.is_none());
-    if is_test
-        && spec.faults_to_prepare().into_iter().any(Fault::needs_disks)
-        && !proved.iter().any(Fault::needs_disks)
-    {
-        report(false, "faults of disks: the run has prepared them, but no step has injected one".to_owned());
-    }
-    let is_untold = |fault: &Fault| !proved.contains(*fault) && !missing.contains(&fault.family());
-    for fault in FaultSet::from_iter(skipped).iter().filter(is_untold) {
-        report(is_required(fault), format!("{fault} was planned, but {}", why_skipped(fault, spec)));
-    }
-}
-
-fn why_skipped(fault: Fault, spec: &RunSpec) -> &'static str {
-    if spec.fault_at.is_some() {
-        "waited in vain for the event of --fault-at; compare it with the nodes' logs and messages"
-    } else if fault.family() == Family::Message {
-        "found no message between the nodes; raise --rate, or leave the fault out if the nodes send none"
-    } else if spec.overlap > 1 {
-        "found no free node or no suitable moment; lower --overlap"
-    } else if fault.family() == Family::Syscall || matches!(fault, Fault::PowerLossAt(_)) {
-        "waited in vain for its system call; raise --rate, or leave the fault out if the server makes no such call"
-    } else {
-        "found no suitable moment; a longer --time-limit gives it more chances"
-    }
 }
 
 #[cfg(test)]

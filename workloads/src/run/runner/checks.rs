@@ -2,11 +2,11 @@
 
 use super::spec::{Recorded, RunSpec};
 use super::store::Store;
-use crate::report::{
-    Anomaly, Check, Conclusion, Doubt, DoubtKind, Fact, Results, RunResults, WorkloadResult,
-};
+use crate::judge::{Part, Terms};
+use crate::report::{Anomaly, Check, Conclusion, Fact, RunResults, WorkloadResult};
 use crate::scenario::WorkloadName;
 use checker::history::Operation;
+use checker::isolation::levels;
 use checker::{CheckReport, History, Options, Verdict, render};
 use program::Model;
 use std::fs;
@@ -32,13 +32,8 @@ pub fn judge(history: &History, options: &Options, result: &mut WorkloadResult, 
     conclude(&report(history, options, None, false), result, out);
 }
 
-/// See [`RunSpec::needs_few_operations`].
-pub(super) fn report(
-    history: &History,
-    options: &Options,
-    model: Option<&Model>,
-    may_be_brief: bool,
-) -> CheckReport {
+/// See [`Terms::needs_few_operations`].
+fn report(history: &History, options: &Options, model: Option<&Model>, may_be_brief: bool) -> CheckReport {
     let least = match lasts(history) {
         _ if may_be_brief => 1,
         true => LASTING_OK_MIN,
@@ -52,38 +47,39 @@ pub(super) fn report(
     model.map_or_else(|| checker::check(history, &options), |model| model.check(history, &options))
 }
 
-/// Checks a history, also against `further` levels than its own. A panic of the checker gives no verdict.
-pub(super) fn judge_guarded(
+/// Checks a history with the minimums of its run, and also against the further levels of that run.
+pub(crate) fn report_as_run(
     history: &History,
-    options: &checker::Options,
-    further: &[&'static str],
-    spec: &RunSpec,
-    workload: &mut WorkloadResult,
-    results: &mut Results,
-) {
-    let judged = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-        let mut judged = workload.clone();
-        let mut all = report(history, options, spec.model.as_ref(), spec.needs_few_operations());
-        for level in further {
-            let one = report(
-                history,
-                &Options { model: Some(level), ..options.clone() },
-                None,
-                spec.needs_few_operations(),
-            );
-            all.verdict = all.verdict.merge(one.verdict);
-            all.results.extend(one.results);
-        }
-        conclude(&all, &mut judged, Some(&spec.out));
-        judged
-    }));
-    match judged {
-        Ok(judged) => *workload = judged,
-        Err(_) => results.doubt(Doubt::new(
-            DoubtKind::HarnessError,
-            format!("{}: the checker failed; its message is on stderr", workload.name),
-        )),
+    options: &Options,
+    model: Option<&Model>,
+    (terms, part): (&Terms, &Part),
+) -> CheckReport {
+    let mut all = report(history, options, model, terms.needs_few_operations());
+    for level in part.further_levels.iter().filter_map(|level| levels::named(level)) {
+        let options = Options { model: Some(level), ..options.clone() };
+        let one = report(history, &options, None, terms.needs_few_operations());
+        all.verdict = all.verdict.merge(one.verdict);
+        all.results.extend(one.results);
     }
+    all
+}
+
+/// The same, with the witnesses drawn next to the history. Returns false after a panic of the checker.
+pub(super) fn check_guarded(
+    history: &History,
+    options: &Options,
+    spec: &RunSpec,
+    run: (&Terms, &Part),
+    workload: &mut WorkloadResult,
+) -> bool {
+    let checked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+        let mut checked = workload.clone();
+        let report = report_as_run(history, options, spec.model.as_ref(), run);
+        conclude(&report, &mut checked, None);
+        draw(&report, &mut checked, &spec.out, run.1.history.parent().unwrap_or(Path::new("")));
+        checked
+    }));
+    checked.map(|checked| *workload = checked).is_ok()
 }
 
 /// Tells which checks judge a run with a model, since the name of its workload suggests the usual ones.
@@ -137,7 +133,7 @@ fn standalone(svg: &str) -> String {
 }
 
 /// Whether the operations of the history's workload last for seconds.
-pub(super) fn lasts(history: &History) -> bool {
+fn lasts(history: &History) -> bool {
     history.header().scenario.parse().is_ok_and(WorkloadName::lasts)
 }
 

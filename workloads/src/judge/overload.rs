@@ -1,19 +1,20 @@
 //! Tells an overloaded machine from a store that does not serve.
 
-use crate::machine_load;
+use super::{Machine, Observations};
 use crate::report::{Conclusion, DoubtKind, Results};
 
 /// With more runnable threads for each core, timeouts and elections say little about the store.
 const RUNNABLE_MAX: usize = 4;
 
 /// Adds the load of the machine to the first reason of an `unknown`, if a lack of CPU time can have caused that.
-pub(super) fn explain(results: &mut Results, runnable_threads: usize) {
-    explain_on(results, runnable_threads, machine_load::cores());
-}
-
-fn explain_on(results: &mut Results, runnable_threads: usize, cores: usize) {
-    if results.verdict != Conclusion::Unknown || runnable_threads <= RUNNABLE_MAX * cores {
+pub(super) fn explain(results: &mut Results, observed: &Observations, machine: &Machine) {
+    let Machine { runnable_threads, cores } = *machine;
+    if results.verdict == Conclusion::Valid || runnable_threads <= RUNNABLE_MAX * cores {
         return;
+    }
+    if results.verdict == Conclusion::Anomaly {
+        let note = "the machine was overloaded, so the fixed waits of `assay test` may have ended too soon; try `assay run`";
+        return results.notes.extend(observed.terms.may_be_brief.then(|| note.to_owned()));
     }
     let Some((reason, doubt)) = results.reasons.first_mut().zip(results.doubts.first_mut()) else { return };
     let is_lack_of_service =
@@ -41,7 +42,7 @@ mod tests {
         ] {
             let mut results = Results::default();
             results.doubt(Doubt::new(kind, "a reason"));
-            explain_on(&mut results, threads, 2);
+            explain(&mut results, &Observations::default(), &Machine { runnable_threads: threads, cores: 2 });
             assert_eq!(results.reasons[0].contains("17 runnable threads on 2 cores"), is_explained, "{kind}");
             assert_eq!(results.reasons[0], results.doubts[0].sentence);
         }

@@ -1,7 +1,9 @@
-//! Checks that enough writes succeeded for a meaningful history. If a store rejects every write, its reads are always
+//! The rules about successes: enough writes succeeded, and each function did. If a store rejects every write, its reads are always
 //! consistent.
 
-use super::judge::lasts;
+use super::findings::{Findings, Rank};
+use super::{Checked, Observations, Part};
+use crate::report::DoubtKind;
 use checker::History;
 use checker::history::Operation;
 
@@ -11,15 +13,55 @@ const OK_MIN: usize = 10;
 const LASTING_OK_MIN: usize = 5;
 /// ...and at least one of this many attempted writes must succeed.
 const OK_SHARE: usize = 20;
+/// Number of calls from which a function must have succeeded once...
+const CALLS_MIN: u64 = 50;
+/// ...and the same in `assay test`.
+const BRIEF_CALLS_MIN: u64 = 5;
+
+/// Returns whether the history is worth a check.
+pub(super) fn enough_succeeded(
+    observed: &Observations,
+    part: &Part,
+    history: &History,
+    findings: &mut Findings,
+) -> bool {
+    let terms = &observed.terms;
+    let Some(missing) = missing(history, part.lasts, terms.needs_few_operations()) else { return true };
+    if terms.has_built_in_checks {
+        let rest = if observed.is_foreign() { "; nothing was judged" } else { "" };
+        findings.doubt(Rank::TooLittle, DoubtKind::HardlyAnyWrite, format!("{}: {missing}{rest}", part.name));
+    }
+    !terms.has_built_in_checks || !observed.is_foreign()
+}
+
+/// The history says nothing about a function that never succeeded.
+pub(super) fn each_function_succeeded(
+    Checked { observed, workload, .. }: &mut Checked<'_>,
+    findings: &mut Findings,
+) {
+    let terms = &observed.terms;
+    if terms.store.has_etcd_api
+        || findings.doubts.iter().any(|(_, doubt)| doubt.kind == DoubtKind::HardlyAnyWrite)
+    {
+        return;
+    }
+    let calls_min = if terms.may_be_brief { BRIEF_CALLS_MIN } else { CALLS_MIN };
+    // Among dense faults, the value to compare with may always be out of date.
+    let mut expected = workload.counts.iter().filter(|(f, _)| !terms.is_rough() || *f != "cas");
+    if let Some((f, counts)) = expected.find(|(_, counts)| counts.ok == 0 && counts.total() >= calls_min) {
+        let sentence = format!("{}: none of {} calls of `{f}` succeeded", workload.name, counts.total());
+        findings.doubt(Rank::TooLittle, DoubtKind::HardlyAnyWrite, sentence);
+    }
+}
 
 /// A description of the missing writes; `None` if the writes suffice, or if the workload has none.
-pub(super) fn missing(history: &History, may_be_brief: bool) -> Option<String> {
+pub(super) fn missing(history: &History, lasts: bool, may_be_brief: bool) -> Option<String> {
     let (mut tried, mut ok) = (0, 0);
     for operation in history.operations().iter().filter(|operation| writes(operation)) {
         tried += 1;
         ok += usize::from(operation.is_ok());
     }
-    let least = match lasts(history) {
+    let least = match lasts {
         _ if may_be_brief => 1,
         true => LASTING_OK_MIN,
         false => OK_MIN,
@@ -84,7 +126,7 @@ mod tests {
             ("txn", &reads, 100, 0, true),
             ("read", &Value::Null, 100, 100, true),
         ] {
-            let missing = missing(&history(f, value, tried, ok), false);
+            let missing = missing(&history(f, value, tried, ok), false, false);
             assert_eq!(missing.is_none(), enough, "{f} {value} {ok} of {tried}: {missing:?}");
         }
     }

@@ -1,15 +1,14 @@
-//! Checks whether the members kept running, started again, and served again.
+//! The rule about processes: the members kept running, started again, and served again.
 
-use super::collected::Collected;
-use super::spec::RunSpec;
-use crate::cluster::faults::{self, Family, Fault, FaultRecord, FaultSet};
-use crate::cluster::{Crash, NodeIndex, is_panic};
-use crate::report::{Anomaly, Check, Conclusion, Doubt, DoubtKind, Fact, cut};
+use super::findings::{Findings, Rank};
+use super::{Case, FaultOutcome, Observations};
+use crate::cluster::faults::{Family, Fault, FaultSet};
+use crate::cluster::{Crash, is_panic};
+use crate::report::{Anomaly, Check, Conclusion, DoubtKind, cut};
 use checker::sort::SharedSort;
 use harness::{Gap, GapKind};
-use std::time::Duration;
 
-pub(super) const CHECK: &str = "members";
+const CHECK: &str = "members";
 /// Maximum length of the quoted reason of a crash. etcd writes its whole stack trace into the same line.
 const REASON_CHARS: usize = 300;
 
@@ -56,78 +55,62 @@ fn members_stay_up(
     check
 }
 
-/// Adds the check of the members. A run has it only if crashes are anomalies.
-pub(super) fn review(spec: &RunSpec, collected: &mut Collected, is_stopped: bool) {
-    let phases = collected.phases.iter().map(|(_, phase)| phase);
-    let in_faults: Vec<Crash> = phases.flat_map(|phase| phase.crashes_in_faults.clone()).collect();
-    let Some(crashes) = &collected.crashes else {
-        let doubt = |Crash { node, status, log_tail }: &Crash| {
-            Doubt::new(DoubtKind::NoStore, format!("{node} crashed ({status}): {}", last_words(log_tail)))
-        };
-        return collected.doubts.extend(in_faults.iter().map(doubt));
-    };
-    let failed_restart = |node: &str| if spec.must_recover { failed_restart(node, collected) } else { None };
-    let mut check = members_stay_up(crashes, &spec.faults, failed_restart);
-    check.anomalies.extend(members_stay_up(&in_faults, &spec.faults, failed_restart).anomalies);
-    if spec.must_recover {
+impl Observations {
+    /// A store that has not come up was given nothing to recover from.
+    fn must_recover(&self) -> bool {
+        self.terms.must_recover && !self.phases.is_empty()
+    }
+
+    /// Whether the store has promised to avoid this end. It may refuse files that a fault has damaged, also at a later start.
+    pub(super) fn breaks_promise(&self, crash: &Crash) -> bool {
+        let node = self.nodes.iter().position(|node| *node == crash.node);
+        let may_be_refusal = !crash.is_invalid_access() && self.damages(node).next().is_some();
+        self.terms.store.is_crash_an_anomaly || self.must_recover() && !may_be_refusal
+    }
+
+    /// The first fault that left a node's files whole, and after which its process ended when it was started again.
+    fn failed_restart(&self, node: &str) -> Option<Fault> {
+        let index = self.nodes.iter().position(|other| other == node)?;
+        let mut harmless = self.fault_outcomes().filter(|outcome| !outcome.damages_files());
+        harmless.find(|outcome| outcome.ended_at_start.contains(&index)).map(|outcome| outcome.fault)
+    }
+}
+
+/// A run has the check of the members only if crashes are anomalies. Otherwise they are breaches of the protocol.
+pub(super) fn nodes_stayed_up(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
+    let terms = &observed.terms;
+    let in_faults: Vec<Crash> =
+        observed.phases.iter().flat_map(|phase| phase.crashes_in_faults.clone()).collect();
+    if observed.has_lost_host() || !terms.store.is_crash_an_anomaly && !observed.must_recover() {
+        for Crash { node, status, log_tail } in &in_faults {
+            let sentence = format!("{node} crashed ({status}): {}", last_words(log_tail));
+            findings.doubt(Rank::Process, DoubtKind::NoStore, sentence);
+        }
+        return;
+    }
+    let ends = observed.ended.iter().map(|ended| &ended.crash);
+    let crashes: Vec<Crash> = ends.filter(|crash| observed.breaks_promise(crash)).cloned().collect();
+    let failed_restart = |node: &str| if terms.must_recover { observed.failed_restart(node) } else { None };
+    let mut check = members_stay_up(&crashes, &terms.faults, failed_restart);
+    check.anomalies.extend(members_stay_up(&in_faults, &terms.faults, failed_restart).anomalies);
+    if terms.must_recover {
         // Failed restarts come first: a later fault may have started the node once more.
         check.anomalies.shared_sort_by_key(|anomaly| anomaly.kind == "crash");
         check.anomalies.dedup_by(|one, other| one.sentence == other.sentence);
         // A member that is gone, a broken adapter, a deadline that is too short or damaged files explain an outage.
         let is_explained = check.verdict != Conclusion::Valid
-            || !collected.doubts.is_empty()
-            || !collected.symptoms.is_empty()
-            || collected.facts.iter().any(|fact| matches!(fact, Fact::MostlyLate { .. }))
-            || records(collected).any(damages_files);
-        if !is_stopped && !is_explained {
-            check.anomalies.extend(collected.phases.iter().find_map(|(_, phase)| no_recovery(&phase.gaps)));
+            || !observed.incidents.is_empty()
+            || observed.lacks_answers()
+            || observed.is_mostly_late()
+            || observed.fault_outcomes().any(FaultOutcome::damages_files);
+        if !is_explained {
+            check.anomalies.extend(observed.phases.iter().find_map(|phase| no_recovery(&phase.gaps)));
         }
     }
     if !check.anomalies.is_empty() {
         check.verdict = Conclusion::Anomaly;
     }
-    collected.checks.push(check);
-}
-
-fn records(collected: &Collected) -> impl Iterator<Item = &FaultRecord> {
-    collected.phases.iter().flat_map(|(_, phase)| &phase.faults.outcomes)
-}
-
-fn damages_files(record: &FaultRecord) -> bool {
-    let has_begun = !matches!(record.result, faults::Result::Skipped | faults::Result::NotReached);
-    has_begun && record.planned.fault.family() == Family::File
-}
-
-/// The planned start of the first fault that may have damaged a node's files, from the start of the plan.
-pub(super) fn first_damage(node: NodeIndex, collected: &Collected) -> Option<Duration> {
-    let damages = records(collected).filter(|record| damages_files(record)).map(|record| &record.planned);
-    let hits = damages.filter(|planned| planned.nodes.is_empty() || planned.nodes.contains(&node));
-    hits.map(|planned| Duration::from_millis(planned.start_ms)).min()
-}
-
-/// Whether the end may be the refusal of files that a fault has damaged, also at a later start.
-pub(super) fn may_be_refusal(crash: &Crash, collected: &Collected) -> bool {
-    let is_hit = |record: &FaultRecord| {
-        let mut hit = record.planned.nodes.iter().filter_map(|node| collected.nodes.get(node.0));
-        record.planned.nodes.is_empty() || hit.any(|node| node.name == crash.node)
-    };
-    !crash.is_invalid_access() && records(collected).filter(|record| damages_files(record)).any(is_hit)
-}
-
-/// The first fault that left a node's files whole, and after which its process ended when it was started again.
-fn failed_restart(node: &str, collected: &Collected) -> Option<Fault> {
-    let index = NodeIndex(collected.nodes.iter().position(|other| other.name == node)?);
-    collected.phases.iter().find_map(|(_, phase)| {
-        let has_ended = |record: &&FaultRecord| {
-            phase
-                .faults
-                .ended_at_start
-                .get(&record.planned.number)
-                .is_some_and(|nodes| nodes.contains(&index))
-        };
-        let mut harmless = phase.faults.outcomes.iter().filter(|record| !damages_files(record));
-        harmless.find(has_ended).map(|record| record.planned.fault)
-    })
+    findings.process_checks.push(check);
 }
 
 /// The first outage after healing, if every node had served before, and every fault was undone.

@@ -1,6 +1,9 @@
 //! Recognises the queues and locks of an earlier run, which would look like anomalies. Other objects are read before the
 //! load, but no request reads these without changing them.
 
+use super::Part;
+use super::findings::{Findings, Rank};
+use crate::report::DoubtKind;
 use checker::History;
 use checker::history::{Operation, Outcome};
 use std::collections::BTreeMap;
@@ -8,8 +11,15 @@ use std::collections::BTreeMap;
 /// A lock that is refused so often, and never granted, has a holder from before the run.
 const REFUSALS_MIN: usize = 5;
 
+/// Returns whether the history is worth a check.
+pub(super) fn store_was_empty(part: &Part, history: &History, findings: &mut Findings) -> bool {
+    let Some(found) = find(history) else { return true };
+    findings.doubt(Rank::Process, DoubtKind::NoStore, format!("{}: {found}", part.name));
+    false
+}
+
 /// Describes the data that the store had before the run.
-pub(super) fn find(history: &History) -> Option<String> {
+fn find(history: &History) -> Option<String> {
     let found = match history.header().scenario.as_str() {
         "queue" | "total-queue" => old_element(history.operations()),
         "try-lock" => old_holder(history.operations()),

@@ -1,7 +1,10 @@
-//! Notices a store that has recovered only in part: one function, or the writes of one key, fail for good. The writes after
-//! healing use only one function and few keys, so they do not show that.
+//! Notices a store that has recovered only in part: the requests on one key fail for good. The second audit uses few keys, so it
+//! does not show that.
 
-use super::cause::{lack_of_service, quote};
+use super::Checked;
+use super::cause::{FAILED_MIN, lack_of_service, quote};
+use super::findings::{Findings, Rank};
+use crate::report::DoubtKind;
 use checker::history::Operation;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +16,36 @@ const CHANCE_MAX: f64 = 1e-9;
 /// A fault is recorded only when it has been proved.
 const LEAD_NS: u64 = 250_000_000;
 
-/// Describes a kind of request that failed to the end. Only failures between faults count, at a node that takes writes again.
-/// `faults_ns` are in the order of their starts.
-pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Range<u64>>) -> Option<String> {
+pub(super) fn no_key_is_dead(
+    Checked { observed, part, history, .. }: &mut Checked<'_>,
+    findings: &mut Findings,
+) {
+    if observed.terms.store.has_etcd_api {
+        return;
+    }
+    let faults_ns =
+        history.faults().iter().map(|fault| fault.start.t..fault.end.map_or(u64::MAX, |end| end.t));
+    match find(history.operations(), faults_ns) {
+        Some((count, failures)) if count >= FAILURES_MIN => {
+            let remedy = "the nodes' logs tell whether that part of the store was still recovering; if so, inject the fault in a scenario, and `sleep` before the load";
+            findings.doubt(
+                Rank::NotSettled,
+                DoubtKind::NotSettled,
+                format!("{}: {failures}; {remedy}", part.name),
+            );
+        }
+        Some((_, failures)) => {
+            findings
+                .untested
+                .push(format!("whether each key recovers: {failures}; raise --rate and --time-limit"));
+        }
+        None => {}
+    }
+}
+
+/// Counts and describes the requests on a key that failed to the end, more often than chance explains. Only failures between faults
+/// count, at a node that takes writes again. `faults_ns` are in the order of their starts.
+fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Range<u64>>) -> Option<(usize, String)> {
     let mut faults_ns = faults_ns.peekable();
     let mut healed_ns = 0;
     let mut served_count = 0;
@@ -31,8 +61,8 @@ pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Ran
         }
         let Operation { f, node, .. } = operation;
         let keys = keys(operation);
-        let own_keys = keys.iter().filter(|(_, is_own)| *is_own).map(|(key, _)| Some(key.clone()));
-        let kinds: BTreeSet<_> = own_keys.chain([None]).map(|key| (key, f)).collect();
+        let own_keys = keys.iter().filter(|(_, is_own)| *is_own).map(|(key, _)| key.clone());
+        let kinds: BTreeSet<_> = own_keys.map(|key| (key, f)).collect();
         if lack_of_service(operation).is_none() {
             kinds.iter().for_each(|kind| _ = failures.remove(kind));
             if operation.invoked.t < healed_ns {
@@ -58,18 +88,19 @@ pub(super) fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Ran
     let is_dead = |failed: &[&Operation]| {
         let others = failed_count - failed.len();
         let usual_share = others as f64 / (others + served_count) as f64;
-        failed.len() >= FAILURES_MIN
+        failed.len() >= FAILED_MIN
             && usual_share.powf(failed.len() as f64) < CHANCE_MAX
             // A key that went out of use before the last fault may have recovered since.
             && failed.last().is_some_and(|last| last.invoked.t >= healed_ns)
     };
-    let ((key, f), failed) = failures.iter().find(|(_, failed)| is_dead(failed))?;
-    let of_key = key.as_ref().map(|key| format!(" on key {key}")).unwrap_or_default();
-    Some(format!(
-        "the last {} calls of `{f}`{of_key} failed while the store took other writes, at the end with {}; the nodes' logs tell whether that part of the store was still recovering",
+    let ((key, f), failed) =
+        failures.iter().filter(|(_, failed)| is_dead(failed)).max_by_key(|(_, failed)| failed.len())?;
+    let sentence = format!(
+        "the last {} calls of `{f}` on key {key} failed while the store took other writes, at the end with {}",
         failed.len(),
         quote(lack_of_service(failed.last()?)?)
-    ))
+    );
+    Some((failed.len(), sentence))
 }
 
 /// The keys that an operation names, each with whether its outcome counts for that key. A transaction's does not for its reads.
@@ -102,12 +133,12 @@ mod tests {
             Operation { key: Some((at % 5).to_string()), ..request(at * 10, "n1", f, error) }
         };
         find(&(0..900).map(operation).collect::<Vec<_>>(), std::iter::once(2_000_000_000..3_000_000_000))
-            .unwrap_or_default()
+            .filter(|(count, _)| *count >= FAILURES_MIN)
+            .map_or(String::new(), |(_, sentence)| sentence)
     }
 
     #[test]
-    fn dead_function_or_key_is_named() {
-        assert!(found(|ms, f, _| ms > 2000 && f == "cas").contains("of `cas` failed"));
+    fn dead_key_is_named() {
         assert!(found(|_, f, key| f == "write" && key == 3).contains("of `write` on key 3"));
     }
 

@@ -1,9 +1,8 @@
-//! Checks that the store served enough of the load for a meaningful verdict. A store that rejects nearly every request
-//! violates no guarantee.
+//! The rule about service: the store served enough of the load. A store that rejects nearly every request violates no guarantee.
 
-use super::availability::Availability;
-use super::doubt::{Doubt, DoubtKind};
-use super::results::{FaultResult, Results};
+use super::findings::{Findings, Rank};
+use super::{Case, Terms};
+use crate::report::{Availability, DoubtKind, FaultResult};
 
 /// Minimum served share of the whole load.
 const LOAD_MIN: f64 = 0.33;
@@ -19,7 +18,7 @@ const ELECTION_MAX_S: f64 = 2.5;
 
 /// When a store has to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Duty {
+enum Duty {
     /// As long as a majority works.
     WithMajority,
     /// As long as all nodes work.
@@ -28,13 +27,26 @@ pub(crate) enum Duty {
     Sometimes,
 }
 
-pub(super) fn during_faults(results: &Results) -> Availability {
-    sum(results.faults.iter())
+impl Duty {
+    fn of(terms: &Terms) -> Duty {
+        if terms.is_rough() {
+            Duty::Sometimes
+        } else if terms.has_failover {
+            Duty::WithMajority
+        } else {
+            Duty::WithAllNodes
+        }
+    }
 }
 
-fn sum<'a>(faults: impl Iterator<Item = &'a FaultResult>) -> Availability {
-    let all = faults.filter_map(|fault| fault.impact).map(|impact| impact.during);
-    all.fold(Availability::default(), Availability::plus)
+pub(super) fn enough_was_served(case @ Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
+    // Without a load after them, steps may keep the store from serving for all their time.
+    if observed.is_stopped() || observed.terms.steps.is_some_and(|steps| !steps.has_load_after) {
+        return;
+    }
+    for sentence in too_little(case, Duty::of(&observed.terms)) {
+        findings.doubt(Rank::TooLittle, DoubtKind::HardlyServed, sentence);
+    }
 }
 
 /// Whether the store has to serve during a fault.
@@ -44,34 +56,32 @@ fn must_serve(fault: &FaultResult, members: usize, duty: Duty) -> bool {
     duty == Duty::WithMajority && hit * 2 < members && fault.value["fault"] != "client-slow"
 }
 
-/// Reasons why the run proves too little; empty if enough was served. `possible` is the number of due operations within
-/// the store's throughput: operations beyond it are not counted as an outage.
-pub(crate) fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<Doubt> {
-    let due = Availability { due: results.availability.due, served: possible.min(results.availability.due) };
+/// Reasons why the run proves too little. Operations beyond the store's throughput are not counted as an outage.
+fn too_little(case: &Case<'_>, duty: Duty) -> Vec<String> {
+    let due = Availability { due: case.availability.due, served: case.possible.min(case.availability.due) };
     let Some(scale) = due.share().filter(|share| *share > 0.0) else { return Vec::new() };
     let share = |of: Availability| of.share().map(|share| (share / scale).min(1.0));
     let doubt = |what: &str, served: f64, least: f64, remedy: &str| {
-        let sentence = format!(
+        format!(
             "{:.0} % of the load {what} was served, and below {:.0} % a verdict says little; {remedy}",
             // Rounded down, so that it is below the minimum.
             (served * 100.0).floor(),
             least * 100.0
-        );
-        Doubt::new(DoubtKind::HardlyServed, sentence)
+        )
     };
     if duty == Duty::Sometimes {
-        let low = share(results.availability).filter(|share| *share < ROUGH_LOAD_MIN);
+        let low = share(case.availability).filter(|share| *share < ROUGH_LOAD_MIN);
         let remedy = "leave more time between faults, with --rough";
         return Vec::from_iter(low.map(|share| doubt("in the whole run", share, ROUGH_LOAD_MIN, remedy)));
     }
     let mut doubts = Vec::new();
-    let members = results.nodes.len();
-    let mut whole = results.availability;
+    let members = case.observed.nodes.len();
+    let mut whole = case.availability;
     if whole.served >= AMPLE {
         let is_outage = |fault: &&FaultResult| !must_serve(fault, members, duty) && fault.end_s.is_some();
         // Faults that overlap must not excuse the same load twice.
         let mut excused_until = 0.0;
-        for fault in results.faults.iter().filter(is_outage) {
+        for fault in case.faults.iter().filter(is_outage) {
             if let Some(impact) = fault.impact
                 && fault.start_s >= excused_until
             {
@@ -82,7 +92,7 @@ pub(crate) fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<Do
         }
     }
     if let Some(share) = share(whole).filter(|share| *share < LOAD_MIN) {
-        let remedy = if results.faults.is_empty() {
+        let remedy = if case.faults.is_empty() {
             "the errors of the workloads tell why"
         } else {
             "leave the store more time between faults: name fewer --faults, or use --fault-time 1s"
@@ -91,10 +101,10 @@ pub(crate) fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<Do
     }
     let is_long =
         |fault: &&FaultResult| fault.end_s.is_none_or(|end_s| end_s - fault.start_s > ELECTION_MAX_S);
-    let survivable = results.faults.iter().filter(|fault| must_serve(fault, members, duty)).filter(is_long);
-    if let Some(share) = share(sum(survivable)).filter(|share| *share < FAULTS_MIN) {
+    let survivable = case.faults.iter().filter(|fault| must_serve(fault, members, duty)).filter(is_long);
+    if let Some(share) = share(Availability::during(survivable)).filter(|share| *share < FAULTS_MIN) {
         let what = "during faults that left a majority";
-        let lengths_s = results.faults.iter().filter_map(|fault| Some(fault.end_s? - fault.start_s));
+        let lengths_s = case.faults.iter().filter_map(|fault| Some(fault.end_s? - fault.start_s));
         let longest_s = lengths_s.fold(ELECTION_MAX_S, f64::max);
         let remedy = format!(
             "if a failover takes more than {longest_s:.0} s, use --fault-time {:.0}s; if the store has none, write `failover = false` in its system file, or use --fault-time 1s",
@@ -108,10 +118,20 @@ pub(crate) fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<Do
 
 #[cfg(test)]
 mod tests {
-    use super::super::availability::Impact;
-    use super::super::results::NodeResult;
     use super::*;
+    use crate::judge::Observations;
+    use crate::report::{Impact, NodeResult, Results};
     use serde_json::json;
+
+    fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<String> {
+        let nodes = results.nodes.iter().map(|node| node.name.clone()).collect();
+        let observed = &Observations { nodes, ..Observations::default() };
+        let Results { faults, availability, .. } = results;
+        super::too_little(
+            &Case { observed, workloads: &[], faults, availability: *availability, possible },
+            duty,
+        )
+    }
 
     fn fault(nodes: &[&str], served: u64) -> FaultResult {
         let during = Availability { due: 100, served };
@@ -144,7 +164,7 @@ mod tests {
         ] {
             let found = too_little(&results, 1000, Duty::WithMajority);
             assert_eq!(found.len(), doubts.len(), "{found:?}");
-            let agree = found.iter().zip(doubts).all(|(doubt, text)| doubt.sentence.starts_with(text));
+            let agree = found.iter().zip(doubts).all(|(doubt, text)| doubt.starts_with(text));
             assert!(agree, "{found:?}");
         }
         // The rate is three times the throughput.
@@ -154,7 +174,7 @@ mod tests {
         assert!(too_little(&run(500, vec![fault(&["n1"], 0)]), 1000, Duty::WithAllNodes).is_empty());
         assert_eq!(too_little(&run(100, vec![fault(&["n1"], 0)]), 1000, Duty::WithAllNodes).len(), 1);
         let both = run(900, vec![fault(&["n1"], 30), fault(&["n1", "n2"], 0)]);
-        assert_eq!(during_faults(&both), Availability { due: 200, served: 30 });
+        assert_eq!(Availability::during(&both.faults), Availability { due: 200, served: 30 });
     }
 
     #[test]

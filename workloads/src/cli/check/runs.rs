@@ -1,0 +1,136 @@
+//! The folder of a run gets the verdict of that run again: its histories are checked, and the judge weighs its other evidence.
+
+use super::{CheckArgs, JUDGED_AS};
+use crate::judge::{Observations, Part, Terms};
+use crate::report::{self, Check, Conclusion, Results, WorkloadResult, inert_line};
+use crate::run::runner;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// The name of the check that stands for the doubts of a run.
+const CHECK: &str = "run";
+
+enum Record {
+    Observed(Box<Observations>),
+    /// Releases up to 64fcb07b wrote only the results.
+    Released(Box<Results>),
+    Unreadable(String),
+}
+
+pub(super) struct Runs {
+    /// The histories that the user has named one by one.
+    named: Vec<PathBuf>,
+    /// Whether the user asks for another guarantee than that of a run. Its verdict does not apply then.
+    has_own_guarantee: bool,
+    has_model: bool,
+    /// By folder, each with its histories.
+    all: BTreeMap<PathBuf, (Record, Vec<PathBuf>)>,
+}
+
+impl Runs {
+    pub(super) fn new(args: &CheckArgs) -> Runs {
+        Runs {
+            named: args.files.clone(),
+            has_own_guarantee: args.spec.is_some() || args.level.is_some() || args.initial.is_some(),
+            has_model: args.model.is_some(),
+            all: BTreeMap::new(),
+        }
+    }
+
+    /// Notes the run of a history that was found in a folder, and returns its part in that run.
+    pub(super) fn part_of(&mut self, file: &Path) -> Option<(&Terms, &Part)> {
+        if self.has_own_guarantee {
+            return None;
+        }
+        let mut folders = file
+            .ancestors()
+            .skip(1)
+            .take(2)
+            .filter(|folder| self.named.iter().any(|named| folder.starts_with(named)));
+        let folder = folders.find(|folder| folder.join(report::RESULTS).is_file())?;
+        if !self.all.contains_key(folder) {
+            self.all.insert(folder.to_owned(), (self.record(folder)?, Vec::new()));
+        }
+        let (record, histories) = self.all.get_mut(folder)?;
+        histories.push(file.to_owned());
+        let Record::Observed(observed) = record else { return None };
+        let part = observed.parts.iter().find(|part| folder.join(&part.history) == file)?;
+        Some((&observed.terms, part))
+    }
+
+    fn record(&self, folder: &Path) -> Option<Record> {
+        match runner::read_observations(folder) {
+            Ok(Some(observed)) if self.has_model && !observed.terms.has_model => None,
+            Ok(Some(observed)) => Some(Record::Observed(Box::new(observed))),
+            // The results of a benchmark have another format.
+            Ok(None) => report::read(folder).ok().map(|results| Record::Released(Box::new(results))),
+            Err(error) => {
+                Some(Record::Unreadable(format!("{error}; name the history itself to check only that")))
+            }
+        }
+    }
+
+    /// Adds the verdict of each run to the result of its first history. Returns a line for each run that is worse than its histories.
+    pub(super) fn judge(&self, results: &mut [WorkloadResult]) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (folder, (record, histories)) in &self.all {
+            let mut own: Vec<_> =
+                results.iter_mut().filter(|result| histories.contains(&result.history)).collect();
+            let checks = match record {
+                Record::Observed(observed) => checks_of(&judge_again(folder, observed, &mut own)),
+                Record::Released(results) => checks_of(results),
+                Record::Unreadable(why) => vec![doubts(vec![why.clone()])],
+            };
+            let of_histories = own.iter().map(|result| result.verdict).max();
+            let Some((first, worst)) = own.first_mut().zip(checks.iter().max_by_key(|check| check.verdict))
+            else {
+                continue;
+            };
+            if Some(worst.verdict) > of_histories {
+                let why = worst.anomalies.first().map(|anomaly| &anomaly.sentence).or(worst.reasons.first());
+                let why = inert_line(why.map_or("", String::as_str));
+                lines.push(format!(
+                    "{:<8} the run in {}\n         {why}\n",
+                    worst.verdict.to_string(),
+                    folder.display()
+                ));
+            }
+            first.verdict = first.verdict.max(worst.verdict);
+            first.checks.extend(checks);
+        }
+        lines
+    }
+}
+
+/// Gives the `checked` histories the results that they have in their run.
+fn judge_again(folder: &Path, observed: &Observations, checked: &mut [&mut WorkloadResult]) -> Results {
+    let run = runner::judge_folder(folder, observed, |part, workload| {
+        if let Some(result) = checked.iter().find(|result| result.history == folder.join(&part.history)) {
+            workload.verdict = result.verdict;
+            workload.checks = result.checks.iter().filter(|check| check.name != JUDGED_AS).cloned().collect();
+        }
+    });
+    // A run that was stopped has not checked its histories, which may still show an anomaly.
+    for result in checked.iter_mut().filter(|_| !observed.is_stopped()) {
+        if let Some(judged) =
+            run.workloads.iter().find(|judged| folder.join(&judged.history) == result.history)
+        {
+            result.verdict = judged.verdict;
+            result.checks.retain(|check| check.name == JUDGED_AS);
+            result.checks.extend(judged.checks.iter().cloned());
+        }
+    }
+    run.results
+}
+
+/// The doubts of a run, and those of its own checks that have not passed.
+fn checks_of(run: &Results) -> Vec<Check> {
+    let reasons: Vec<_> =
+        run.doubts.iter().map(|doubt| format!("{}: {}", doubt.kind, doubt.sentence)).collect();
+    let failed = run.checks.iter().filter(|check| check.verdict != Conclusion::Valid).cloned();
+    failed.chain((!reasons.is_empty()).then(|| doubts(reasons))).collect()
+}
+
+fn doubts(reasons: Vec<String>) -> Check {
+    Check { name: CHECK.into(), verdict: Conclusion::Unknown, reasons, ..Check::default() }
+}

@@ -1,0 +1,40 @@
+//! The rules about the audits: the nodes served before the first fault, and as widely after healing.
+
+use super::Case;
+use super::findings::{Findings, Rank};
+use crate::report::DoubtKind;
+use harness::GapKind;
+
+pub(super) fn first_was_served(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
+    for (phase, gap) in observed.gaps().filter(|(_, gap)| gap.kind == GapKind::NotServed) {
+        findings.doubt(Rank::TooLittle, DoubtKind::HardlyServed, format!("phase {phase}: {}", gap.sentence));
+    }
+    if observed.phases.iter().any(|phase| phase.has_sole_server) {
+        findings.untested.push(
+            "the data of followers: one node served at a time, and the others refused every request; if they should serve, \
+             see their errors in the report"
+                .to_owned(),
+        );
+    }
+}
+
+pub(super) fn second_was_served(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
+    for (phase, gap) in observed.gaps() {
+        if matches!(gap.kind, GapKind::Unread(_) | GapKind::NotSettled) {
+            findings.doubt(
+                Rank::NotSettled,
+                DoubtKind::NotSettled,
+                format!("phase {phase}: {}", gap.sentence),
+            );
+        }
+    }
+    for phase in &observed.phases {
+        findings.notes.extend_from_slice(&phase.slow_recoveries);
+        findings.notes.extend(phase.waited_in_vain.map(|waited| {
+            format!(
+                "the run waited {} s for the store to catch up; --final-reads changes that wait",
+                waited.as_secs()
+            )
+        }));
+    }
+}

@@ -1,0 +1,80 @@
+//! The file with a run's observations, and how the results of the run loop become part of them.
+
+use crate::cluster::faults::{self, FaultRecord};
+use crate::judge::{Fate, FaultOutcome, Observations, Phase, VERSION};
+use checker::text_file;
+use harness::PhaseResult;
+use std::path::Path;
+use std::{fs, io};
+
+const FILE: &str = "observations.json";
+
+pub(super) fn write(folder: &Path, observed: &Observations) {
+    let written = serde_json::to_vec(observed)
+        .map_err(io::Error::from)
+        .and_then(|json| fs::write(folder.join(FILE), json));
+    if let Err(error) = written {
+        tracing::warn!(%error, "{FILE} cannot be written, so the folder cannot be judged again");
+    }
+}
+
+/// `None` for a folder without the file, such as one of an earlier release.
+pub(crate) fn read(folder: &Path) -> io::Result<Option<Observations>> {
+    let path = folder.join(FILE);
+    if !path.is_file() {
+        return Ok(None);
+    }
+    let invalid =
+        |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()));
+    let observed: Observations =
+        serde_json::from_str(&text_file::read(&path)?).map_err(|error| invalid(error.to_string()))?;
+    if observed.v != VERSION {
+        return Err(invalid(format!("version {} of the format, this program knows {VERSION}", observed.v)));
+    }
+    Ok(Some(observed))
+}
+
+/// Adds what has become known only after the verdict.
+pub(crate) fn amend(folder: &Path, change: impl FnOnce(&mut Observations)) {
+    if let Ok(Some(mut observed)) = read(folder) {
+        change(&mut observed);
+        write(folder, &observed);
+    }
+}
+
+impl From<PhaseResult> for Phase {
+    fn from(result: PhaseResult) -> Phase {
+        let summary = result.faults;
+        let outcome = |FaultRecord { planned, result, .. }: &FaultRecord| FaultOutcome {
+            number: planned.number,
+            fault: planned.fault,
+            fate: match result {
+                faults::Result::Proved { .. } => Fate::Proved,
+                faults::Result::Failed { .. } => Fate::Failed,
+                faults::Result::Skipped => Fate::Skipped,
+                faults::Result::NotReached => Fate::NotReached,
+            },
+            start_ms: planned.start_ms,
+            is_ordered: planned.is_ordered,
+            nodes: planned.nodes.iter().map(|node| node.0).collect(),
+            ended_at_start: summary
+                .ended_at_start
+                .get(&planned.number)
+                .into_iter()
+                .flatten()
+                .map(|node| node.0)
+                .collect(),
+        };
+        Phase {
+            faults: summary.outcomes.iter().map(outcome).collect(),
+            reaches: summary.reaches,
+            in_force: summary.in_force,
+            gaps: result.gaps,
+            has_sole_server: result.has_sole_server,
+            slow_recoveries: result.slow_recoveries,
+            waited_in_vain: result.waited_in_vain,
+            crashes_in_faults: result.crashes_in_faults,
+            played: result.played,
+        }
+    }
+}
