@@ -31,6 +31,13 @@ impl Gap {
     /// Their values are compared, and later events of the key must continue their versions.
     pub(crate) const EVENT_VERSIONS: Gap = Gap::approximated("versions of events not compared");
 
+    /// No request asked for their receipts, or unanswered ones excuse their absence.
+    #[doc(hidden)]
+    pub const UNREAD_WRITES: Gap = Gap::unpromised("writes not read back");
+    /// The key of the number of acknowledged writes, in the counts that have [`Gap::UNREAD_WRITES`].
+    #[doc(hidden)]
+    pub const ALL_WRITES: &str = "acknowledged writes";
+
     pub(crate) const LOCK_REFUSALS: Gap = Gap::unpromised("reasons of refusals not compared");
     pub(crate) const CAS_REFUSALS: Gap = Gap::unpromised("refusals of cas not compared");
     pub(crate) const SERIALIZABLE_READS: Gap = Gap::unpromised("serializable reads not compared");
@@ -69,7 +76,8 @@ impl Gap {
         "the writes of some values: reads of one key found several that no transaction wrote, and only one can be its initial value",
     );
 
-    const OTHERS: [Gap; 14] = [
+    const OTHERS: [Gap; 15] = [
+        Gap::UNREAD_WRITES,
         Gap::UNSHARED_COMMITS,
         Gap::UNCOMMITTED_POLLS,
         Gap::BOUNDED_READS,

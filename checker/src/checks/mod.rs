@@ -26,10 +26,12 @@ mod long_fork;
 mod losses;
 mod objects;
 mod order;
+pub(crate) mod own_client;
 mod provenance;
 mod queue;
 mod queue_nodes;
 mod quorum;
+mod receipts;
 mod refusals;
 mod register;
 mod replayed;
@@ -42,13 +44,12 @@ mod tokens;
 mod try_lock;
 mod uncompared;
 mod unique_ids;
-mod unread;
 mod watch;
 
 pub(crate) use context::{Context, REPORTED_MAX, ResultBuilder};
 use context::{not_observed, sound};
+pub(crate) use receipts::OddReads;
 use rustc_hash::FxHashMap;
-pub(crate) use unread::OddReads;
 
 use crate::decode::{self, Decoded};
 use crate::history::event::CLOCK_SESSIONS;
@@ -83,8 +84,9 @@ pub(crate) fn all(context: Context<'_>, odd: &OddReads) -> Result<Vec<CheckResul
         None => of_spec(context)?,
     };
     later_writes::acquit(context, &mut results);
-    unread::doubt(context, odd, &mut results);
+    receipts::judge(context, odd, &mut results);
     uncompared::count(context, &mut results);
+    results.extend(own_client::check(context));
     results.extend(of_members(context));
     Ok(results)
 }

@@ -28,6 +28,10 @@ use crate::workloads::{STRICT_SERIALIZABLE, Spec};
 /// The `f` of an observation that lists the `i` of the invocations of final reads.
 const FINAL_READS: &str = "final-reads";
 
+/// The `f` of an observation beside a test's own client: `true` once no server runs, and `false` before one may start again.
+#[doc(hidden)]
+pub const ALL_DOWN: &str = "all-down";
+
 /// The event that marks earlier operations as final, for a recorder that learns only at the end which reads were the last ones.
 #[doc(hidden)]
 pub fn final_reads(node: &str, invocations: impl IntoIterator<Item = u64>) -> What {
@@ -83,6 +87,7 @@ pub struct History {
     pub(super) hints: Option<Arc<dyn Opaque>>,
     /// The operations that their recorder marked as final.
     pub(super) finals: FxHashSet<OpId>,
+    has_own_client: bool,
     /// Copies of timed-out operations, taken before their late answer arrived.
     pub(super) timed_out: Vec<Operation>,
     pub(super) initial: Option<Value>,
@@ -174,6 +179,11 @@ impl History {
             || self.finals.contains(&operation.id)
     }
 
+    /// Returns whether a test has sent the requests with its own client. Only its recorder uses [`final_reads`].
+    pub(crate) fn has_own_client(&self) -> bool {
+        self.has_own_client
+    }
+
     pub(crate) fn header_line(&self) -> Option<u64> {
         (!self.origin.foreign).then_some(1)
     }
@@ -231,6 +241,7 @@ impl History {
             conventions: self.conventions,
             hints: None,
             finals: renumbered().filter(|(_, old)| self.finals.contains(old)).map(|(id, _)| id).collect(),
+            has_own_client: self.has_own_client,
             timed_out: Vec::new(),
             initial: self.initial.clone(),
             level: self.level.clone(),
@@ -358,6 +369,7 @@ impl Builder {
                 conventions: Conventions::RUN,
                 hints: None,
                 finals: FxHashSet::default(),
+                has_own_client: false,
                 timed_out: Vec::new(),
                 initial: None,
                 level: None,
@@ -538,8 +550,9 @@ impl Builder {
     }
 
     fn observe(&mut self, seen: Observation) {
-        let History { operations, observations, timed_out, finals, .. } = &mut self.history;
+        let History { operations, observations, timed_out, finals, has_own_client, .. } = &mut self.history;
         if seen.f == FINAL_READS {
+            *has_own_client = true;
             let positions = seen.value.as_array().into_iter().flatten().filter_map(Value::as_u64);
             let index =
                 |position| operations.binary_search_by_key(&position, |operation| operation.invoked.i).ok();

@@ -54,6 +54,9 @@ pub(super) fn missing(history: &History, ok_min: u64) -> Vec<Problem> {
     if ok_min == 0 {
         return Vec::new();
     }
+    // A test with its own client may be brief, since it must read all its writes back.
+    let share_of_all = (history.operations().len() as u64 / SHARE).max(1);
+    let ok_min = if history.has_own_client() { ok_min.min(share_of_all) } else { ok_min };
     let spec = history.spec();
     let mut all = Count::default();
     let mut writes = Count::default();

@@ -22,7 +22,7 @@ pub mod recorder;
 pub(crate) mod text;
 
 #[doc(hidden)]
-pub use assemble::final_reads;
+pub use assemble::{ALL_DOWN, final_reads};
 pub use assemble::{Builder, History, Observation, Phase};
 pub use event::Header;
 pub use file::Reader;

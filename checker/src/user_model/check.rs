@@ -66,6 +66,7 @@ fn all(
     if session.can("step") {
         results.push(order::check(context, &parts, session, connect)?);
     }
+    results.extend(checks::own_client::check(context));
     results.extend(checks::of_members(context));
     Ok(results)
 }

@@ -1,5 +1,6 @@
 //! The figures by which Maelstrom's challenges are graded. They are counts of checks, so `results.json` has them too.
 
+use super::fact::UNTESTED;
 use super::results::{Check, Results};
 use checker::gap::Gap;
 use std::collections::BTreeMap;
@@ -8,6 +9,8 @@ const MESSAGES: &str = "server_messages";
 const OPERATIONS: &str = "operations";
 /// Begins the name of the count of a type of messages.
 const OF_TYPE: &str = "type ";
+/// Begins the name of the count that marks an assertion as violated. Its label follows.
+pub(crate) const BROKEN: &str = "broken ";
 /// The counts that the check of a broadcast or a set reports.
 const STABLE: [&str; 4] = ["stable_median_ms", "stable_p95_ms", "stable_p99_ms", "stable_max_ms"];
 
@@ -34,8 +37,14 @@ pub(super) fn all(results: &Results) -> impl Iterator<Item = String> {
 
 /// Describes the answers that a check did not compare, or only in part, a line for each kind.
 pub(super) fn uncompared(check: &Check) -> impl Iterator<Item = String> {
-    let gaps = check.counts.iter().filter(|(name, _)| Gap::named(name).is_some());
-    gaps.map(|(name, count)| format!("{name}: {count}"))
+    check.counts.iter().filter_map(|(name, count)| {
+        Some(match (Gap::named(name)?, check.counts.get(Gap::ALL_WRITES)) {
+            (Gap::UNREAD_WRITES, Some(all)) => {
+                format!("{UNTESTED}{count} of {all} writes were not read back")
+            }
+            _ => format!("{name}: {count}"),
+        })
+    })
 }
 
 pub(super) fn describe(check: &Check) -> Option<String> {
@@ -61,5 +70,8 @@ mod tests {
         let counts = [("answers to put not compared".to_owned(), 12), ("operations".to_owned(), 30)].into();
         let check = Check { counts, ..Check::default() };
         assert_eq!(Vec::from_iter(uncompared(&check)), ["answers to put not compared: 12"]);
+        let counts = [("writes not read back".to_owned(), 12), (Gap::ALL_WRITES.to_owned(), 400)].into();
+        let check = Check { counts, ..Check::default() };
+        assert_eq!(Vec::from_iter(uncompared(&check)), ["not tested: 12 of 400 writes were not read back"]);
     }
 }

@@ -257,7 +257,7 @@ fn own_client_must_be_served_after_the_faults_and_not_without_servers() {
     dir.run("init --tests store.toml").exits(0);
     let restart = json!({"kill": "n2", "for": "10ms"});
     for (fault, outcome, reason) in [
-        (&restart, "info", "n2 served none of 2 requests"),
+        (&restart, "info", "n2 did not serve its last request"),
         (&restart, "fail", "none of 2 writes succeeded"),
         (&json!({"kill": "all"}), "ok", "while no server ran"),
     ] {
@@ -286,7 +286,7 @@ fn each_restarted_node_needs_a_value_that_survives_and_must_serve_again() {
     for (killed, refusal, reason) in [
         (["n2", "n2"], "not the leader", "[]"),
         (["n1", "n2"], "not the leader", "the restart of n1"),
-        (["n2", "n2"], "connection refused", "n2 served none"),
+        (["n2", "n2"], "connection refused", "n2 did not serve its last request"),
     ] {
         let mut session = Session::begin(&dir, "run --system-file store.toml --scenario - --own-client");
         let read_at_n2 = |session: &mut Session, mut completion: Value| {

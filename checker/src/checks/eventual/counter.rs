@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Checked;
-use crate::checks::context::{Context, conclude, not_observed, sound};
+use crate::checks::context::{Context, conclude, sound};
 use crate::checks::sums::Sums;
 use crate::checks::{agreement, counter};
 use crate::decode;
@@ -31,12 +31,6 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>) -> Checked {
     result.verdict = result.verdict.merge(conclude(&early, |wrong| explain(context, wrong)));
     result.verdict =
         result.verdict.merge(agreement::of_final_reads(context, |total| whole(total).unwrap_or(0)));
-    let read: BTreeSet<_> = finals.iter().map(|id| &context.operation(*id).key).collect();
-    let mut additions = decoded.calls.iter().filter(|call| call.op.amount != 0 && call.returned.is_some());
-    if result.verdict.is_valid() && additions.any(|call| !read.contains(&context.operation(call.id).key)) {
-        result.verdict =
-            not_observed("a read of each counter after its last addition; earlier reads may lag");
-    }
     Ok(result)
 }
 

@@ -31,19 +31,26 @@ pub(super) fn counter(context: Context<'_>) -> Checked {
     with_final_reads(context, counter::check)
 }
 
-/// If a history marks no final reads, the last read of each object decides, as in Jepsen's `set-full`. The last reads of other
-/// processes may have been meant as final too, so they leave a doubt.
+/// The reads that must show all writes. If a history marks none, the last read of each object decides, as in Jepsen's `set-full`.
+pub(super) fn deciding_reads(history: &History) -> BTreeSet<OpId> {
+    if has_marks(history) {
+        return marked_reads(history);
+    }
+    let last = last_reads(history).into_iter().map(|id| (&history.operation(id).key, id));
+    last.collect::<BTreeMap<_, _>>().into_values().collect()
+}
+
+fn has_marks(history: &History) -> bool {
+    !history.phases().is_empty() || !marked_reads(history).is_empty()
+}
+
+/// Without marks, the last reads of other processes may have been meant as final too, so they leave a doubt.
 fn with_final_reads(context: Context<'_>, check: fn(Context<'_>, &BTreeSet<OpId>) -> Checked) -> Checked {
     let history = context.history;
-    let marked = marked_reads(history);
-    if !marked.is_empty() || !history.phases().is_empty() {
-        return check(context, &marked);
-    }
-    let last = last_reads(history);
-    let deciding: BTreeMap<_, OpId> = last.iter().map(|id| (&history.operation(*id).key, *id)).collect();
-    let mut result = check(context, &deciding.into_values().collect())?;
+    let mut result = check(context, &deciding_reads(history))?;
     if result.verdict.is_valid()
-        && let Some(anomaly) = check(context, &last)?.verdict.anomalies().first()
+        && !has_marks(history)
+        && let Some(anomaly) = check(context, &last_reads(history))?.verdict.anomalies().first()
     {
         result.verdict = not_observed(format!(
             "which reads are final; mark them with `final? true`. If the last read of each process is, {}",

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 
 use super::Checked;
 
-use crate::checks::context::{Context, REPORTED_MAX, ResultBuilder, call_of, not_observed, sound};
+use crate::checks::context::{Context, REPORTED_MAX, ResultBuilder, call_of, sound};
 use crate::checks::losses::Losses;
 use crate::decode;
 use crate::history::{Moment, OpId, Operation};
@@ -71,7 +71,6 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
     let mut findings = EarliestAnomalies { context, anomalies: Vec::new() };
     let mut losses = Losses::default();
     let mut latencies = Vec::new();
-    let mut is_unread = sets.is_empty();
     for set in sets.values_mut() {
         for at in 0..set.reads.len() {
             if let Err(stop) = context.budget.go_on() {
@@ -81,11 +80,8 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
             }
             set.examine(at, finals.contains(&set.reads[at].0.id), &mut findings);
         }
-        let acknowledged = || set.elements.values().filter_map(|element| element.acknowledged);
-        losses.acknowledged += acknowledged().count() as u64;
-        let last_final = set.reads.iter().rfind(|(read, _)| finals.contains(&read.id));
-        is_unread |=
-            acknowledged().min().is_some_and(|(at, _)| last_final.is_none_or(|(read, _)| read.invoked < at));
+        losses.acknowledged +=
+            set.elements.values().filter_map(|element| element.acknowledged).count() as u64;
         set.lost(finals, due, &mut findings, &mut losses);
         latencies.extend(set.stable_latencies());
     }
@@ -99,9 +95,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
             builder.count(name, (latencies[at] / 1_000_000) as usize);
         }
     }
-    is_unread &= due == Due::Shown || !finals.is_empty();
-    let verdict = if is_unread { not_observed("a final read of each set") } else { Verdict::Valid };
-    Ok(losses.add_to(context, builder.end("final reads", verdict.merge(findings.verdict()))))
+    Ok(losses.add_to(context, builder.end("final reads", findings.verdict())))
 }
 
 impl<'a> Set<'a> {

@@ -2,7 +2,7 @@
 
 use super::fields::Mistake;
 use super::step::{Break, Damage};
-use super::trail;
+use super::trail::{self, Executed, Reach};
 use super::version::Version;
 use crate::Impossible;
 use cluster::ClusterError;
@@ -79,6 +79,9 @@ pub struct Played {
     /// A line for each step, with its time and its result.
     #[serde(skip)]
     pub trail: Vec<String>,
+    /// The same for programs, if the steps are those of a file.
+    #[doc(hidden)]
+    pub executed: Vec<Executed>,
     /// The calls to the disk that `watch` steps have seen.
     #[serde(skip)]
     pub disk_calls: Kinds,
@@ -91,6 +94,8 @@ pub(super) struct FaultStep {
     /// The number of violations before it. The later ones may rely on it.
     violations_before: usize,
     need: Necessity,
+    /// Its line, if it is a step of a file.
+    line: Option<usize>,
     /// The type of the messages at which it aims, if it names one.
     message_type: Option<String>,
 }
@@ -138,11 +143,23 @@ impl Played {
         }
     }
 
-    pub(super) fn add_faults(&mut self, place: &str, step: &Break, numbers: &[u64], need: Necessity) {
+    pub(super) fn add_faults(
+        &mut self,
+        place: &str,
+        line: Option<usize>,
+        step: &Break,
+        numbers: &[u64],
+        need: Necessity,
+    ) {
         let message_type =
             if let Damage::Intercept { pattern, .. } = &step.damage { pattern.name.clone() } else { None };
-        let new =
-            FaultStep { faults: Vec::new(), violations_before: self.violations.len(), need, message_type };
+        let new = FaultStep {
+            faults: Vec::new(),
+            violations_before: self.violations.len(),
+            need,
+            line,
+            message_type,
+        };
         self.fault_steps.entry(place.to_owned()).or_insert(new).faults.extend(numbers);
     }
 
@@ -174,6 +191,8 @@ impl Played {
                 Necessity::OptionalStep | Necessity::OptionalFile => false,
             };
             self.trail.push(trail::of_missed_fault(&place, is_required, &why));
+            let result = if is_required { Reach::Unreached } else { Reach::Skipped };
+            self.executed.extend(step.line.map(|line| Executed { line, ended_s: None, result }));
             if is_required {
                 self.doubts.push(format!(
                     "{place} was not reached: it missed the store: {why}. If that may happen, add `optional = true` to the step"
@@ -209,7 +228,7 @@ mod tests {
         let Ok(Step::Break(step)) = Step::parse(step.clone()) else { panic!("{step} is no fault") };
         let sent_types = sent_types.iter().map(ToString::to_string).collect();
         let mut played = Played { sent_types, ..Played::default() };
-        played.add_faults("the step", &step, &[0], Necessity::of(&step, version, true));
+        played.add_faults("the step", None, &step, &[0], Necessity::of(&step, version, true));
         played
     }
 

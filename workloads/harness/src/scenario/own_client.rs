@@ -1,12 +1,11 @@
 //! Records the operations that a test sends with its own client, and refuses those that no check could judge.
 
 use super::fields::Mistake;
-use super::lagging::Lagging;
-use super::read_back::ReadBack;
-use super::service::Service;
+use super::final_reads::FinalReads;
 use super::step::Invocation;
 use crate::Completion;
 use checker::History;
+use checker::history::ALL_DOWN;
 use checker::history::event::{Event, Header, OpError, ProcessId, What};
 use checker::history::recorder::Recorder;
 use checker::isolation::levels;
@@ -35,9 +34,10 @@ pub(super) struct OwnClient {
     lacks_session: bool,
     /// Whether a written value or an added element was a list or an object.
     has_nested_values: bool,
-    read_back: ReadBack,
-    service: Service,
-    lagging: Lagging,
+    final_reads: FinalReads,
+    /// The node that observations about the whole cluster name.
+    first_node: String,
+    are_all_down: bool,
 }
 
 struct Open {
@@ -55,7 +55,7 @@ struct Session {
 }
 
 impl OwnClient {
-    pub(super) fn new(recorder: Arc<Recorder>, promise: Promise) -> OwnClient {
+    pub(super) fn new(recorder: Arc<Recorder>, promise: Promise, first_node: &str) -> OwnClient {
         OwnClient {
             recorder,
             promise,
@@ -65,23 +65,23 @@ impl OwnClient {
             has_order: false,
             lacks_session: false,
             has_nested_values: false,
-            read_back: ReadBack::of_spec(promise.spec),
-            service: Service::default(),
-            lagging: Lagging::default(),
+            final_reads: FinalReads::default(),
+            first_node: first_node.to_owned(),
+            are_all_down: false,
         }
     }
 
-    pub(super) fn on_first_fault(&mut self, restarted: Vec<String>) {
-        self.read_back.on_first_fault(restarted);
-    }
-
     pub(super) fn on_fault(&mut self) {
-        self.read_back.on_fault();
-        self.service.on_fault(self.invoked);
+        self.final_reads.on_fault();
     }
 
-    pub(super) fn set_all_down(&mut self, are_all_down: bool) {
-        self.service.all_down = are_all_down.then_some(self.invoked);
+    /// The faults of a history cannot tell this, since one ends only after its server has answered.
+    pub(super) fn set_all_down(&mut self, are_all_down: bool) -> io::Result<()> {
+        if std::mem::replace(&mut self.are_all_down, are_all_down) != are_all_down {
+            let (node, f) = (self.first_node.clone(), ALL_DOWN.to_owned());
+            self.recorder.append(What::Observe { node, f, value: are_all_down.into() })?;
+        }
+        Ok(())
     }
 
     /// Refuses an operation that does not fit the workload, or whose session is busy.
@@ -159,7 +159,7 @@ impl OwnClient {
             _ => is_nested(&invocation.value),
         };
         let position = self.recorder.append(invocation.event(process))?;
-        self.read_back.on_invocation(position, &invocation);
+        self.final_reads.on_invocation(position, &invocation);
         self.open.insert(id, Open { invocation, process, position });
         self.invoked += 1;
         Ok(id)
@@ -170,11 +170,9 @@ impl OwnClient {
         let Open { invocation, process, position } =
             self.open.remove(&id).expect("the completion was checked");
         let completion = invocation.as_recorded(completion);
-        self.service.on_completion(id, &invocation, &completion);
         let is_ok = matches!(completion, Completion::Ok(..));
-        if let Completion::Ok(result, _) = &completion {
-            self.read_back.on_success(position, &invocation, result);
-            self.lagging.on_success(id, self.invoked, &invocation, result);
+        if is_ok {
+            self.final_reads.on_success(position, &invocation);
         }
         if let Some(name) = &invocation.session {
             let session = self.sessions.get_mut(name).expect("its invocation has added it");
@@ -190,12 +188,13 @@ impl OwnClient {
         self.recorder.append(event).map(drop)
     }
 
-    /// Ends the open operations with an unknown outcome, marks the final reads, and returns the missing evidence.
-    pub(super) fn finish(&mut self, node: &str) -> io::Result<Vec<String>> {
+    /// Ends the open operations with an unknown outcome, marks the final reads, and returns a doubt about the sessions.
+    pub(super) fn finish(&mut self) -> io::Result<Option<String>> {
         while let Some(&id) = self.open.keys().next() {
             self.complete(id, unknown_outcome())?;
         }
-        self.recorder.append(checker::history::final_reads(node, self.read_back.final_reads()))?;
+        self.recorder
+            .append(checker::history::final_reads(&self.first_node, self.final_reads.positions()))?;
         let lack = if self.has_order {
             "some operations had no session"
         } else {
@@ -206,14 +205,7 @@ impl OwnClient {
                 "the level {level} judges the order within sessions, and {lack}; give each `invoke` the name of its client as `session`"
             )
         });
-        Ok(self
-            .read_back
-            .lack()
-            .or_else(|| self.lagging.lack())
-            .into_iter()
-            .chain(self.service.lack())
-            .chain(of_sessions)
-            .collect())
+        Ok(of_sessions)
     }
 }
 

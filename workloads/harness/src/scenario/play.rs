@@ -11,14 +11,14 @@ use super::own_client::{OwnClient, Promise};
 use super::parse::WITHIN;
 use super::requests::Recovery;
 use super::step::{Invocation, Step};
-use super::trail::{self, SKIPPED};
+use super::trail::{self, Executed, Reach, SKIPPED};
 use super::version::Version;
 use crate::ordered::Orders;
 use crate::{Flag, duration};
 use checker::history::recorder::Recorder;
 use cluster::events::Logs;
 use cluster::faults::ordered::Nemesis;
-use cluster::faults::{Family, FaultSet, Sink, Summary};
+use cluster::faults::{FaultSet, Sink, Summary};
 use cluster::netns::Forwarding;
 use cluster::testbed::Testbed;
 use parking_lot::Mutex;
@@ -136,7 +136,11 @@ impl Scenario {
             version: self.version,
             recovery,
             director,
-            own_client: Arc::new(Mutex::new(OwnClient::new(Arc::clone(&recorder), self.promise))),
+            own_client: Arc::new(Mutex::new(OwnClient::new(
+                Arc::clone(&recorder),
+                self.promise,
+                &testbed.nodes()[0].name,
+            ))),
             played: Played::default(),
             has_strayed: false,
             has_skipped: false,
@@ -159,7 +163,7 @@ impl Scenario {
         }
         play.tidy_up().await;
         if self.vocabulary.has_own_client {
-            match play.own_client.lock().finish(&testbed.nodes()[0].name) {
+            match play.own_client.lock().finish() {
                 Ok(lack) => play.played.doubts.extend(lack),
                 Err(error) => play.played.add_miss("the end of the test", error.into()),
             }
@@ -182,7 +186,7 @@ impl Play<'_> {
                 if !self.played.is_complete() {
                     return;
                 }
-                self.perform(&format!("line {number}, {},", shortened(text)), step).await;
+                self.perform(&format!("line {number}, {},", shortened(text)), Some(*number), step).await;
                 if matches!(step, Step::Recovery(_)) && at > 0 && lines[at - 1].step == Step::heal(ALL) {
                     self.played.situations += 1;
                     self.played.reached_situations += u64::from(!std::mem::take(&mut self.has_skipped));
@@ -229,7 +233,7 @@ impl Play<'_> {
                     for (at, (text, step)) in steps.iter().enumerate() {
                         self.director.look_ahead(steps[at..].iter().map(|(_, step)| step));
                         let Value::Object(fields) =
-                            self.perform(&format!("the step {}", shortened(text)), step).await
+                            self.perform(&format!("the step {}", shortened(text)), None, step).await
                         else {
                             continue;
                         };
@@ -273,28 +277,17 @@ impl Play<'_> {
         Ok(steps)
     }
 
-    /// Returns the fields of the answer to a test.
-    async fn perform(&mut self, place: &str, step: &Step) -> Value {
+    /// Returns the fields of the answer to a test. Only the steps of a file have a `line`.
+    async fn perform(&mut self, place: &str, line: Option<usize>, step: &Step) -> Value {
         let had_faults = !self.director.faults.is_empty();
         let may_change_servers =
             self.scenario.vocabulary.has_own_client && matches!(step, Step::Break(_) | Step::End(..));
         if may_change_servers {
-            self.own_client.lock().set_all_down(false);
+            self.set_all_down(false);
         }
         let result = self.dispatch(step).await;
         if may_change_servers && self.director.keeps_all_down().await {
-            self.own_client.lock().set_all_down(true);
-        }
-        if let (Step::Break(step), Ok(answer)) = (step, &result)
-            && !had_faults
-        {
-            let restarted = match step.damage.fault(false).family() {
-                Family::Kill | Family::Stop | Family::Vanish | Family::Disk => {
-                    serde_json::from_value(answer["nodes"].clone()).unwrap_or_default()
-                }
-                _keeps_data => Vec::new(),
-            };
-            self.own_client.lock().on_first_fault(restarted);
+            self.set_all_down(true);
         }
         if had_faults || matches!(step, Step::Break(_)) {
             self.own_client.lock().on_fault();
@@ -305,7 +298,7 @@ impl Play<'_> {
             let has_messages = self.director.testbed.hosts().traffic().is_some();
             let of_step = Necessity::of(step, self.version, has_messages);
             let need = if self.scenario.is_optional { Necessity::OptionalFile } else { of_step };
-            self.played.add_faults(place, step, &begun, need);
+            self.played.add_faults(place, line, step, &begun, need);
         }
         // Further faults before a recovery could exceed the store's promise.
         let may_skip = self.scenario.is_optional
@@ -338,9 +331,18 @@ impl Play<'_> {
         };
         self.has_strayed |= answer.get(SKIPPED).is_some();
         if self.played.trail.len() < TRAIL_LINES {
-            self.played.trail.push(trail::of_step(self.recorder.now_ns() as f64 / 1e9, place, &answer));
+            let ended_s = self.recorder.now_ns() as f64 / 1e9;
+            let result = Reach::of(&answer, self.director.stop.is_cancelled());
+            self.played.trail.push(trail::of_step(ended_s, place, &answer));
+            self.played.executed.extend(line.map(|line| Executed { line, ended_s: Some(ended_s), result }));
         }
         answer
+    }
+
+    fn set_all_down(&mut self, are_all_down: bool) {
+        if let Err(error) = self.own_client.lock().set_all_down(are_all_down) {
+            self.played.add_miss("the end of the test", error.into());
+        }
     }
 
     fn note_miss(&mut self, place: &str, miss: Miss) -> Value {
@@ -391,8 +393,8 @@ impl Play<'_> {
 
     /// Ends all faults and open requests. The summary of the nemesis has the faults that could not be undone.
     async fn tidy_up(&mut self) {
+        self.set_all_down(false);
         let director = &mut self.director;
-        self.own_client.lock().set_all_down(false);
         if !director.faults.is_empty() {
             self.own_client.lock().on_fault();
         }

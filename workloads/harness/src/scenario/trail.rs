@@ -1,6 +1,9 @@
-//! The lines of `steps.txt`: when each step ended, by the clock of the history, and with which result.
+//! When each step ended, by the clock of the history, and with which result: `steps.txt` for people, and `steps.json` for programs.
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::path::Path;
+use std::{fs, io};
 
 /// The field of the answer to an optional step whose event did not come.
 pub(super) const SKIPPED: &str = "skipped";
@@ -8,10 +11,10 @@ pub(super) const SKIPPED: &str = "skipped";
 pub(super) const STOPPED: &str = "the run was stopped";
 /// Maximum length of a step's result, in characters.
 const RESULT_CHARS: usize = 300;
-const ARROW: &str = " -> ";
+const EXECUTED: &str = "steps.json";
 
 /// An execution of a step of a file.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Executed {
     pub line: usize,
     /// `None` for a fault that has missed the store, since that shows only after the run.
@@ -19,7 +22,8 @@ pub struct Executed {
     pub result: Reach,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Reach {
     Reached,
     Skipped,
@@ -27,29 +31,53 @@ pub enum Reach {
     Stopped,
 }
 
+impl Reach {
+    /// `answer` is the one that a test would get.
+    pub(super) fn of(answer: &Value, is_stopped: bool) -> Reach {
+        match answer["ok"].as_bool() {
+            Some(false) if is_stopped => Reach::Stopped,
+            Some(false) => Reach::Unreached,
+            _ if answer.get(SKIPPED).is_some() => Reach::Skipped,
+            _ => Reach::Reached,
+        }
+    }
+}
+
 pub(super) fn of_step(ended_s: f64, place: &str, answer: &Value) -> String {
     let shown = if *answer == json!({}) { "done".to_owned() } else { answer.to_string() };
-    format!("{ended_s:8.3} s  {}{ARROW}{shown:.RESULT_CHARS$}", place.trim_end_matches(','))
+    format!("{ended_s:8.3} s  {} -> {shown:.RESULT_CHARS$}", place.trim_end_matches(','))
 }
 
 pub(super) fn of_missed_fault(place: &str, is_required: bool, why: &str) -> String {
     let why = format!("it missed the store: {why}");
     let answer = if is_required { json!({"ok": false, "error": why}) } else { json!({SKIPPED: why}) };
-    format!("afterwards  {}{ARROW}{answer}", place.trim_end_matches(','))
+    format!("afterwards  {} -> {answer}", place.trim_end_matches(','))
 }
 
 impl Executed {
+    #[doc(hidden)]
+    pub fn write(all: &[Executed], folder: &Path) -> io::Result<()> {
+        fs::write(folder.join(EXECUTED), serde_json::to_vec(all)?)
+    }
+
+    /// `None` for the folder of a release without this file.
+    #[doc(hidden)]
+    pub fn read(folder: &Path) -> Option<Vec<Executed>> {
+        serde_json::from_slice(&fs::read(folder.join(EXECUTED)).ok()?).ok()
+    }
+
+    /// Reads the `steps.txt` of such a release. These words are those of the releases, whatever is printed today.
     pub fn all_of(trail: &str) -> Vec<Executed> {
         trail.lines().filter_map(Executed::of).collect()
     }
 
     fn of(text: &str) -> Option<Executed> {
         let (time, rest) = text.split_once("  line ")?;
-        let (_, answer) = rest.split_once(ARROW)?;
+        let (_, answer) = rest.split_once(" -> ")?;
         // The answer may be cut, so only the name of its first field is certain.
         let result = match answer.split('"').nth(1) {
-            Some(SKIPPED) => Reach::Skipped,
-            Some("ok" | "error") if answer.contains(STOPPED) => Reach::Stopped,
+            Some("skipped") => Reach::Skipped,
+            Some("ok" | "error") if answer.contains("the run was stopped") => Reach::Stopped,
             Some("ok" | "error") => Reach::Unreached,
             Some(_) | None => Reach::Reached,
         };
@@ -64,18 +92,25 @@ mod tests {
 
     #[test]
     fn results_are_read_back() {
-        let place = r#"line 7, { kill = "a" },"#;
-        for (answer, result) in [
-            (json!({}), Reach::Reached),
-            (json!({"answers": [{"error": "skipped"}]}), Reach::Reached),
-            (json!({SKIPPED: "long ".repeat(RESULT_CHARS)}), Reach::Skipped),
-            (json!({"ok": false, "error": "no leader"}), Reach::Unreached),
-            (json!({"ok": false, "error": STOPPED}), Reach::Stopped),
+        let folder = tempfile::tempdir().unwrap();
+        assert_eq!(Executed::read(folder.path()), None);
+        for (answer, is_stopped, result) in [
+            (json!({}), true, Reach::Reached),
+            (json!({"answers": [{"error": "skipped"}]}), false, Reach::Reached),
+            (json!({"skipped": "no event"}), false, Reach::Skipped),
+            (json!({"ok": false, "error": "no leader"}), false, Reach::Unreached),
+            (json!({"ok": false, "error": "the run was stopped"}), true, Reach::Stopped),
         ] {
-            let read = Executed::all_of(&of_step(1.5, place, &answer));
-            assert_eq!(read, [Executed { line: 7, ended_s: Some(1.5), result }]);
+            let all = [Executed { line: 7, ended_s: Some(1.5), result: Reach::of(&answer, is_stopped) }];
+            assert_eq!(all[0].result, result);
+            Executed::write(&all, folder.path()).unwrap();
+            assert_eq!(Executed::read(folder.path()).unwrap(), all);
+            assert_eq!(
+                Executed::all_of(&format!(r#"   1.500 s  line 7, {{ kill = "a" }} -> {answer}"#)),
+                all
+            );
         }
-        let missed = Executed::all_of(&of_missed_fault(place, true, "no message came"));
+        let missed = Executed::all_of(r#"afterwards  line 7, { kill = "a" } -> {"error":"it mis"#);
         assert_eq!(missed, [Executed { line: 7, ended_s: None, result: Reach::Unreached }]);
     }
 }

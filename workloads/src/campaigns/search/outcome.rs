@@ -4,7 +4,7 @@ use super::growth::{Growth, Step};
 use super::named::{Counts, Named};
 use super::situations;
 use crate::campaigns::shrink::scenario::Reliability;
-use crate::report::{self, Check, Conclusion, Fact, Results, RunResults, figures};
+use crate::report::{self, Conclusion, Fact, Results, RunResults, figures};
 use crate::run::runner::ASSERTIONS;
 use checker::isolation::levels::STRONGEST;
 use harness::scenario::SOME_SKIPPED;
@@ -432,9 +432,11 @@ impl Coverage {
         );
         add(&mut self.message_types, figures::message_types(results));
         let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
-        for check in assertions {
-            add(&mut self.assertions, check.counts.clone());
-            self.broken.extend(check.counts.keys().filter(|label| is_broken(label, check)).cloned());
+        for (name, count) in assertions.flat_map(|check| &check.counts) {
+            match name.strip_prefix(figures::BROKEN) {
+                Some(label) => _ = self.broken.insert(label.to_owned()),
+                None => add(&mut self.assertions, [(name.clone(), *count)]),
+            }
         }
         self.growth.add_steps([Step { at_s, rounds: 1, faults: proved_faults(results).count() as u64 }]);
         for (counts, firsts) in [
@@ -467,14 +469,6 @@ impl Coverage {
     }
 }
 
-/// A label is `KIND: MESSAGE`, and the sentence of a violation begins with the message.
-fn is_broken(label: &str, check: &Check) -> bool {
-    label.split_once(": ").is_some_and(|(kind, message)| {
-        let start = format!("`{message}` ");
-        kind != "sometimes" && check.anomalies.iter().any(|anomaly| anomaly.sentence.starts_with(&start))
-    })
-}
-
 pub(super) fn add(sum: &mut Counts, more: impl IntoIterator<Item = (String, u64)>) {
     for (name, count) in more {
         if sum.len() < NAMES_MAX || sum.contains_key(&name) {
@@ -486,7 +480,7 @@ pub(super) fn add(sum: &mut Counts, more: impl IntoIterator<Item = (String, u64)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Anomaly;
+    use crate::report::{Anomaly, Check};
 
     #[test]
     fn valid_needs_rounds_and_a_verdict_for_each() {

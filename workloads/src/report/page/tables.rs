@@ -63,6 +63,7 @@ fn checks(checks: &[Check]) -> Markup {
                         @for reason in &check.reasons { p { (reason) } }
                         @if let Some(losses) = crate::report::losses::describe(check) { p { (losses) } }
                         @if let Some(figures) = crate::report::figures::describe(check) { p { (figures) } }
+                        @for gap in crate::report::figures::uncompared(check) { p { (gap) } }
                         @if check.anomalies.len() > 1 { p { (check.anomalies.len()) " anomalies" } }
                     }
                     td { (check.decided_by) }

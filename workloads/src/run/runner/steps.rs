@@ -33,6 +33,7 @@ impl Steps {
 }
 
 fn write_trail(played: &Played, out: &Path) -> io::Result<()> {
+    harness::scenario::Executed::write(&played.executed, out)?;
     fs::write(out.join(TRAIL), lines(played.trail.iter().map(String::as_str)))
 }
 

@@ -25,7 +25,8 @@ pub(super) struct Run {
 
 impl Run {
     pub(super) fn new(folder: &Path, results: RunResults, is_kept: bool) -> Run {
-        let trail = Executed::all_of(&fs::read_to_string(folder.join(TRAIL)).unwrap_or_default());
+        let of_release = || Executed::all_of(&fs::read_to_string(folder.join(TRAIL)).unwrap_or_default());
+        let trail = Executed::read(folder).unwrap_or_else(of_release);
         Run { folder: folder.to_owned(), results, trail, is_kept }
     }
 

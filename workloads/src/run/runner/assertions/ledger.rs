@@ -1,6 +1,7 @@
 //! Counts and compares the reports of all nodes, in bounded memory.
 
 use super::line::{Agreement, AssertType, Assertion, Report};
+use crate::report::figures::BROKEN;
 use crate::report::{Anomaly, Check, Conclusion, cut};
 use checker::render::visible;
 use serde_json::Value;
@@ -162,12 +163,15 @@ impl<'a> Ledger<'a> {
         ];
         let more = self.skipped - self.reasons.len();
         self.reasons.extend((more > 0).then(|| format!("cannot judge {more} more lines")));
+        let violated = self.tallies.iter().filter(|(_, tally)| tally.is_broken);
+        let mut counts: BTreeMap<_, _> = violated.map(|(label, _)| (format!("{BROKEN}{label}"), 1)).collect();
+        counts.extend(self.tallies.into_iter().map(|(label, tally)| (label, tally.held)));
         let check = Check {
             name: CHECK.into(),
             verdict,
             reasons: self.reasons,
             anomalies: self.anomalies.into_iter().map(|(_, anomaly)| anomaly).collect(),
-            counts: self.tallies.into_iter().map(|(label, tally)| (label, tally.held)).collect(),
+            counts,
             ..Check::default()
         };
         Some((check, notes.into_iter().flatten().collect()))

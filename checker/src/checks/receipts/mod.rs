@@ -1,0 +1,209 @@
+//! Finds the acknowledged writes without a *receipt*: a later answer that would differ had the write been lost.
+//!
+//! The receipt of an element of a queue is its delivery. That of another write is the last final read of its object, or else
+//! the last read, if that began after the last fault and cannot lag or shows the value. A write that a later one has replaced
+//! needs none.
+
+mod objects;
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashSet;
+
+use super::context::{Context, not_observed};
+use super::eventual;
+use crate::gap::Gap;
+use crate::history::event::CLOCK_SESSIONS;
+use crate::history::{History, OpId, Operation, accesses};
+use crate::isolation::levels::STRONGEST;
+use crate::verdict::CheckResult;
+use crate::workloads::Spec;
+use objects::{LastReads, Object};
+pub(super) use objects::{keys, values};
+
+/// Reads whose meaning the checks cannot tell from the history alone.
+#[derive(Default)]
+pub(crate) struct OddReads {
+    /// Failed reads whose error says that the key is absent. The caller tests that claim.
+    pub(crate) absences: BTreeSet<OpId>,
+    /// Reads that stand for all keys, in order of invocation.
+    pub(crate) scans: Vec<OpId>,
+}
+
+#[derive(Default)]
+pub(super) struct Receipts<'a> {
+    /// Number of acknowledged writes. A transaction counts once for each key.
+    pub(super) writes: usize,
+    /// The number of those without a receipt, by key.
+    pub(super) missing: BTreeMap<Cow<'a, str>, usize>,
+    /// The first write whose receipt was due, and why it has none.
+    doubt: Option<(OpId, Doubt)>,
+}
+
+enum Doubt {
+    /// A later drain cannot tell the elements that this one took from those that were lost.
+    OpenDrain(OpId),
+    Unanswered(OpId),
+    Scan(OpId),
+    NoFinalRead(String),
+}
+
+impl Doubt {
+    fn sentence(&self) -> String {
+        match self {
+            Doubt::OpenDrain(drain) => format!(
+                "the drain {drain} has no answer, and not all elements came out; record each take as a call of its own, \
+                 or the drain as `fail` if it took nothing"
+            ),
+            Doubt::Unanswered(read) => {
+                format!("the final read {read} has no answer; repeat it as a final read until it succeeds")
+            }
+            Doubt::Scan(read) => {
+                format!("the final read {read} has no key; record one final read for each key")
+            }
+            Doubt::NoFinalRead(key) if key.is_empty() => {
+                "no final read follows them; read again after the last write".to_owned()
+            }
+            Doubt::NoFinalRead(key) => format!("key {key} has no final read; read each key at the end"),
+        }
+    }
+}
+
+/// Makes the first result `unknown` if a receipt was due and is missing. Other missing receipts are only counted.
+pub(super) fn judge(context: Context<'_>, odd: &OddReads, results: &mut [CheckResult]) {
+    let Some(result) = results.first_mut().filter(|result| result.verdict.is_valid()) else { return };
+    let Receipts { writes, missing, doubt } = Receipts::of(context, odd);
+    if let Some((_, doubt)) = doubt {
+        result.verdict = not_observed(format!("whether writes were kept: {}", doubt.sentence()));
+    } else if !missing.is_empty() && is_counted(context.history) {
+        Gap::UNREAD_WRITES.add_to(result, missing.values().sum());
+        result.counts.insert(Gap::ALL_WRITES, writes as u64);
+    }
+}
+
+impl<'a> Receipts<'a> {
+    pub(super) fn of(context: Context<'a>, odd: &OddReads) -> Receipts<'a> {
+        let history = context.history;
+        let spec = history.spec();
+        let is_eventual = matches!(spec, Spec::GSet | Spec::GCounter) && context.options.model.is_none();
+        let unmarked = if is_eventual { eventual::deciding_reads(history) } else { BTreeSet::new() };
+        let objects = objects::objects(history, &unmarked, &odd.absences);
+        let has_finals =
+            |Object { reads, .. }: &Object<'_>| reads.answered_final.or(reads.unanswered_final).is_some();
+        let is_set_or_counter = spec.is_counter() || matches!(spec, Spec::Set | Spec::GSet | Spec::Members);
+        let needs_finals = is_eventual || is_set_or_counter && objects.values().any(has_finals);
+        // The check of a bank compares its last read as a final one.
+        let is_weak = |level| ![STRONGEST, "read-after-write"].contains(&level) && spec != Spec::Bank;
+        let may_lag = is_eventual || context.options.model.is_some_and(is_weak);
+        let mut scans = odd.scans.iter().map(|id| history.operation(*id));
+        let scan = scans.rfind(|scan| history.is_final(scan) || scan.f == "drain");
+        let drains = history.operations().iter().filter(|call| call.f == "drain" && call.is_info());
+        let open_drains: BTreeMap<_, _> = drains.map(|drain| (&drain.key, drain.id)).collect();
+        let mut deliveries = objects::deliveries(history);
+        let is_queue = spec.is_queue() || spec == Spec::Stack;
+        let healed = healed(history);
+
+        let mut receipts = Receipts::default();
+        for (key, object) in &objects {
+            let changing = || object.writes.iter().filter(|write| changes(spec, write));
+            let overwrite = changing().rfind(|write| replaces(spec, write)).copied();
+            let last = object.reads.ordinary.filter(|_| may_lag);
+            let shown: FxHashSet<i64> =
+                last.into_iter().flat_map(|read| values(history, read, key, true)).collect();
+            let mut missing = 0;
+            for &write in &object.writes {
+                let element = is_queue.then(|| history.codes().number(&write.value.read()));
+                let delivery = element.and_then(|element| {
+                    deliveries.get_mut(&(write.key.as_deref().unwrap_or_default(), element))
+                });
+                if let Some(count @ 1..) = delivery {
+                    *count -= 1;
+                    continue;
+                }
+                let reads = object.covering(history, write);
+                let unanswered = reads.missing_for(write).or(object.reads.missing_for(write));
+                let scan = LastReads { unanswered_final: scan, ..reads }.missing_for(write);
+                let drain = open_drains.get(&write.key).copied().map(Doubt::OpenDrain);
+                receipts.note(write, drain.or(unanswered.map(Doubt::Unanswered)).or(scan.map(Doubt::Scan)));
+
+                let shows = || {
+                    !spec.is_counter()
+                        && values(history, write, key, false).last().is_some_and(|last| shown.contains(last))
+                };
+                let has_receipt = || match (reads.answered_final, reads.ordinary) {
+                    _ if is_queue => false,
+                    (Some(read), _) => follows(read, write),
+                    (None, Some(read)) => {
+                        follows(read, write) && Some(read.invoked.i) > healed && (!may_lag || shows())
+                    }
+                    (None, None) => false,
+                };
+                let is_replaced = overwrite.is_some_and(|later| follows(later, write));
+                missing += usize::from(changes(spec, write) && !is_replaced && !has_receipt());
+            }
+            let is_read = |write| object.reads.answered_final.is_some_and(|read| follows(read, write));
+            if let Some(first) =
+                changing().next().filter(|_| needs_finals && !changing().copied().any(is_read))
+            {
+                receipts.note(first, Some(Doubt::NoFinalRead(key.to_string())));
+            }
+            receipts.writes += changing().count();
+            receipts.missing.extend((missing > 0).then(|| (key.clone(), missing)));
+        }
+        receipts
+    }
+
+    fn note(&mut self, write: &Operation, doubt: Option<Doubt>) {
+        if let Some(doubt) = doubt.filter(|_| self.doubt.as_ref().is_none_or(|(first, _)| write.id < *first))
+        {
+            self.doubt = Some((write.id, doubt));
+        }
+    }
+}
+
+impl LastReads<'_> {
+    /// Returns the unanswered final read, unless the answered one had the same chance to show the write.
+    fn missing_for(self, write: &Operation) -> Option<OpId> {
+        let read = self.unanswered_final?;
+        self.answered_final
+            .is_none_or(|other| follows(read, write) && !follows(other, write))
+            .then_some(read.id)
+    }
+}
+
+/// The position at which the last fault ended, or began if it has no end.
+pub(super) fn healed(history: &History) -> Option<u64> {
+    history.faults().iter().map(|fault| fault.end.unwrap_or(fault.start).i).max()
+}
+
+pub(super) fn follows(later: &Operation, write: &Operation) -> bool {
+    write.ended().is_some_and(|end| end.i < later.invoked.i)
+}
+
+/// Returns whether an acknowledged operation that is no read has changed its object.
+fn changes(spec: Spec, write: &Operation) -> bool {
+    match write.f.as_str() {
+        "cas" | "delete" => !accesses::writes(write).is_empty(),
+        "add" if spec.is_counter() => write.value.as_i64() != Some(0),
+        f => f != "compact",
+    }
+}
+
+fn replaces(spec: Spec, write: &Operation) -> bool {
+    has_registers(spec) || spec == Spec::Strings && write.f != "append"
+}
+
+fn has_registers(spec: Spec) -> bool {
+    use Spec::*;
+    matches!(spec, Register | Txn | RwRegister | MultiRegister | VersionedRegister | EtagRegister)
+}
+
+/// Other specs have no writes that stay, or reads that [`keys`] does not know.
+fn is_counted(history: &History) -> bool {
+    use Spec::*;
+    let spec = history.spec();
+    let has_collections = matches!(spec, Append | Set | GSet | Members | Stack | Log | Strings | Bank);
+    history.header().clock != CLOCK_SESSIONS
+        && (has_registers(spec) || has_collections || spec.is_counter() || spec.is_queue())
+}

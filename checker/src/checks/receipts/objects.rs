@@ -1,0 +1,169 @@
+//! Sorts the acknowledged writes and the last reads of a history by their object.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashMap;
+
+use crate::decode::{self, Refusal, found_empty};
+use crate::history::{History, OpId, Operation, accesses, text};
+use crate::workloads::Spec;
+
+const READS: [&str; 4] = ["read", "get", "contains", "range"];
+/// A queue or stack is read by taking its elements.
+const TAKES: [&str; 3] = ["dequeue", "pop", "drain"];
+
+/// The reads that began last.
+#[derive(Clone, Copy, Default)]
+pub(super) struct LastReads<'a> {
+    pub(super) answered_final: Option<&'a Operation>,
+    pub(super) unanswered_final: Option<&'a Operation>,
+    /// Answered, but not final.
+    pub(super) ordinary: Option<&'a Operation>,
+}
+
+#[derive(Default)]
+pub(super) struct Object<'a> {
+    /// In order of invocation.
+    pub(super) writes: Vec<&'a Operation>,
+    pub(super) reads: LastReads<'a>,
+    /// For the specs that read single elements or offsets. The reads of the whole object are under `None`.
+    by_part: BTreeMap<Option<i64>, LastReads<'a>>,
+}
+
+impl<'a> Object<'a> {
+    /// Returns the reads that could show this write.
+    pub(super) fn covering(&self, history: &History, write: &Operation) -> LastReads<'a> {
+        let Some(part) = self.by_part.first_key_value().and_then(|_| part(history, write)) else {
+            return self.reads;
+        };
+        let both = [None, Some(part)].map(|part| self.by_part.get(&part).copied().unwrap_or_default());
+        let later = |of: fn(&LastReads<'a>) -> Option<&'a Operation>| {
+            both.iter().filter_map(of).max_by_key(|read| read.id)
+        };
+        LastReads {
+            answered_final: later(|reads| reads.answered_final),
+            unanswered_final: later(|reads| reads.unanswered_final),
+            ordinary: later(|reads| reads.ordinary),
+        }
+    }
+}
+
+/// `finals` are final reads without a mark, and `absences` are failed reads that count as answered.
+pub(super) fn objects<'a>(
+    history: &'a History,
+    finals: &BTreeSet<OpId>,
+    absences: &BTreeSet<OpId>,
+) -> FxHashMap<Cow<'a, str>, Object<'a>> {
+    let spec = history.spec();
+    let totals = spec.is_counter().then(|| decode::totals(history));
+    let mut objects = FxHashMap::<_, Object<'_>>::default();
+    for operation in history.operations() {
+        // One element says nothing about the rest of its queue.
+        let takes_one = is_take(operation)
+            && operation.f != "drain"
+            && operation.answer().is_some_and(|element| !element.is_null());
+        let is_final = !takes_one && (history.is_final(operation) || finals.contains(&operation.id));
+        let is_answered =
+            operation.is_ok() || found_nothing(spec, operation) || absences.contains(&operation.id);
+        let note = |reads: &mut LastReads<'a>| match (is_final, is_answered) {
+            (true, true) => reads.answered_final = Some(operation),
+            (true, false) => reads.unanswered_final = Some(operation),
+            // Such a read of etcd's API may be old at any level.
+            (false, true) if !operation.value.mentions("\"serializable\":true") => {
+                reads.ordinary = Some(operation);
+            }
+            (false, _) => {}
+        };
+        for (key, is_read) in keys(spec, operation) {
+            let object = objects.entry(key).or_default();
+            if is_read {
+                note(&mut object.reads);
+                if matches!(spec, Spec::Log | Spec::Members) {
+                    note(object.by_part.entry(part(history, operation)).or_default());
+                }
+            } else if operation.is_ok() && object.writes.last().is_none_or(|last| last.id != operation.id) {
+                object.writes.push(operation);
+                if totals.is_some_and(|totals| totals.after(operation).is_some()) {
+                    object.reads.ordinary = Some(operation);
+                }
+            }
+        }
+    }
+    objects
+}
+
+/// Returns the key of each object that an operation touches, and whether it only reads that.
+pub(crate) fn keys(spec: Spec, operation: &Operation) -> impl Iterator<Item = (Cow<'_, str>, bool)> {
+    // In `kv` the whole store is one object.
+    let has_steps = operation.f == "txn" && spec != Spec::Kv;
+    let steps = has_steps.then(|| operation.value.triples()).flatten().into_iter().flatten();
+    let whole = (!has_steps).then(|| {
+        let is_read = READS.contains(&operation.f.as_str()) || is_take(operation);
+        (operation.key.as_deref().unwrap_or_default().into(), is_read)
+    });
+    steps.map(|[name, key, _]| (text::plain(key), name == "\"r\"")).chain(whole)
+}
+
+/// Returns the codes of the values or elements that an operation has read from an object, or else written to it.
+pub(crate) fn values(history: &History, operation: &Operation, key: &str, are_read: bool) -> Vec<i64> {
+    let codes = history.codes();
+    if operation.f != "txn" {
+        let all = if are_read { accesses::reads(operation) } else { accesses::writes(operation) };
+        let parts = all.iter().flat_map(|(_, value)| match value.as_array() {
+            Some(elements) if are_read => elements,
+            _ => std::slice::from_ref(value),
+        });
+        return parts.map(|value| codes.number(value)).collect();
+    }
+    let steps = if are_read { operation.answer() } else { Some(&operation.value) };
+    let mut found = Vec::new();
+    for [name, of, value] in steps.and_then(|steps| steps.triples()).unwrap_or_default() {
+        if (name == "\"r\"") == are_read && text::plain(of) == key {
+            match text::parts(value).filter(|_| are_read) {
+                Some(elements) => found.extend(elements.map(|element| codes.number_of_text(element))),
+                None => found.push(codes.number_of_text(value)),
+            }
+        }
+    }
+    found
+}
+
+/// Counts how often each element came out of each queue.
+pub(super) fn deliveries(history: &History) -> FxHashMap<(&str, i64), usize> {
+    let mut counts = FxHashMap::default();
+    for take in history.operations().iter().filter(|operation| is_take(operation)) {
+        let Some(answer) = take.answer().map(|answer| answer.read()) else { continue };
+        let elements = match answer.as_array() {
+            Some(elements) if take.f == "drain" => elements,
+            _ => std::slice::from_ref(&*answer),
+        };
+        for element in elements {
+            let key = take.key.as_deref().unwrap_or_default();
+            *counts.entry((key, history.codes().number(element))).or_default() += 1;
+        }
+    }
+    counts
+}
+
+/// The element of a set or the offset of a log that an operation concerns; `None` for the whole object.
+fn part(history: &History, operation: &Operation) -> Option<i64> {
+    let part = match (history.spec(), operation.f.as_str()) {
+        (Spec::Log, "append") => operation.answer()?,
+        (Spec::Members, "read") => return None,
+        _ => &operation.value,
+    };
+    Some(history.codes().number(&part.read()))
+}
+
+/// Returns whether the error of a read says that there was nothing, and another check tests that claim.
+fn found_nothing(spec: Spec, read: &Operation) -> bool {
+    let may_be_absent =
+        spec.is_counter() || spec.is_conditional() || matches!(spec, Spec::Register | Spec::Set | Spec::GSet);
+    may_be_absent && Refusal::of(read) == Some(Refusal::KeyDoesNotExist)
+        || is_take(read) && read.f != "drain" && found_empty(read)
+}
+
+fn is_take(operation: &Operation) -> bool {
+    TAKES.contains(&operation.f.as_str())
+}
