@@ -5,7 +5,7 @@ use checker::{Options, render};
 
 use crate::receipts::script;
 
-/// Each case has steps, and a part of the reason for `unknown` or else `valid`. Its last call is a final read if it succeeds.
+/// Each case has steps, and a part of the reason for `unknown` or else `valid`. A successful read at its end is final.
 #[track_caller]
 fn assert_all(spec: &str, start: &str, cases: &[(&str, &str)]) {
     for (steps, right) in cases {
@@ -13,7 +13,10 @@ fn assert_all(spec: &str, start: &str, cases: &[(&str, &str)]) {
             format!("{start}, {steps}").replace("=1", r#"{"value":1}"#).replace("=2", r#"{"value":2}"#);
         let mut script = script(spec, &steps);
         let history = script.history();
-        let last = history.operations().last().filter(|last| last.f == "read" && last.is_ok());
+        let last = history
+            .operations()
+            .last()
+            .filter(|last| last.f == "read" && last.is_ok() && !steps.ends_with("heal"));
         script.push(final_reads("n1", last.map(|read| read.invoked.i)));
         let report = checker::check(&script.history(), &Options::default());
         let text = render::report(&report);

@@ -13,7 +13,7 @@ use crate::support::script::{self, Script, error};
 /// - `NODE F KEY ARGUMENT ANSWER` is a call. `-` is no key; the answer `?` is a timeout, and `!KIND` a refusal.
 /// - `+FAMILY NODE` begins a fault, and `heal` ends it. `final` begins the final reads, and `down BOOL` is an observation.
 pub fn script(spec: &str, steps: &str) -> Script {
-    let mut script = Script::new(spec);
+    let mut script = Script::without_members(spec);
     let mut fault = 0;
     for (number, step) in (0..).zip(steps.split(", ")) {
         let value = |text: &str| serde_json::from_str::<Value>(text).expect(step);
@@ -70,6 +70,7 @@ fn writes_that_no_request_asked_for_are_counted() {
         ("register", None, register, r#"+kill n1, heal, n2 read x null {"value":1}"#, None),
         ("set", None, set, "n1 add - 2 null, n1 add - 3 null", Some((2, 3))),
         ("g-set", None, set, "n1 add - 2 null, n1 read - null [1,2]", None),
+        ("g-set", None, set, "+kill n1, heal", Some((1, 1))),
         ("members", None, set, "n1 add - 2 null, n1 add - 3 null, n1 contains - 3 true", Some((1, 3))),
         ("counter", None, counter, "n1 add - 0 null", None),
         ("counter", None, counter, "n1 add - 2 null", Some((1, 2))),
@@ -184,7 +185,9 @@ fn loss_of_a_write_with_a_receipt_is_never_valid() {
                 |lost: &&u64| report(&forgetful(spec, seed, Some(**lost)).0, None).verdict.is_valid();
             let unnoticed = Vec::from_iter(at_risk.iter().filter(passes));
             let counted = unread(&sound).map_or(0, |(count, _)| count as usize);
-            assert!(unnoticed.len() <= counted, "{spec}, seed {seed}: {unnoticed:?} of {counted}");
+            // A queue delivers another element in place of a lost one, so any of them may be the one that stays.
+            let is_covered = unnoticed.len() <= counted || counted > 0 && spec.ends_with("queue");
+            assert!(is_covered, "{spec}, seed {seed}: {unnoticed:?} of {counted}");
             tried += at_risk.len() - unnoticed.len();
         }
         assert!(tried >= 30, "{spec}: only {tried} losses were noticed");

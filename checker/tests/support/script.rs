@@ -18,6 +18,11 @@ impl Script {
         Script { header: header(scenario), events: Vec::new(), open: Vec::new() }
     }
 
+    /// No check expects the reports of members then.
+    pub fn without_members(scenario: &str) -> Script {
+        Script { header: Header::new(scenario, "script"), events: Vec::new(), open: Vec::new() }
+    }
+
     pub fn push(&mut self, what: What) -> &mut Script {
         let i = self.events.len() as u64;
         self.events.push(Event { i, t: i * 1_000_000, what });

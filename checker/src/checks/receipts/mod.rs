@@ -19,7 +19,7 @@ use crate::history::{History, OpId, Operation, accesses};
 use crate::isolation::levels::STRONGEST;
 use crate::verdict::CheckResult;
 use crate::workloads::Spec;
-use objects::{LastReads, Object};
+use objects::{Deliveries, LastReads, Object};
 pub(super) use objects::{keys, values};
 
 /// Reads whose meaning the checks cannot tell from the history alone.
@@ -100,25 +100,26 @@ impl<'a> Receipts<'a> {
         let scan = scans.rfind(|scan| history.is_final(scan) || scan.f == "drain");
         let drains = history.operations().iter().filter(|call| call.f == "drain" && call.is_info());
         let open_drains: BTreeMap<_, _> = drains.map(|drain| (&drain.key, drain.id)).collect();
-        let mut deliveries = objects::deliveries(history);
+        let mut deliveries = Deliveries::of(history);
         let is_queue = spec.is_queue() || spec == Spec::Stack;
         let healed = healed(history);
+        let is_late = |read: &&Operation| Some(read.invoked.i) > healed || history.is_final(read);
 
         let mut receipts = Receipts::default();
         for (key, object) in &objects {
-            let changing = || object.writes.iter().filter(|write| changes(spec, write));
-            let overwrite = changing().rfind(|write| replaces(spec, write)).copied();
-            let last = object.reads.ordinary.filter(|_| may_lag);
-            let shown: FxHashSet<i64> =
-                last.into_iter().flat_map(|read| values(history, read, key, true)).collect();
+            let changing = || object.writes.iter().copied().filter(|write| changes(spec, write));
+            let overwrite = changing().rfind(|write| replaces(spec, write));
+            let lagging = object.reads.ordinary.filter(|_| may_lag && object.reads.answered_final.is_none());
+            let shown = lagging.map(|read| FxHashSet::from_iter(values(history, read, key, true)));
+            let shows = |write, shown: &FxHashSet<i64>| {
+                !spec.is_counter()
+                    && values(history, write, key, false).last().is_some_and(|last| shown.contains(last))
+            };
             let mut missing = 0;
             for &write in &object.writes {
-                let element = is_queue.then(|| history.codes().number(&write.value.read()));
-                let delivery = element.and_then(|element| {
-                    deliveries.get_mut(&(write.key.as_deref().unwrap_or_default(), element))
-                });
-                if let Some(count @ 1..) = delivery {
-                    *count -= 1;
+                let is_change = changes(spec, write);
+                receipts.writes += usize::from(is_change);
+                if is_queue && deliveries.take(history, write) {
                     continue;
                 }
                 let reads = object.covering(history, write);
@@ -127,28 +128,21 @@ impl<'a> Receipts<'a> {
                 let drain = open_drains.get(&write.key).copied().map(Doubt::OpenDrain);
                 receipts.note(write, drain.or(unanswered.map(Doubt::Unanswered)).or(scan.map(Doubt::Scan)));
 
-                let shows = || {
-                    !spec.is_counter()
-                        && values(history, write, key, false).last().is_some_and(|last| shown.contains(last))
+                let needs_receipt = is_change && !overwrite.is_some_and(|later| follows(later, write));
+                let has_receipt = || {
+                    let read = reads.answered_final.or(reads.ordinary).filter(is_late);
+                    read.is_some_and(|read| !is_queue && follows(read, write))
+                        && shown.as_ref().is_none_or(|shown| shows(write, shown))
                 };
-                let has_receipt = || match (reads.answered_final, reads.ordinary) {
-                    _ if is_queue => false,
-                    (Some(read), _) => follows(read, write),
-                    (None, Some(read)) => {
-                        follows(read, write) && Some(read.invoked.i) > healed && (!may_lag || shows())
-                    }
-                    (None, None) => false,
-                };
-                let is_replaced = overwrite.is_some_and(|later| follows(later, write));
-                missing += usize::from(changes(spec, write) && !is_replaced && !has_receipt());
+                missing += usize::from(needs_receipt && !has_receipt());
             }
             let is_read = |write| object.reads.answered_final.is_some_and(|read| follows(read, write));
-            if let Some(first) =
-                changing().next().filter(|_| needs_finals && !changing().copied().any(is_read))
+            if needs_finals
+                && !changing().any(is_read)
+                && let Some(first) = changing().next()
             {
                 receipts.note(first, Some(Doubt::NoFinalRead(key.to_string())));
             }
-            receipts.writes += changing().count();
             receipts.missing.extend((missing > 0).then(|| (key.clone(), missing)));
         }
         receipts

@@ -129,21 +129,30 @@ pub(crate) fn values(history: &History, operation: &Operation, key: &str, are_re
     found
 }
 
-/// Counts how often each element came out of each queue.
-pub(super) fn deliveries(history: &History) -> FxHashMap<(&str, i64), usize> {
-    let mut counts = FxHashMap::default();
-    for take in history.operations().iter().filter(|operation| is_take(operation)) {
-        let Some(answer) = take.answer().map(|answer| answer.read()) else { continue };
-        let elements = match answer.as_array() {
-            Some(elements) if take.f == "drain" => elements,
-            _ => std::slice::from_ref(&*answer),
-        };
-        for element in elements {
-            let key = take.key.as_deref().unwrap_or_default();
-            *counts.entry((key, history.codes().number(element))).or_default() += 1;
+/// How often each element came out of each queue.
+pub(super) struct Deliveries<'a>(FxHashMap<(Option<&'a str>, i64), usize>);
+
+impl<'a> Deliveries<'a> {
+    pub(super) fn of(history: &'a History) -> Deliveries<'a> {
+        let mut counts = FxHashMap::default();
+        for take in history.operations().iter().filter(|operation| is_take(operation)) {
+            let Some(answer) = take.answer().map(|answer| answer.read()) else { continue };
+            let elements = match answer.as_array() {
+                Some(elements) if take.f == "drain" => elements,
+                _ => std::slice::from_ref(&*answer),
+            };
+            for element in elements {
+                *counts.entry((take.key.as_deref(), history.codes().number(element))).or_default() += 1;
+            }
         }
+        Deliveries(counts)
     }
-    counts
+
+    /// Uses up one delivery of the element that `put` has added. Returns whether there was one.
+    pub(super) fn take(&mut self, history: &History, put: &'a Operation) -> bool {
+        let count = self.0.get_mut(&(put.key.as_deref(), history.codes().number(&put.value.read())));
+        count.filter(|count| **count > 0).map(|count| *count -= 1).is_some()
+    }
 }
 
 /// The element of a set or the offset of a log that an operation concerns; `None` for the whole object.

@@ -92,6 +92,7 @@ fn values_of_one_key_are_compared_as_json() {
     let other = [agree(1, r#"{"b": 2, "a": 1}"#), agree(2, "\"1\"")].concat().replacen('\n', "", 1);
     let check = check_logs(&[&one, &other]);
     assert_eq!(check.counts["agree: leader"], 3);
+    assert_eq!(check.counts["broken agree: leader"], 1);
     let want = "`leader` has two values for key 2: n1 reported 1, and n2 reported \"1\"";
     assert_eq!(check.anomalies[0].sentence, want);
 }
