@@ -55,6 +55,18 @@ impl Change {
         }
     }
 
+    /// The path that a folder had before this change; `None` if it did not exist.
+    fn earlier_path(&self, folder: PathBuf) -> Option<PathBuf> {
+        let below = |above: &Path| folder.strip_prefix(above).ok();
+        if let Some(rest) = below(&self.path) {
+            return Some(self.source.as_ref()?.join(rest));
+        }
+        match self.source.as_deref().and_then(below) {
+            Some(rest) => matches!(self.former, Former::Exchanged).then(|| self.path.join(rest)),
+            None => Some(folder),
+        }
+    }
+
     fn undo(self) -> io::Result<()> {
         let Change { path, source, former } = self;
         match (source, &former) {
@@ -72,6 +84,18 @@ impl Change {
                 chown(path, Some(metadata.uid()), Some(metadata.gid()))
             }
         }
+    }
+}
+
+/// Chooses the changes of a folder's entries for [`Names::commit`]. A change has the paths of its own time, so this follows the
+/// folder back through its renames.
+pub fn in_folder(folder: &Path) -> impl FnMut(u64, &Change) -> bool {
+    let mut folder = Some(folder.to_owned());
+    move |_, change| {
+        let Some(later) = folder.take() else { return false };
+        let is_inside = change.paths().any(|path| path.parent() == Some(&later));
+        folder = change.earlier_path(later);
+        is_inside
     }
 }
 
@@ -127,6 +151,7 @@ impl Names {
     }
 
     /// Makes the chosen changes durable. So are the earlier changes of the same names, and those in folders that they remove.
+    /// `is_chosen` gets each change once, the newest first.
     pub fn commit(&mut self, mut is_chosen: impl FnMut(u64, &Change) -> bool) {
         let mut fixed_names = BTreeSet::new();
         let mut removed_folders = Vec::new();
@@ -170,5 +195,38 @@ impl Drop for Names {
         self.changes.clear();
         // It exists only after a backup.
         let _ = fs::remove_dir(&self.trash);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The paths of the changes that are not durable after a sync. `a>b` is a rename, `a=b` an exchange, and `a` a creation.
+    fn pending(changes: &str, synced: &str) -> String {
+        let mut names = Names::new(PathBuf::new());
+        for (number, text) in (1..).zip(changes.split(' ')) {
+            let former = if text.contains('=') { Former::Exchanged } else { Former::Nothing };
+            let (source, path) =
+                text.split_once(['>', '=']).map_or((None, text), |(from, to)| (Some(from), to));
+            names.add(number, Change { path: path.into(), source: source.map(PathBuf::from), former });
+        }
+        names.commit(in_folder(Path::new(synced)));
+        Vec::from_iter(names.changes.iter().map(|(_, change)| change.path.display().to_string())).join(" ")
+    }
+
+    #[test]
+    fn sync_follows_a_folder_through_renames() {
+        for (changes, synced, left) in [
+            ("a a/f", "a", "a"),
+            ("a a/f a>b b>c c/g", "c", "a b c"),
+            ("a/d/f a>b", "b/d", "b"),
+            ("a/f b/g a=b", "a", "a/f b"),
+            ("a/f b/g a=b", "b", "b/g b"),
+            // Another folder has taken the name.
+            ("a a/f a>b a a/g", "a", "a a/f b a"),
+        ] {
+            assert_eq!(pending(changes, synced), left, "{changes}, {synced}");
+        }
     }
 }

@@ -3,7 +3,7 @@
 //! Sources: fsync(2), open(2) and msync(2) for POSIX; ext4(5) on `data=ordered` and `auto_da_alloc`, and fs/ext4/fsync.c of Linux.
 
 use super::content::{Content, Fate, Growth, PAGE, WHOLE};
-use super::names::{Change, Former, Names};
+use super::names::{Change, Former, Names, in_folder};
 use super::rewrite::Rewrite;
 use crate::kernel::sys::{Inode, fail};
 use crate::plant::is_planted;
@@ -198,7 +198,7 @@ impl Disk {
         match self.model {
             DiskModel::Ext4 => self.commit(self.latest),
             DiskModel::Posix => {
-                self.commit_names(|_, change| change.paths().any(|path| path.parent() == Some(folder)));
+                self.commit_names(in_folder(folder));
                 Ok(())
             }
         }
