@@ -35,6 +35,13 @@ impl Times {
         self.0.iter().filter(|(ns, _)| to_ms(**ns) >= least_ms).map(|(_, count)| count).sum()
     }
 
+    /// Removes up to `most` operations with this time, and returns their number.
+    pub(crate) fn take(&mut self, ns: u64, most: u64) -> u64 {
+        let count = self.0.remove(&ns).unwrap_or(0);
+        self.extend([(ns, count.saturating_sub(most))]);
+        count.min(most)
+    }
+
     pub(crate) fn buckets(&self) -> impl Iterator<Item = (u64, u64)> {
         self.0.iter().map(|(ns, count)| (*ns, *count))
     }

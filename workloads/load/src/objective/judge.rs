@@ -32,8 +32,8 @@ pub(crate) fn judge_files(
 ) -> io::Result<Vec<Judged>> {
     let rows = &measurement.results.rows;
     judge(written, measurement, |offer| {
-        // The service times of a cell follow its response times.
-        let mut response = Vec::new();
+        // The service times are the last entry of a cell.
+        let (mut response, mut failed) = (Vec::new(), Vec::new());
         visit_hlog(hlog, |tag, start_s, times| {
             let buckets =
                 times.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()));
@@ -41,8 +41,16 @@ pub(crate) fn judge_files(
             let row = rows.get(rows.partition_point(|row| row.t_s + row.length_s / 2.0 < start_s));
             match (tag.strip_suffix("-service"), row) {
                 (Some(kind), Some(row)) => {
-                    offer(&Cell { row, kind, response: &response, service: &buckets.collect::<Vec<_>>() })
+                    let service = &buckets.collect::<Vec<_>>();
+                    offer(&Cell {
+                        row,
+                        kind,
+                        response: &response,
+                        service,
+                        failed: &std::mem::take(&mut failed),
+                    })
                 }
+                _ if tag.ends_with("-failed") => failed = buckets.collect(),
                 _ => response = buckets.collect(),
             }
         })
@@ -126,7 +134,7 @@ fn decide(sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
     let mut decision = match objective.bound {
         Bound::Rate(least) => counts::rate(least, sample, results),
         Bound::Outage(limit_ms) => counts::outage(limit_ms, sample, results),
-        _ if sample.failed == sample.count => {
+        _ if sample.failed.max(sample.quick_failures) == sample.count => {
             let despite = if sample.unanswered == 0 { Despite::Overhead } else { Despite::Lag };
             let figure = format!("none of {} succeeded", sample.describe());
             return Decision { despite, ..Decision::new(Outcome::Missed, figure) };

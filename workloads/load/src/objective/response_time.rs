@@ -8,9 +8,6 @@ use crate::flaw::FlawKind;
 use crate::times::Times;
 use crate::watchers::LAST_EVENTS_LIMIT;
 
-/// Failures get a remark if the percentile of the successes can be this many times that of all operations.
-const NOTABLE_TIMES: f64 = 1.1;
-
 /// The bounds of one figure, in ms.
 struct Figure {
     name: String,
@@ -19,8 +16,6 @@ struct Figure {
     without_lag: f64,
     /// The least value without the wait in an adapter's pipe, if requests have waited there.
     without_queue: Option<f64>,
-    /// The greatest value of the successful operations alone.
-    of_successes: f64,
     /// Whether the operations without an answer could take it to the limit.
     is_open: bool,
 }
@@ -41,17 +36,18 @@ pub(super) fn percentile(
     sample: &Sample<'_>,
     measurement: Measurement<'_>,
 ) -> Decision {
-    let Sample { count, failed, unanswered, response, service, .. } = sample;
+    let Sample { unanswered, response, service, .. } = sample;
     let name = if percent < 100.0 { format!("p{percent}") } else { "maximum".to_owned() };
     let needed = operations_needed(percent);
-    if *count < needed {
+    if sample.count < needed {
         let remarks = vec![format!("it needs {needed}, so raise --time-limit or the load")];
         return Decision {
             remarks,
             ..Decision::new(Outcome::Undecided, format!("the {name} response time is unknown"))
         };
     }
-    let at = rank(percent, *count);
+    let count = response.len();
+    let at = rank(percent, count);
     // Leave out the operations with the greatest lag. The others have waited at most this long for the generator.
     let lag = &measurement.results.generator.lag;
     let lags = [
@@ -73,15 +69,9 @@ pub(super) fn percentile(
         without_lag: without_lag.into_iter().fold(service.at_ms(rank(percent, service.len())), f64::max),
         without_queue: inside(sample, measurement)
             .map(|times| times.at_ms((percent * times.len() as f64 / 100.0) as u64)),
-        of_successes: response.at_ms(rank(percent, count - failed) + failed - unanswered),
         is_open: slow + cut_short > count - at,
     };
     let mut decision = decide(&figure, limit_ms, sample, measurement);
-    if decision.outcome == Outcome::Met && decision.remarks.is_empty() && slow + failed > count - at {
-        decision
-            .remarks
-            .push(format!("{failed} of them failed, and count only with the time until their error"));
-    }
     if decision.outcome == Outcome::Missed
         && measurement.results.backlog_max > 1
         && service.at_ms(service.len()) < limit_ms
@@ -95,32 +85,24 @@ pub(super) fn percentile(
 }
 
 pub(super) fn mean(limit_ms: f64, sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
-    let Sample { count, failed, unanswered, response, service, .. } = sample;
+    let Sample { unanswered, response, service, .. } = sample;
     let measured = response.mean_ms();
     // All of the lag may have fallen on this sample.
     let lag = &measurement.results.generator.lag;
-    let lag_ms = lag.mean_ms * lag.count as f64 / *count as f64;
+    let lag_ms = lag.mean_ms * lag.count as f64 / response.len() as f64;
     let figure = Figure {
         name: "mean".to_owned(),
         measured,
         without_lag: service.mean_ms().max(measured - lag_ms),
         without_queue: inside(sample, measurement).map(|times| times.mean_ms()),
-        of_successes: measured * *count as f64 / (count - failed + unanswered) as f64,
         is_open: *unanswered > 0,
     };
     decide(&figure, limit_ms, sample, measurement)
 }
 
 fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
-    let &Figure { ref name, measured, without_lag, without_queue, of_successes, is_open } = figure;
-    // The clients of a closed loop repeat a quick failure at once, so a short outage can supply most of the times.
-    let is_diluted =
-        measurement.results.target_per_s.is_none() && (sample.failed - sample.unanswered) * 2 > sample.count;
-    let most = match () {
-        () if is_open => f64::INFINITY,
-        () if is_diluted => of_successes.max(measured),
-        () => measured,
-    };
+    let &Figure { ref name, measured, without_lag, without_queue, is_open } = figure;
+    let most = if is_open { f64::INFINITY } else { measured };
     let outcome = Outcome::below(without_lag.min(measured), most, limit_ms);
     let is_bound = is_open
         && sample.unanswered > 0
@@ -129,12 +111,12 @@ fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Meas
     let mut decision =
         Decision::new(outcome, format!("the {name} response time was {at_least}{measured:.3} ms"));
     let mut remark = |text: String| decision.remarks.push(text);
+    if sample.quick_failures > 0 {
+        remark(format!("{} of them failed sooner than the limit, and do not count", sample.quick_failures));
+    }
     match outcome {
         Outcome::Undecided if measured >= limit_ms => remark(format!(
             "it may be {without_lag:.3} ms without the generator's lag, so free the machine, or lower the rate"
-        )),
-        Outcome::Undecided if !is_open => remark(format!(
-            "most of them failed, and without these it may be {of_successes:.3} ms, so use --rate"
         )),
         Outcome::Undecided if is_of_events(sample) => {
             remark(format!("{} of them never came", sample.unanswered))
@@ -144,12 +126,6 @@ fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Meas
             sample.unanswered
         )),
         Outcome::Met => {
-            if of_successes > measured * NOTABLE_TIMES {
-                remark(format!(
-                    "{} of them failed, perhaps quickly, and without these it may be {of_successes:.3} ms",
-                    sample.failed - sample.unanswered
-                ));
-            }
             if measurement.results.target_per_s.is_none() {
                 remark("a closed loop sends nothing during a stall, so users at a steady --rate would wait longer".to_owned());
             }

@@ -5,7 +5,7 @@ use super::syntax::{Bound, Objective, Period};
 use crate::http2::Failure;
 use crate::outage::ns;
 use crate::summary::{BenchResults, Row};
-use crate::times::Times;
+use crate::times::{Times, to_ms};
 
 /// The operations of one kind that have ended in one row. Times are ascending pairs of ns and a count.
 pub(super) struct Cell<'a> {
@@ -13,6 +13,8 @@ pub(super) struct Cell<'a> {
     pub(super) kind: &'a str,
     pub(super) response: &'a [(u64, u64)],
     pub(super) service: &'a [(u64, u64)],
+    /// The response times of the failed operations alone.
+    pub(super) failed: &'a [(u64, u64)],
 }
 
 pub(super) struct Sample<'a> {
@@ -27,7 +29,9 @@ pub(super) struct Sample<'a> {
     pub(super) unanswered: u64,
     /// Number of the operations of the warm-up that failed after it. The table of a bench has them, and the sample does not.
     pub(super) left_out: u64,
-    /// Empty unless the objective limits them.
+    /// Number of the errors that came sooner than the objective's limit for response times. They must not help to meet it.
+    pub(super) quick_failures: u64,
+    /// Empty unless the objective limits them. The response times lack the quick failures.
     pub(super) response: Times,
     pub(super) service: Times,
 }
@@ -47,6 +51,7 @@ impl<'a> Sample<'a> {
             failed: 0,
             unanswered: 0,
             left_out: 0,
+            quick_failures: 0,
             response: Times::default(),
             service: Times::default(),
         }
@@ -77,9 +82,11 @@ impl<'a> Sample<'a> {
             Period::DuringFaults => failed.min(count(disturbed)),
             Period::OutsideFaults => failed.saturating_sub(count(disturbed)),
         };
+        let mut refused = 0;
         if op.failed > 0 {
             let unanswered = [Failure::Deadline, Failure::NotSent].map(|why| op.errors.get(&why.kind()));
             let unanswered: u64 = unanswered.into_iter().flatten().sum();
+            refused = op.failed - unanswered;
             // Operations without an answer are the oldest ones.
             let earlier = unanswered.min(count(of_warmup));
             self.left_out += earlier;
@@ -88,14 +95,21 @@ impl<'a> Sample<'a> {
         }
         self.count += count(response);
         if matches!(self.objective.bound, Bound::Percentile(..) | Bound::Mean(_) | Bound::Outage(_)) {
-            self.response.extend(response.iter().copied());
+            self.take_response_times(response, shortest(cell.failed, refused).collect());
             // Service times serve as lower bounds, so a part of a cell gets the shortest ones.
-            let mut wanted = count(response);
-            self.service.extend(cell.service.iter().map(|(ns, count)| {
-                let taken = wanted.min(*count);
-                wanted -= taken;
-                (*ns, taken)
-            }));
+            self.service.extend(shortest(cell.service, count(response)));
+        }
+    }
+
+    fn take_response_times(&mut self, response: &[(u64, u64)], mut refusals: Times) {
+        let limit_ms = match self.objective.bound {
+            Bound::Percentile(_, limit_ms) | Bound::Mean(limit_ms) => limit_ms,
+            Bound::Errors(_) | Bound::Rate(_) | Bound::Outage(_) => 0.0,
+        };
+        for &(ns, count) in response {
+            let quick = if to_ms(ns) < limit_ms { refusals.take(ns, count) } else { 0 };
+            self.quick_failures += quick;
+            self.response.extend([(ns, count - quick)]);
         }
     }
 
@@ -141,4 +155,13 @@ impl<'a> Sample<'a> {
         let noun = if self.count == 1 { "operation" } else { "operations" };
         format!("{} {noun} ({}){period}", self.count, kinds.join(", "))
     }
+}
+
+/// The first `wanted` of ascending times.
+fn shortest(times: &[(u64, u64)], mut wanted: u64) -> impl Iterator<Item = (u64, u64)> {
+    times.iter().map(move |(ns, count)| {
+        let taken = wanted.min(*count);
+        wanted -= taken;
+        (*ns, taken)
+    })
 }

@@ -177,7 +177,7 @@ fn closed_loop_hides_neither_a_dead_nor_a_slow_store() {
         assert_eq!(all.iter().map(|one| one.outcome).max(), Some(expected), "{all:?}");
     }
     let operation = |_, _, number| if number < 48 { (0, 1, false) } else { (0, 100, true) };
-    assert_eq!(judged_with("p90<50ms", &[], closed, operation)[0].outcome, Undecided);
+    assert_eq!(judged_with("p90<50ms", &[], closed, operation)[0].outcome, Missed);
 }
 
 #[test]
@@ -281,7 +281,22 @@ fn line_names_its_operations_and_quick_failures() {
         judged("p50{put}<10ms", |_, _, number| if number < 30 { (0, 1, false) } else { (0, 800, true) });
     let sentence = &all[0].sentence;
     assert!(sentence.contains("over 500 operations (put); 300 of them failed"), "{sentence}");
-    assert!(sentence.contains("it may be 800."), "{sentence}");
+    assert!(sentence.contains("response time was 800."), "{sentence}");
+}
+
+#[test]
+fn quick_failures_do_not_help_to_meet_a_limit() {
+    // Of 50 operations, 30 fail at once, 2 fail slowly, 6 succeed slowly and 12 succeed quickly.
+    let operation = |_, _, number| (0, if (30..38).contains(&number) { 300 } else { 1 }, number >= 32);
+    for (text, expected) in [
+        ("p75<150ms", Missed),
+        ("p50<150ms", Met),
+        ("mean<100ms", Missed),
+        ("mean<150ms", Met),
+        ("max<1s", Met),
+    ] {
+        assert_eq!(judged(text, operation)[0].outcome, expected, "{text}");
+    }
 }
 
 #[test]

@@ -84,7 +84,13 @@ fn period_of(store: &Store, one: &Operation) -> Option<Period> {
 fn of_operations(all: &[Operation], bound: Bound) -> Outcome {
     let failed = all.iter().filter(|one| !one.is_ok()).count();
     let figure = |time: fn(&Operation) -> u64| {
-        let mut times: Vec<u64> = all.iter().map(time).collect();
+        let counts = |one: &&Operation| match bound {
+            Bound::Percentile(_, limit) | Bound::Mean(limit) if one.is_refused && one.is_answered() => {
+                one.takes as f64 >= limit
+            }
+            _ => true,
+        };
+        let mut times: Vec<u64> = all.iter().filter(counts).map(time).collect();
         times.sort_unstable();
         match bound {
             Bound::Percentile(percent, _) => {

@@ -181,7 +181,16 @@ impl Store {
                     times
                 };
                 let [response, service] = [sorted(|one| one.end() - one.due), sorted(Operation::service)];
-                offer(&Cell { row: &results.rows[*at], kind, response: &response, service: &service });
+                let failures = ended.iter().filter(|one| !one.is_ok());
+                let mut failed: Vec<_> = failures.map(|one| ((one.end() - one.due) * MS, 1)).collect();
+                failed.sort_unstable();
+                offer(&Cell {
+                    row: &results.rows[*at],
+                    kind,
+                    response: &response,
+                    service: &service,
+                    failed: &failed,
+                });
             }
             Ok(())
         });
