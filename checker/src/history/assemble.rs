@@ -12,7 +12,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use super::clients::{client, process_after};
+use super::clients::{client, only_reads, process_after};
 use super::codes::Codes;
 use super::conventions::Conventions;
 use super::event::{Event, Header, OpError, ProcessId, What};
@@ -340,7 +340,7 @@ pub struct Builder {
     history: History,
     /// Open operations, by the client's number in the file.
     open: FxHashMap<ProcessId, OpId>,
-    /// Number of calls that each client left open.
+    /// Number of calls that each client left open, apart from reads.
     left_open: FxHashMap<ProcessId, u64>,
     open_faults: BTreeMap<u64, usize>,
     last_t: u64,
@@ -502,7 +502,7 @@ impl Builder {
         if let Some(open) = self.open.insert(client, id) {
             // Other tools may record nothing about a call that timed out.
             if self.history.origin.foreign {
-                *self.left_open.entry(client).or_default() += 1;
+                self.leave_open(client, open);
             } else {
                 self.problem(line, ProblemKind::TwoAtOnce { process: client, open });
             }
@@ -513,6 +513,12 @@ impl Builder {
         self.history.operations.push(Operation { id, process, node, f, key, value, invoked: at, outcome });
     }
 
+    fn leave_open(&mut self, client: ProcessId, call: OpId) {
+        if !only_reads(&self.history.operations[call.index()]) {
+            *self.left_open.entry(client).or_default() += 1;
+        }
+    }
+
     /// Adds the completion of a client's open call, and returns the identifier of the call.
     pub(super) fn complete(&mut self, line: u64, at: Moment, process: ProcessId, end: End) -> Option<OpId> {
         self.history.events += 1;
@@ -521,7 +527,7 @@ impl Builder {
             return None;
         };
         if matches!(end, End::Info(_)) {
-            *self.left_open.entry(process).or_default() += 1;
+            self.leave_open(process, id);
         }
         let operation = &mut self.history.operations[id.index()];
         operation.outcome = match end {

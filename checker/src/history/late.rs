@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::clients::process_apart;
+use super::clients::{only_reads, process_apart};
 use super::event::{OpError, What};
 use super::operation::{Moment, Operation, Outcome};
 
@@ -61,7 +61,7 @@ pub(super) fn apply(
     }
     let timed_out = operation.clone();
     // A process goes on after a read that timed out. The late read overlaps its later operations, so it is in no session.
-    if operation.is_fail() {
+    if operation.is_fail() || only_reads(operation) {
         operation.process = process_apart(operation.process, earlier as u64);
     }
     operation.outcome = match answer {

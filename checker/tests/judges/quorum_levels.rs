@@ -317,3 +317,25 @@ fn strict_level_forbids_an_addition_that_shows_and_vanishes() {
         assert_eq!(report(&script.history(), "strict-serializable").verdict.name(), "anomaly", "{spec}");
     }
 }
+
+#[test]
+fn session_outlasts_a_read_without_an_answer() {
+    let event = |kind: &str, call: &str| format!("{{:process 0 :type :{kind} {call}}}\n");
+    let register = [("write", "1", "1"), ("write", "2", "2"), ("read", "nil", "1")];
+    let set = [("add", "1", "1"), ("add", "2", "2"), ("read", "nil", "[1]")];
+    let list = [
+        ("txn", "[[:append :x 1]]", "[[:append :x 1]]"),
+        ("txn", "[[:append :x 2]]", "[[:append :x 2]]"),
+        ("txn", "[[:r :x nil]]", "[[:r :x [1]]]"),
+    ];
+    for (all, level) in
+        [(register, "read-your-writes"), (set, "read-your-writes"), (list, "strong-session-serializable")]
+    {
+        let [first, second, stale] = all.map(|(f, asked, answered)| calls(&[("0", f, asked, answered)]));
+        let read = format!(":f :{} :value {}", all[2].0, all[2].1);
+        for end in [event("info", &read), String::new()] {
+            let text = format!("{first}{second}{}{end}{stale}", event("invoke", &read));
+            assert_eq!(report(&load(&text).unwrap(), level).verdict.name(), "anomaly", "{text}");
+        }
+    }
+}
