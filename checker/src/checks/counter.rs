@@ -2,15 +2,16 @@
 //! happened, plus some of those that were in flight. (`jepsen.checker/counter` only requires a sum between the minimum
 //! and the maximum.) This is weaker than a linearizable counter, whose reads must also agree with each other.
 
+mod subset_sum;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-use rustc_hash::FxHashSet;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
 use super::losses::{Losses, doubt};
 use crate::budget::Stop;
 use crate::decode::Decoded;
+use crate::gap::Gap;
 use crate::history::codes::whole;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::linearizability::Call;
@@ -19,12 +20,10 @@ use crate::sort::SharedSort;
 use crate::spec::counter::Addition;
 use crate::verdict::{AnomalyKind, CheckResult, Progress, Verdict};
 use crate::witness::aside;
+use subset_sum::Effort;
 
-/// Maximum number of sums examined for one read. Beyond that, only the minimum and the maximum are checked, which is
-/// too little for the last read.
-const SUMS_MAX: usize = 50_000;
-/// Maximum range of sums for which there is a bit for each.
-const BITS_MAX: usize = 1 << 16;
+/// The largest amount that Assay's loads add.
+const AMOUNT_MAX: u64 = 1_000_000;
 
 /// For each amount, how often it may have been added.
 type Amounts = BTreeMap<i64, u64>;
@@ -45,26 +44,32 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
     let reads = reads(&decoded.calls);
     builder.count("adds", decoded.calls.iter().filter(|call| is_add(call)).count());
     builder.count("reads", reads.iter().filter(|read| !is_add(read.call)).count());
-    let wrong = |first: i128| -> Result<Vec<&Read<'_>>, Stop> {
-        let mut wrong = Vec::new();
+    let mut last: BTreeMap<&str, &Read<'_>> = BTreeMap::new();
+    reads.iter().for_each(|read| _ = last.insert(&read.call.op.key, read));
+    let is_last = |read: &Read<'_>| last[&*read.call.op.key].call.id == read.call.id;
+    // Returns the wrong reads, and those that were compared only with their bounds.
+    let compare = |first: i128| -> Result<[Vec<&Read<'_>>; 2], Stop> {
+        let (mut wrong, mut bounded) = (Vec::new(), Vec::new());
         for read in &reads {
             context.budget.go_on()?;
-            if read.is_explained(first) == Some(false) {
-                wrong.push(read);
+            match read.is_explained(first, if is_last(read) { Effort::THOROUGH } else { Effort::QUICK }) {
+                Some(true) => {}
+                Some(false) => wrong.push(read),
+                None => bounded.push(read),
             }
         }
-        Ok(wrong)
+        Ok([wrong, bounded])
     };
     let out_of_budget = |stop| {
         let progress = Progress { part: String::new(), done: 0, of: reads.len() as u64 };
         Verdict::unknown(context.budget.why(stop, progress))
     };
-    let unexplained = match wrong(first) {
-        Ok(unexplained) => unexplained,
+    let [unexplained, bounded] = match compare(first) {
+        Ok(compared) => compared,
         Err(stop) => return Ok(builder.end("sums", out_of_budget(stop))),
     };
     let start = start(context, &reads).filter(|_| !unexplained.is_empty());
-    if let Some(start) = start.filter(|start| wrong(*start).is_ok_and(|wrong| wrong.is_empty())) {
+    if let Some(start) = start.filter(|start| compare(*start).is_ok_and(|[wrong, _]| wrong.is_empty())) {
         let what = format!(
             "the initial value of the counter: every read is right if it was {start}, and some are wrong if it was 0; set it \
              with --initial {start}"
@@ -88,15 +93,24 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
             format!("wrong total: {} {got} {}{aside}, {sums}", who(operation), read.found + amount);
         context.anomaly(AnomalyKind::WrongTotal, sentence, &[read.call.id])
     });
-    let mut last: BTreeMap<&str, &Read<'_>> = BTreeMap::new();
-    reads.iter().for_each(|read| _ = last.insert(&read.call.op.key, read));
     let is_empty = !last.is_empty() && last.values().all(|read| read.found == first && read.done != 0);
     let what = "whether additions were kept: the counter ends at its initial value, and only unanswered additions explain that";
     let mut verdict = if is_empty { doubt(context, verdict, what.to_owned()) } else { verdict };
-    if last.values().any(|read| read.is_explained(first).is_none()) {
+    // Where random amounts are too many for the search, nearly every total within the bounds is a
+    // possible sum. Other amounts may leave wide gaps.
+    let has_dense_sums =
+        |read: &Read<'_>| context.history.conventions().draws_amounts && read.has_usual_amounts();
+    if bounded.iter().any(|read| is_last(read) && !has_dense_sums(read)) {
         verdict = verdict.merge(out_of_budget(Stop::Ambiguous));
     }
-    Ok(losses(&decoded.calls, last.into_values(), first).add_to(context, builder.end("sums", verdict)))
+    let losses = losses(&decoded.calls, last.into_values(), first);
+    let mut result = losses.add_to(context, builder.end("sums", verdict));
+    if losses.excused > 0 {
+        let largest = decoded.calls.iter().map(|call| call.op.amount.unsigned_abs()).max();
+        result.counts.insert("largest addition", largest.unwrap_or(0));
+    }
+    Gap::BOUNDED_READS.add_to(&mut result, bounded.len());
+    Ok(result)
 }
 
 /// Compares the last read of each counter with its possible range. The width of that range is excused.
@@ -194,88 +208,18 @@ impl Read<'_> {
         (least, most)
     }
 
+    fn has_usual_amounts(&self) -> bool {
+        self.may.keys().all(|amount| amount.unsigned_abs() <= AMOUNT_MAX)
+    }
+
     /// Returns whether a selection of the in-flight additions explains the result; `None` if there are too many.
-    fn is_explained(&self, first: i128) -> Option<bool> {
-        let (least, most) = self.bounds(first);
-        if !(least..=most).contains(&self.found) {
-            return Some(false);
-        }
-        match usize::try_from(most - least) {
-            Ok(range) if range <= BITS_MAX => Some(self.has_bit(least, most)),
-            _ => self.has_sum(first),
-        }
-    }
-
-    /// Examines all possible sums, for a small range of them.
-    fn has_bit(&self, least: i128, most: i128) -> bool {
-        // Choosing an amount below 0 is the same as not choosing its opposite, from the minimum on. If a selection gives a
-        // sum, the others give the rest.
-        let wanted = self.found.min(least + most - self.found) - least;
-        let wanted = usize::try_from(wanted).expect("the range is small, and contains what was found");
-        let mut sums = Sums::new(wanted + 1);
-        for (amount, count) in self.may.iter().filter(|(amount, _)| **amount != 0) {
-            // All numbers of times up to `count` are sums of these steps.
-            let (mut left, mut step) = (*count, 1);
-            while left > 0 {
-                let times = step.min(left);
-                let by = u64::try_from(amount.unsigned_abs() as u128 * u128::from(times)).unwrap_or(u64::MAX);
-                sums.add(usize::try_from(by).unwrap_or(usize::MAX));
-                (left, step) = (left - times, step * 2);
-            }
-        }
-        sums.has(wanted)
-    }
-
-    /// Examines the sums of all selections, for few of them.
-    fn has_sum(&self, first: i128) -> Option<bool> {
-        let wanted = self.found - first - self.done;
-        let mut amounts: Vec<(i128, i128)> =
-            self.may.iter().map(|(amount, count)| (i128::from(*amount), i128::from(*count))).collect();
-        amounts.retain(|(amount, _)| *amount != 0);
-        // Leave the most frequent amount to the end, where a division tells how often it is needed.
-        amounts.shared_sort_by_key(|(_, count)| *count);
-        let Some((last, most_often)) = amounts.pop() else { return Some(wanted == 0) };
-        let mut sums: FxHashSet<i128> = FxHashSet::from_iter([0]);
-        for (amount, count) in amounts {
-            let before: Vec<i128> = sums.iter().copied().collect();
-            for times in 1..=count {
-                sums.extend(before.iter().map(|sum| sum + times * amount));
-                if sums.len() > SUMS_MAX {
-                    return None;
-                }
-            }
-        }
-        Some(sums.iter().any(|sum| {
-            let rest = wanted - sum;
-            rest % last == 0 && (0..=most_often).contains(&(rest / last))
-        }))
-    }
-}
-
-/// The sums from 0 up to a maximum that a selection of amounts gives, as a bit for each.
-struct Sums {
-    words: Vec<u64>,
-}
-
-impl Sums {
-    /// The sum of nothing, with room for this number of sums.
-    fn new(bits: usize) -> Sums {
-        let mut words = vec![0; bits.div_ceil(64)];
-        words[0] = 1;
-        Sums { words }
-    }
-
-    /// Adds an amount that may be part of each sum or not.
-    fn add(&mut self, amount: usize) {
-        let (by, shift) = (amount / 64, amount % 64);
-        for at in (by..self.words.len()).rev() {
-            let from = at - by;
-            let carried = if shift > 0 && from > 0 { self.words[from - 1] >> (64 - shift) } else { 0 };
-            self.words[at] |= self.words[from] << shift | carried;
-        }
-    }
-
-    fn has(&self, sum: usize) -> bool {
-        self.words[sum / 64] >> (sum % 64) & 1 == 1
+    fn is_explained(&self, first: i128, effort: Effort) -> Option<bool> {
+        // From the minimum on, choosing an amount below 0 is the same as not choosing its opposite.
+        let Ok(wanted) = u128::try_from(self.found - self.bounds(first).0) else { return Some(false) };
+        subset_sum::exists(
+            self.may.iter().map(|(amount, count)| (amount.unsigned_abs(), *count)),
+            wanted,
+            effort,
+        )
     }
 }

@@ -22,6 +22,8 @@ pub(crate) struct Conventions {
     pub(crate) compaction_revisions: bool,
     /// Whether a history without real time lacks the transactions that wrote the initial values, as those of AWDIT do.
     pub(crate) omits_first_writes: bool,
+    /// Whether the load draws the amounts of additions at random.
+    pub(crate) draws_amounts: bool,
     pub(crate) totals: Totals,
 }
 
@@ -34,6 +36,7 @@ impl Conventions {
         may_start_at_zero: false,
         compaction_revisions: true,
         omits_first_writes: true,
+        draws_amounts: true,
         totals: Totals::OfSpec,
     };
     /// Those of Jepsen's events.
@@ -44,6 +47,7 @@ impl Conventions {
         may_start_at_zero: false,
         compaction_revisions: false,
         omits_first_writes: true,
+        draws_amounts: false,
         totals: Totals::Unknown,
     };
 }

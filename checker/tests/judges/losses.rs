@@ -1,5 +1,6 @@
 //! How much was lost or excused, and stores that lost everything.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use checker::history::event::What;
@@ -7,6 +8,8 @@ use checker::history::import::file::read_plain;
 use checker::history::recorder::Recorder;
 use checker::verdict::AnomalyKind;
 use checker::{CheckReport, History, Options, check};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use crate::support::script::{Script, error, options};
@@ -105,6 +108,52 @@ fn unanswered_additions_widen_a_counter_but_not_without_bound() {
         let report = script.did(0, "read", "k", Value::Null, json!(found), 0).report();
         assert_eq!((report.results[0].verdict.name(), counts(&report)), (verdict, want));
     }
+}
+
+/// A counter with 1,000 acknowledged additions and `open` unanswered ones, of which every second took effect. The final
+/// read has the acknowledged addition with the index `doubled` twice.
+fn large_additions(amounts: RangeInclusive<i64>, open: u64, doubled: Option<u64>) -> CheckReport {
+    let mut rng = ChaCha8Rng::seed_from_u64(open);
+    let (mut script, mut total) = (Script::new("counter"), 0);
+    for index in 0..1000 {
+        let amount = rng.random_range(amounts.clone());
+        script.did(0, "add", "k", json!(amount), Value::Null, 0);
+        total += amount * if doubled == Some(index) { 2 } else { 1 };
+    }
+    for p in 1..=open {
+        let amount = rng.random_range(amounts.clone());
+        script.invoke(p, "add", "k", json!(amount)).info(p);
+        total += amount * (p % 2) as i64;
+    }
+    script.phase("final").did(0, "read", "k", Value::Null, json!(total), 0).report()
+}
+
+#[test]
+fn large_additions_show_a_doubled_one() {
+    for (amounts, open) in [(0..=1_000_000, 5), (-1_000_000..=1_000_000, 18), (0..=1 << 50, 36)] {
+        assert_eq!(large_additions(amounts.clone(), open, None).verdict.name(), "valid", "{open}");
+        assert_eq!(large_additions(amounts, open, Some(7)).verdict.name(), "anomaly", "{open}");
+    }
+}
+
+#[test]
+fn bounds_replace_the_exact_sums_only_where_these_are_dense() {
+    for (most, open, verdict, bounded) in [
+        (1_000_000, 50, "valid", None),
+        (1_000_000, 300, "valid", Some(&1)),
+        (1 << 50, 60, "unknown", Some(&1)),
+    ] {
+        let result = &large_additions(0..=most, open, None).results[0];
+        assert_eq!(result.verdict.name(), verdict, "{open}");
+        assert_eq!(result.counts.get("reads compared with bounds only"), bounded, "{open}");
+    }
+}
+
+#[test]
+fn total_must_be_a_multiple_of_the_unit_of_all_additions() {
+    let mut script = Script::new("counter");
+    (1..=500).for_each(|p| _ = script.invoke(p, "add", "k", json!(p * 2000)).info(p));
+    script.did(0, "read", "k", Value::Null, json!(100_000_001), 0).assert_finds(AnomalyKind::WrongTotal);
 }
 
 #[test]

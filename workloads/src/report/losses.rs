@@ -5,6 +5,8 @@ use super::results::{Check, FaultResult, Results};
 
 /// A write that was acknowledged up to this long before a fault or after it, in s, may have been lost by that fault.
 const NEAR_S: f64 = 1.0;
+/// With additions up to this size, a dozen unanswered ones explain most wrong totals.
+const SMALL_ADDITION_MAX: u64 = 1000;
 /// The families whose faults can also take older writes.
 pub(crate) const ERASING: [&str; 11] = [
     "kill", "kill-all", "stop", "vanish", "disk", "file", "memory", "syscall", "member", "upgrade", "delete",
@@ -25,7 +27,13 @@ pub(super) fn describe(check: &Check) -> Option<String> {
         ));
     }
     if lost == 0 {
-        let unit = if check.name == "counter" { "in the acknowledged amount" } else { "acknowledged writes" };
+        let unit = match (check.name.as_str(), count("largest addition")) {
+            ("counter", Some(..=SMALL_ADDITION_MAX)) => {
+                "in the acknowledged amount, or a doubled addition; larger additions would tell, as with --load amount=1000000"
+            }
+            ("counter", _) => "in the acknowledged amount",
+            _ => "acknowledged writes",
+        };
         return Some(format!(
             "unanswered requests would hide a loss of up to {excused} of {acknowledged} {unit}"
         ));
@@ -93,6 +101,16 @@ mod tests {
             let counts = [("acknowledged", 50), ("lost", lost), ("excused", excused)];
             let counts = counts.map(|(name, count)| (name.to_owned(), count)).into();
             assert_eq!(describe(&Check { name: name.into(), counts, ..Check::default() }).as_deref(), want);
+        }
+    }
+
+    #[test]
+    fn small_additions_get_a_remedy() {
+        for (largest, has_remedy) in [(5, true), (999_000, false)] {
+            let counts = [("acknowledged", 50), ("lost", 0), ("excused", 4), ("largest addition", largest)];
+            let counts = counts.map(|(name, count)| (name.to_owned(), count)).into();
+            let text = describe(&Check { name: "counter".into(), counts, ..Check::default() }).unwrap();
+            assert_eq!(text.contains("--load amount=1000000"), has_remedy, "{text}");
         }
     }
 
