@@ -20,7 +20,7 @@ def sqlite() -> Engine:
     database.execute(f"pragma synchronous={'full' if SYNCS else 'off'}")
     return (
         lambda element: database.execute("insert into elements values(?)", [element]),
-        lambda: (row[0] for row in database.execute("select element from elements")),
+        lambda: (row[0] for row in database.execute("select distinct element from elements")),
     )
 
 

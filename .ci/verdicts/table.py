@@ -79,7 +79,7 @@ MISBEHAVIOURS = [
     Row("late-write-lost", STATEFUL, "anomaly", flags=LATE),
     Row("refusal-applied", STATEFUL - {"unique-ids"}, "anomaly"),
     Row("late-refusal-applied", STATEFUL - {"unique-ids"}, "anomaly", flags=LATE),
-    Row("applied-twice", {"txn-list-append", "kafka", "queue", "bank", "change-stream"} | SETS | COUNTERS, "anomaly"),
+    Row("applied-twice", {"txn-list-append", "kafka", "queue", "bank", "change-stream", "broadcast"} | COUNTERS, "anomaly"),
     Row("commits-lost", {"kafka"}, EITHER, "that commits are kept", rate=300),
     Row("read-denies", {"lin-kv", "objects", "fencing"}, "anomaly"),
     Row("removal-denies", {"lin-kv", "lock", "objects", "fencing", "consumer-group"}, "anomaly", rate=200),
@@ -106,7 +106,7 @@ ODDITIES = [
     # The followers can serve none of these requests.
     Row("only-leader-writes", WRITE_ONLY, "valid unknown", "serve", kills=True),
     Row("lagging-reads", LAGGING, "valid"),
-    Row("applied-twice", {"total-queue"}, "valid"),
+    Row("applied-twice", {"total-queue", "g-set"}, "valid"),
     Row("short-polls", {"kafka", "change-stream", "consumer-group"}, "valid"),
     Row("empty-polls", {"kafka", "change-stream", "consumer-group"} | QUEUES, "valid"),
     Row("delayed-deliveries", QUEUES, "valid"),

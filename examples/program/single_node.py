@@ -44,10 +44,10 @@ class Store:
         self.value = self.value + [request["message"]]
 
     def add(self, request: Json) -> None:
-        if "element" in request:
-            self.value = (self.value or []) + [request["element"]]
-        else:
+        if "element" not in request:
             self.value = (self.value or 0) + request["delta"]
+        elif request["element"] not in (self.value or []):
+            self.value = (self.value or []) + [request["element"]]
 
     def read(self, request: Json) -> Json:
         if "key" not in request:

@@ -52,7 +52,7 @@ pub struct Load {
     #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
     #[serde(with = "text")]
     pub impatient: Option<Duration>,
-    /// Settings of the workload, as in a workload file: keys, uses-per-key, steps, value-bytes, amount.
+    /// Settings of the workload, as in a workload file: keys, uses-per-key, steps, value-bytes, amount, adds-per-element.
     #[arg(id = "load", long = "load", value_name = "NAME=VALUE,...", value_parser = Overrides::of_load, help_heading = "Flags of Maelstrom")]
     #[serde(rename = "load", with = "text")]
     pub(crate) overrides: Option<Overrides>,

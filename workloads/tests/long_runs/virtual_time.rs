@@ -21,7 +21,7 @@ for line in sys.stdin:
     answer = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     time.sleep(random.random() / 1000)
     if body["type"] == "read":
-        answer["value"] = [json.loads(entry) for entry in open(path)]
+        answer["value"] = list(dict.fromkeys(json.loads(entry) for entry in open(path)))
     elif body["type"] == "add":
         print(json.dumps(body["element"]), file=log, flush=True)
         if "SYNC" in os.environ:

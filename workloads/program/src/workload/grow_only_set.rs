@@ -1,5 +1,6 @@
 //! `broadcast` and `g-set`: elements that all nodes have in the end. Before that, a read may lack elements.
 
+use super::repeats::Repeats;
 use super::{Mix, ProtocolWorkload, Request, Sender, Topology, field_or};
 use crate::protocol::message::{Body, body};
 use rand_chacha::ChaCha8Rng;
@@ -12,7 +13,7 @@ pub(super) const G_SET: ProtocolWorkload = ProtocolWorkload {
     judged_as: "g-set",
     has_levels: false,
     weights: &[],
-    settings: &[],
+    settings: &["adds-per-element"],
     create: |mix| Box::new(GrowOnlySet::g_set(mix)),
 };
 
@@ -20,11 +21,13 @@ pub(super) const BROADCAST: ProtocolWorkload = ProtocolWorkload {
     name: "broadcast",
     about: "every message reaches every node after the faults",
     judged_as: "broadcast",
+    settings: &[],
     create: |mix| Box::new(GrowOnlySet::broadcast(mix)),
     ..G_SET
 };
 
 struct GrowOnlySet {
+    repeats: Repeats,
     source: Source,
     /// Type and field of the request that adds an element.
     add: (&'static str, &'static str),
@@ -47,7 +50,7 @@ impl GrowOnlySet {
     fn g_set(mix: &Mix) -> GrowOnlySet {
         let result = |_: &Request, answer: &Body| elements(answer, "value");
         let source = Source::new(mix.shape(&[]));
-        GrowOnlySet { source, add: ("add", "element"), result, topology: None }
+        GrowOnlySet { repeats: Repeats::new(mix), source, add: ("add", "element"), result, topology: None }
     }
 
     fn read(&self) -> Request {
@@ -66,11 +69,13 @@ impl Sender for GrowOnlySet {
     }
 
     fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
-        self.source.reads_single_set(rng).then(|| self.read())
+        self.source.reads_single_set(rng).then(|| self.read()).or_else(|| self.repeats.take())
     }
 
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
-        self.last_write()
+        let add = self.last_write();
+        self.repeats.note(&add);
+        add
     }
 
     fn last_write(&mut self) -> Request {

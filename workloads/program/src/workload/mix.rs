@@ -10,12 +10,13 @@ use workload::generator::{Shape, Weights};
 
 const RATE_MAX: u32 = 1_000_000;
 /// The numbers that a workload may have besides its rate, each with its maximum.
-pub(super) const SETTINGS: [(&str, u32); 5] = [
+pub(super) const SETTINGS: [(&str, u32); 6] = [
     ("keys", 1000),
     ("uses-per-key", 1_000_000),
     ("steps", 100),
     ("value-bytes", 10_000),
     ("amount", 1_000_000),
+    ("adds-per-element", 2),
 ];
 
 pub(super) fn in_range(name: &str, given: u32, max: u32) -> Result<u32, String> {
@@ -39,6 +40,7 @@ pub struct Mix {
     pub(super) steps: Option<u32>,
     value_bytes: Option<u32>,
     amount: Option<u32>,
+    pub(super) adds_per_element: Option<u32>,
     pub(super) model: Option<String>,
     /// Whether a model judges beside the workload's own checks.
     #[serde(default)]
@@ -91,7 +93,14 @@ impl Mix {
 
     /// The fields of [`SETTINGS`].
     pub(super) fn numbers(&mut self) -> [&mut Option<u32>; SETTINGS.len()] {
-        [&mut self.keys, &mut self.uses_per_key, &mut self.steps, &mut self.value_bytes, &mut self.amount]
+        [
+            &mut self.keys,
+            &mut self.uses_per_key,
+            &mut self.steps,
+            &mut self.value_bytes,
+            &mut self.amount,
+            &mut self.adds_per_element,
+        ]
     }
 
     /// The same with keys that no run of the last three weeks has had, unless it took a thousand new ones a second. They fit

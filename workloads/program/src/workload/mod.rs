@@ -16,6 +16,7 @@ mod mix;
 mod name;
 mod overrides;
 mod queue;
+mod repeats;
 #[cfg(test)]
 mod seeds;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use crate::request::Request;
 use checker::isolation::levels::{STRONGEST, implies};
 use checker::quorum_levels::QuorumLevel;
-use program::{Chosen, Model, Subject, WorkloadName, ready_models};
+use program::{Chosen, Model, Overrides, Subject, WorkloadName, ready_models};
 use std::collections::BTreeMap;
 
 /// The workloads of each run, with their settings: those of --workload, or else all that the files have.
@@ -38,6 +38,10 @@ pub(crate) fn protocol_workloads(request: &Request, subject: &Subject) -> Result
             return Err(Failure::Usage(text));
         }
         if let Some(name) = chosen.built_in() {
+            if takes_repeats(request, subject, &chosen) {
+                let repeats = Overrides::of_load("adds-per-element=2").expect("it is a valid setting");
+                chosen.mix = chosen.mix.with(name, &repeats);
+            }
             chosen.mix = chosen.mix.with(name, &request.overrides());
             if chosen.has_built_in_checks() {
                 // A named level replaces the one that the name `set` implies.
@@ -69,6 +73,15 @@ pub(crate) fn protocol_workloads(request: &Request, subject: &Subject) -> Result
         all.insert(order, run);
     }
     Ok(all.into_values().collect())
+}
+
+/// Whether a set gets some elements twice by default. Adapters and models may rely on distinct elements, and Maelstrom repeats none.
+fn takes_repeats(request: &Request, subject: &Subject, chosen: &Chosen) -> bool {
+    chosen.built_in() == Some(WorkloadName::GSet)
+        && subject.is_program()
+        && !request.maelstrom.is_strict
+        && chosen.model.is_none()
+        && !chosen.mix.is_set("adds-per-element")
 }
 
 /// See [`Chosen::levels`].

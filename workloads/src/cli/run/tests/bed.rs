@@ -307,6 +307,8 @@ impl Outcome {
             generator.next(0, &mut requests);
         }
         self.behaviour.push(String::from_utf8(requests).unwrap());
+        // A benchmark repeats no element, so these requests do not show the setting.
+        self.add(mix.get("adds-per-element"));
         self.add((workload == WorkloadName::Broadcast).then_some(mix));
         self.add(spec.online && spec.rough.is_none() && workload.online(&Default::default()).is_some());
         let Some(mut program) = program_of(request) else {

@@ -23,7 +23,7 @@ const SYSTEM_KEYS: &str = "
     requires = [{ name = 'z', check = 'true', install = 'z' }]";
 
 const WORKLOAD_KEYS: &str = "rate = 7; mix = { write = 1 }; keys = 2; uses-per-key = 1; steps = 9; value-bytes = 9; amount = 99; \
-    model = 'absent'; generator = 'g'; keep-checks = true; settings = { a = 1 }";
+    adds-per-element = 1; model = 'absent'; generator = 'g'; keep-checks = true; settings = { a = 1 }";
 
 /// Each key that the parser lists after the unknown one of `line`, with its sample.
 fn keys(bed: &mut Bed, line: &str, samples: &'static str) -> Vec<(String, &'static str)> {
