@@ -110,7 +110,7 @@ fn unanswered_additions_widen_a_counter_but_not_without_bound() {
     }
 }
 
-/// A counter with 1,000 acknowledged additions and `open` unanswered ones, of which every second took effect. The final
+/// A counter with 1,000 acknowledged additions and `open` unanswered ones, of which every second took effect. The last
 /// read has the acknowledged addition with the index `doubled` twice.
 fn large_additions(amounts: RangeInclusive<i64>, open: u64, doubled: Option<u64>) -> CheckReport {
     let mut rng = ChaCha8Rng::seed_from_u64(open);
@@ -125,13 +125,14 @@ fn large_additions(amounts: RangeInclusive<i64>, open: u64, doubled: Option<u64>
         script.invoke(p, "add", "k", json!(amount)).info(p);
         total += amount * (p % 2) as i64;
     }
-    script.phase("final").did(0, "read", "k", Value::Null, json!(total), 0).report()
+    script.did(0, "read", "k", Value::Null, json!(total), 0).report()
 }
 
 #[test]
 fn large_additions_show_a_doubled_one() {
     for (amounts, open) in [(0..=1_000_000, 5), (-1_000_000..=1_000_000, 18), (0..=1 << 50, 36)] {
-        assert_eq!(large_additions(amounts.clone(), open, None).verdict.name(), "valid", "{open}");
+        let sound = large_additions(amounts.clone(), open, None);
+        assert!(sound.verdict.is_valid(), "{open}: {sound:?}");
         assert_eq!(large_additions(amounts, open, Some(7)).verdict.name(), "anomaly", "{open}");
     }
 }
