@@ -185,11 +185,14 @@ impl Coverage {
         self.forget_outcomes();
     }
 
-    /// The write of the second audit must succeed at this number of nodes at least.
+    /// The write of the second audit must succeed at this number of nodes at least. If the load has no such function, its other writes
+    /// tell how widely the store takes them.
     pub(crate) fn demand_write(&mut self, function: Function, nodes: usize) {
+        let writes = self.functions.iter().filter(|(other, _)| other.is_write);
+        let widest = writes.map(|(_, tally)| tally.succeeding).max().unwrap_or(0);
         let tally = self.tally(function);
         tally.is_main_write = true;
-        tally.succeeding = tally.succeeding.max(nodes);
+        tally.succeeding = nodes.max(if tally.succeeding == 0 { widest } else { tally.succeeding });
     }
 
     pub(crate) fn has_served_in_audit(&self, node: usize) -> bool {

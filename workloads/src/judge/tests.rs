@@ -201,7 +201,11 @@ impl Run {
 
 fn check(name: &str, verdict: Conclusion) -> Check {
     let kind = "lease-expired-early".to_owned();
-    let anomalies = (verdict == Conclusion::Anomaly).then(|| Anomaly { kind, ..Anomaly::default() });
+    let anomalies = (verdict == Conclusion::Anomaly).then(|| Anomaly {
+        kind,
+        span_s: Some([3.0, 6.0]),
+        ..Anomaly::default()
+    });
     Check { name: name.into(), verdict, anomalies: anomalies.into_iter().collect(), ..Check::default() }
 }
 
@@ -292,7 +296,7 @@ fn terms_decide_what_a_run_must_show() {
                 run.gap(GapKind::FaultFailed);
                 run.fails = |request| request.ms >= 1000;
             },
-            |run| run.fails = |request| request.ms >= 400 && request.ms < 9000 || request.ms > 9020,
+            |run| run.bench().availability.served = 40,
         ),
         (
             |run| {
