@@ -179,8 +179,8 @@ impl OwnClient {
             self.has_order |= is_ok && session.has_succeeded;
             session.has_succeeded |= is_ok;
             session.open = None;
-            // The operation may still take effect, so the next one has no order with it.
-            if matches!(completion, Completion::Info(_)) {
+            // A write may still take effect, so the next operation has no order with it.
+            if matches!(completion, Completion::Info(_)) && invocation.f != "read" {
                 self.sessions.remove(name);
             }
         }

@@ -111,7 +111,14 @@ impl Chosen {
 
     pub(crate) fn create(&self, seed: u64, nodes: &[String]) -> Box<dyn Sender> {
         match &self.source {
-            Source::BuiltIn(name) => name.create(&self.mix),
+            Source::BuiltIn(name) => {
+                let mut mix = self.mix.clone();
+                // The session guarantees need to know which addition a read shows.
+                if self.levels.iter().any(|level| QuorumLevel::named(level).is_some()) {
+                    mix.adds_per_element = None;
+                }
+                name.create(&mix)
+            }
             Source::Model(_, model) => {
                 let Mix { first_key, settings, .. } = &self.mix;
                 let start = json!({ "type": "start", "seed": seed, "nodes": nodes, "first_key": first_key, "settings": settings });

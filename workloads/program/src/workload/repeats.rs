@@ -14,9 +14,7 @@ pub(super) struct Repeats {
 
 impl Repeats {
     pub(super) fn new(mix: &Mix) -> Repeats {
-        // The session guarantees need to know which addition a read shows.
-        let is_on = mix.adds_per_element > Some(1) && mix.quorum_level.is_none();
-        Repeats { is_on, additions: 0, due: None }
+        Repeats { is_on: mix.adds_per_element > Some(1), additions: 0, due: None }
     }
 
     pub(super) fn note(&mut self, addition: &Request) {
