@@ -308,7 +308,7 @@ fn terms_decide_what_a_run_must_show() {
         (
             |run| {
                 run.steps();
-                run.fails = |request| request.ms > 100;
+                run.fails = |request| request.ms > 700;
             },
             |run| run.steps().doubts.push("line 3 was not reached".into()),
         ),

@@ -121,5 +121,6 @@ fn nodes_must_agree_at_a_weak_level() {
     let run = "run --program ./node.py -w txn --level read-committed --nodes 2 --load uses-per-key=10 --rate 100 \
                --time-limit 3s --deadline 20s --final-reads 10s --seed 1";
     dir.run(&format!("{run} --out whole -- 0")).exits(0);
-    dir.run(&format!("{run} --out gapped -- 40")).exits(3).says("n1 and n2 do not agree on key");
+    let gapped = dir.run(&format!("{run} --out gapped -- 40"));
+    gapped.exits(3).says("n1 and n2 do not agree after healing").says("read different values of key");
 }

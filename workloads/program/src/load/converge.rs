@@ -24,7 +24,7 @@ pub(crate) const SETTLE_LIMIT: Duration = Duration::from_secs(10);
 const IF_IT_LAGS: &str =
     "if a node only lags, raise --final-reads of the run, or `final-reads` in [time-limits]";
 
-/// Rehearses the final reads until waiting cannot improve their verdict. Returns the checks' doubt, if the nodes never caught up and
+/// Rehearses the final reads until waiting cannot improve their verdict. Returns a doubt, if the nodes never caught up and
 /// that is no anomaly.
 pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
     let Clients { load, settings, .. } = clients;
@@ -58,8 +58,7 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io
         if has_changed {
             outlook = look(clients, events(clients, &reads, &latest)).await?;
         }
-        let differ = latest.values().zip(latest.values().skip(1)).any(|(one, other)| one != other);
-        let doubt = outlook.doubt.as_ref().filter(|_| differ || outlook.lacks_writes);
+        let doubt = outlook.doubt.as_ref().and_then(|_| lag(&settings.nodes, &latest, outlook.lacks_writes));
         let lack = match (outlook.pending.is_some() || doubt.is_some(), silent.first()) {
             (true, _) => "the nodes have not caught up".to_owned(),
             (false, Some(node)) => format!("{node} does not answer the final reads"),
@@ -73,6 +72,17 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io
             let is_open = note_if_cut_short(clients, &wait)? || outlook.pending.is_some();
             return Ok(doubt.filter(|_| !is_open).map(|doubt| format!("{doubt}; {IF_IT_LAGS}")));
         }
+    }
+}
+
+/// Describes the lag behind a doubt of the checks. Their own sentence names reads that are not in the history.
+fn lag(nodes: &[String], answers: &BTreeMap<usize, Vec<Value>>, lacks_writes: bool) -> Option<String> {
+    let mut neighbours = answers.iter().zip(answers.iter().skip(1));
+    match neighbours.find(|((_, one), (_, other))| one != other) {
+        Some(((one, _), (other, _))) => {
+            Some(format!("{} and {} do not agree after healing", nodes[*one], nodes[*other]))
+        }
+        None => lacks_writes.then(|| "the nodes do not show all writes after healing".to_owned()),
     }
 }
 

@@ -289,8 +289,12 @@ mod tests {
         let sentence = format!("`{NASTY}` does not hold");
         let anomalies =
             vec![Anomaly { kind: NASTY.into(), sentence, text: NASTY.into(), ..Anomaly::default() }];
-        let counts =
-            [(format!("always: {NASTY}"), 0), ("sometimes: a".into(), 0), ("sometimes: b".into(), 4)];
+        let counts = [
+            (format!("always: {NASTY}"), 0),
+            (format!("broken always: {NASTY}"), 1),
+            ("sometimes: a".into(), 0),
+            ("sometimes: b".into(), 4),
+        ];
         let check = Check { name: "assertions".into(), anomalies, counts: counts.into(), ..Check::default() };
         let fault = FaultResult { f: NASTY.into(), proof: json!("dead"), ..FaultResult::default() };
         let mut results = Results { checks: vec![check], faults: vec![fault], ..Results::default() };
