@@ -11,6 +11,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::sync::OnceCell;
+use tokio::time::Instant;
 
 /// Gets events as they are recorded, so that progress can be shown.
 pub type Show = Arc<dyn Fn(&What) + Send + Sync>;
@@ -87,6 +88,7 @@ pub(crate) struct Invoked {
     position: u64,
     pub(crate) function: Function,
     key: Option<String>,
+    sent: Instant,
 }
 
 /// A client that sends one operation at a time to one node.
@@ -138,6 +140,7 @@ impl<L: Load> Clients<L> {
             position: self.record(what)?,
             function: Function { name: f, is_write: L::is_write(op) },
             key,
+            sent: Instant::now(),
         })
     }
 
@@ -145,10 +148,13 @@ impl<L: Load> Clients<L> {
         &self,
         process: &mut Process<L>,
         op: &L::Op,
-        Invoked { position, function, key }: Invoked,
+        Invoked { position, function, key, sent }: Invoked,
         completion: Completion,
     ) -> io::Result<()> {
         self.coverage.lock().observe(process.node, function, &completion);
+        if function.is_write && matches!(completion, Completion::Ok(..)) {
+            self.coverage.lock().note_write(process.node, sent);
+        }
         self.record(completion.into_event(process.id, function.name, key))?;
         self.load.on_recorded(op, &mut process.client, position);
         Ok(())

@@ -6,6 +6,7 @@
 use crate::clients::{is_refusal, is_service};
 use crate::{Completion, Load};
 use std::collections::BTreeMap;
+use tokio::time::Instant;
 
 /// Number of successes at every node, in one streak, that shows a function to be served by all. With one, two changes of the leader
 /// could do it.
@@ -64,6 +65,8 @@ struct Node {
     /// Whether it has turned its latest request away, as a follower does.
     refuses: bool,
     has_served_in_audit: bool,
+    /// When the latest write that it has acknowledged was sent.
+    written: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,7 +108,7 @@ impl Coverage {
             _ if is_service(completion) => Best::Answered,
             _ => Best::Unserved,
         };
-        let Node { served, refuses, has_served_in_audit } = &mut self.nodes[node];
+        let Node { served, refuses, has_served_in_audit, .. } = &mut self.nodes[node];
         *served += u64::from(outcome > Best::Unserved);
         *has_served_in_audit |= outcome > Best::Unserved;
         *refuses = is_refusal(completion);
@@ -120,6 +123,17 @@ impl Coverage {
         let width = if is_everywhere { tally.best.len() } else { usize::from(outcome == Best::Succeeded) };
         tally.answering = tally.answering.max(width);
         tally.succeeding = tally.succeeding.max(width);
+    }
+
+    pub(crate) fn note_write(&mut self, node: usize, sent: Instant) {
+        let written = &mut self.nodes[node].written;
+        *written = Some(sent).max(*written);
+    }
+
+    /// Whether a node has acknowledged a write that was sent after an instant; `None` if no node has ever acknowledged one.
+    pub(crate) fn has_written(&self, node: usize, since: Instant) -> Option<bool> {
+        let written = self.nodes.get(node)?.written;
+        self.nodes.iter().any(|node| node.written.is_some()).then_some(written >= Some(since))
     }
 
     /// Tells whether the load can be relied on to draw a function.

@@ -91,6 +91,18 @@ pub trait Job: Send + Sync {
         true
     }
 
+    /// Maximum time for which the load goes on after a plan that has ended late.
+    #[doc(hidden)]
+    fn rest_max(&self) -> Duration {
+        RECOVERY_MAX
+    }
+
+    /// Whether a node has acknowledged a write that was sent after an instant; `None` if the job cannot tell.
+    #[doc(hidden)]
+    fn has_written(&self, _node: usize, _since: Instant) -> Option<bool> {
+        None
+    }
+
     #[doc(hidden)]
     fn waits(&self) -> Waits {
         Waits::default()
@@ -131,6 +143,10 @@ impl<L: Load> Job for Clients<L> {
 
     fn waits(&self) -> Waits {
         self.settings.waits.clone()
+    }
+
+    fn has_written(&self, node: usize, since: Instant) -> Option<bool> {
+        self.coverage.lock().has_written(node, since)
     }
 
     fn coverage(&self) -> Option<&parking_lot::Mutex<Coverage>> {
@@ -366,7 +382,7 @@ impl Phase<'_> {
             );
             let planned_end = self.plan.faults.iter().map(|planned| planned.end_ms()).max();
             let rest = planned_end.map(|end| self.duration.saturating_sub(Duration::from_millis(end)));
-            let most = if self.plan.is_rough { ROUGH_RECOVERY_MAX } else { RECOVERY_MAX };
+            let most = if self.plan.is_rough { ROUGH_RECOVERY_MAX } else { self.jobs[0].rest_max() };
             let mut rest = rest.unwrap_or_default().min(most);
             // A load that began beside the steps has used up some of its time.
             if scenario.is_some() {
@@ -449,11 +465,15 @@ impl Phase<'_> {
         };
         let stop = self.stop.run_until_cancelled(loaded.cancelled());
         let recovery = |fault| async move {
-            if let Err(why) = self.recover().await {
-                slow_recoveries.lock().await.push(format!("after {fault}, {why}"));
-            }
+            let Err(why) = self.recover().await else { return self.crashed().await.is_empty() };
+            slow_recoveries.lock().await.push(format!("after {fault}, {why}"));
+            false
         };
-        faults::run_with_recovery(&plan, Arc::clone(testbed), sink, first_audit, recovery, async {
+        let jobs = self.jobs.clone();
+        let written: faults::Written = Arc::new(move |node, since| {
+            jobs.iter().map(|job| job.has_written(node.0, since)).max().flatten()
+        });
+        faults::run_beside_clients(&plan, Arc::clone(testbed), sink, written, first_audit, recovery, async {
             stop.await.unwrap_or_default()
         })
         .await

@@ -3,6 +3,7 @@
 use super::adapter::{ADAPTER_SUFFIX, Adapters};
 use super::compactor::{Compactions, Compactor};
 use super::drive::{Load, Plan, drive_part};
+use super::end::End;
 use super::files::{Journal, write_results};
 use super::interval::{Interval, Tally};
 use super::mix::{Action, Kind, Workload};
@@ -107,11 +108,25 @@ impl Bench {
         stop: &AtomicBool,
         each: impl FnMut(&Row),
     ) -> Result<(BenchResults, Interval), BenchError> {
+        self.run_until(&self.plan.end(), adapters, dir, results, stop, each)
+    }
+
+    /// Like [`Bench::run_through`], with an end in place of the plan's duration.
+    #[doc(hidden)]
+    pub fn run_until(
+        &self,
+        end: &End,
+        adapters: Option<&Adapters>,
+        dir: Option<&Path>,
+        results: BenchResults,
+        stop: &AtomicBool,
+        each: impl FnMut(&Row),
+    ) -> Result<(BenchResults, Interval), BenchError> {
         let mut prepared = self.clone();
         prepared.prepare_through(adapters, stop)?;
-        prepared.measure(adapters, dir, results, stop, each, |due_events, take| match adapters {
-            Some(adapters) => adapters.measure(&prepared.plan, prepared.warmup, stop, take),
-            None => prepared.drive(due_events, stop, take),
+        prepared.measure(adapters, dir, results, (end, stop), each, |due_events, take| match adapters {
+            Some(adapters) => adapters.measure(&prepared.plan, prepared.warmup, end, stop, take),
+            None => prepared.drive(due_events, end, stop, take),
         })
     }
 
@@ -156,10 +171,18 @@ impl Bench {
     ) -> Result<PartResults, BenchError> {
         let background = (part.index == 0).then(|| BackgroundTasks::start(&self.plan)).transpose()?;
         let mut collected = self.collector(self.names(None));
-        drive_part(&self.plan, part, Box::new(begin), &Arc::default(), stop, &mut |interval| {
-            collected.count(&interval);
-            each(interval);
-        });
+        drive_part(
+            &self.plan,
+            part,
+            Box::new(begin),
+            &Arc::default(),
+            &self.plan.end(),
+            stop,
+            &mut |interval| {
+                collected.count(&interval);
+                each(interval);
+            },
+        );
         let results = BenchResults { machine: Machine::here(), ..BenchResults::default() };
         Ok(PartResults {
             compactions: background.map(|background| background.stop(0).1).unwrap_or_default(),
@@ -182,7 +205,7 @@ impl Bench {
         let mut all = self.clone();
         all.plan.workers *= parts;
         Arc::make_mut(&mut all.plan.workload).compact_every = None;
-        Ok(all.measure(None, dir, results, stop, each, |_, take| drive(take))?.0)
+        Ok(all.measure(None, dir, results, (&self.plan.end(), stop), each, |_, take| drive(take))?.0)
     }
 
     /// The service during the measured rows. A closed loop is expected to go on at its median rate.
@@ -214,7 +237,7 @@ impl Bench {
         adapters: Option<&Adapters>,
         dir: Option<&Path>,
         results: BenchResults,
-        stop: &AtomicBool,
+        (end, stop): (&End, &AtomicBool),
         mut each: impl FnMut(&Row),
         drive: impl FnOnce(&Arc<AtomicU64>, &mut dyn FnMut(Interval)),
     ) -> Result<(BenchResults, Interval), BenchError> {
@@ -228,6 +251,7 @@ impl Bench {
         let sampler = Sampler::follow(self.watched.clone(), adapters.map(Adapters::find_process));
         let machine = MachineUse::now();
         let mut add = |collected: &mut Collected, interval: Interval| {
+            collected.end_at(end.seconds());
             let row = collected.add(&interval);
             each(row);
             if let Some(journal) = &mut journal
@@ -261,7 +285,7 @@ impl Bench {
         results.target_per_s = match &self.plan.load {
             Load::Open { shape, .. } => {
                 let from = self.warmup.as_secs_f64();
-                let to = self.plan.duration.as_secs_f64();
+                let to = end.seconds();
                 Some((shape.count_at(to) - shape.count_at(from)) / (to - from).max(f64::EPSILON))
             }
             Load::Closed { .. } => None,
@@ -279,13 +303,19 @@ impl Bench {
     }
 
     /// Not generic, so that the generator is optimised with this crate.
-    fn drive(&self, due_events: &Arc<AtomicU64>, stop: &AtomicBool, take: &mut dyn FnMut(Interval)) {
+    fn drive(
+        &self,
+        due_events: &Arc<AtomicU64>,
+        end: &End,
+        stop: &AtomicBool,
+        take: &mut dyn FnMut(Interval),
+    ) {
         match (self.plan.workload.kind, self.client) {
             (Kind::Calls, Client::Raw) => {
-                drive_part(&self.plan, Part::WHOLE, Box::new(Instant::now), due_events, stop, take);
+                drive_part(&self.plan, Part::WHOLE, Box::new(Instant::now), due_events, end, stop, take);
             }
             (Kind::Calls, Client::Tonic) | (Kind::KeepAlive | Kind::Replay { .. }, _) => {
-                tasks::drive(&self.plan, due_events, stop, take);
+                tasks::drive(&self.plan, due_events, end, stop, take);
             }
             (Kind::Store, _) => store_drive::drive(&self.plan, stop, take),
         }
@@ -317,7 +347,9 @@ impl Bench {
         };
         match adapters {
             Some(adapters) => adapters.drive(&plan, &failing, take),
-            None => drive_part(&plan, part, Box::new(Instant::now), &Arc::default(), &failing, take),
+            None => {
+                drive_part(&plan, part, Box::new(Instant::now), &Arc::default(), &plan.end(), &failing, take)
+            }
         }
         if ok == 0 || failed * 100 > ok || idle >= PRELOAD_IDLE_MAX {
             let text = error.unwrap_or_else(|| "no answers".to_owned());

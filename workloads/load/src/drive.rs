@@ -1,5 +1,6 @@
 //! Drives a store with load: starts the workers, and merges their measurements.
 
+use super::end::End;
 use super::endpoint::Endpoint;
 use super::gauge::WorkerGauge;
 use super::grpc::Grpc;
@@ -86,6 +87,10 @@ impl Plan {
         }
     }
 
+    pub(super) fn end(&self) -> End {
+        End::at(self.duration)
+    }
+
     /// A closed loop that does `action` once on each of the first `keys` keys.
     pub(super) fn sweep(&self, action: Action, keys: u64, clients: usize) -> Plan {
         let workload = Workload {
@@ -114,7 +119,7 @@ impl Plan {
 /// # Panics
 /// If there is no endpoint.
 pub fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interval)) {
-    drive_part(plan, Part::WHOLE, Box::new(Instant::now), &Arc::default(), stop, &mut each);
+    drive_part(plan, Part::WHOLE, Box::new(Instant::now), &Arc::default(), &plan.end(), stop, &mut each);
 }
 
 /// Like [`drive`], for one part of the load. Each part has the plan's workers and connections. `begin` is called after
@@ -125,6 +130,7 @@ pub(super) fn drive_part(
     part: Part,
     begin: Box<dyn FnOnce() -> Instant + '_>,
     due_events: &Arc<AtomicU64>,
+    end: &End,
     stop: &AtomicBool,
     each: &mut dyn FnMut(Interval),
 ) {
@@ -141,7 +147,7 @@ pub(super) fn drive_part(
         Grpc::new(endpoints, source.with_due_events(due_events), plan.trace.clone())
     };
     let transports = (0..workers).map(transport).collect();
-    run_workers(plan, part, begin, transports, plan.workload.names().len(), stop, each);
+    run_workers(plan, part, begin, transports, plan.workload.names().len(), (end, stop), each);
 }
 
 /// Runs a worker for each transport. `ops` is the number of kinds of operations.
@@ -151,14 +157,14 @@ pub(super) fn run_workers<T: Transport + Send>(
     begin: impl FnOnce() -> Instant,
     transports: Vec<T>,
     ops: usize,
-    stop: &AtomicBool,
+    (end, stop): (&End, &AtomicBool),
     mut each: impl FnMut(Interval),
 ) {
     let (mut workers, mut inboxes) = (Vec::new(), Vec::new());
     let (totals, count) = (Totals::default(), transports.len());
     for (number, transport) in transports.into_iter().enumerate() {
         let (sender, inbox) = mpsc::channel();
-        let (settings, pace) = plan.share(number * part.of + part.index, count * part.of, &totals);
+        let (settings, pace) = plan.share(number * part.of + part.index, count * part.of, &totals, end);
         workers.push(Worker::new(settings, transport, pace, ops, sender, stop));
         inboxes.push(inbox);
     }
@@ -202,12 +208,12 @@ fn merge(inboxes: &[Receiver<Interval>], each: &mut impl FnMut(Interval)) {
 
 impl Plan {
     /// The part of the load for one of `workers` workers.
-    fn share(&self, number: usize, workers: usize, totals: &Totals) -> (Settings, Pace) {
+    fn share(&self, number: usize, workers: usize, totals: &Totals, end: &End) -> (Settings, Pace) {
         let share = |whole: usize| whole / workers + usize::from(number < whole % workers);
         let ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4);
         let settings = Settings {
             interval_ns: ns(self.interval).max(1),
-            end_ns: ns(self.duration),
+            end: end.clone(),
             deadline_ns: ns(self.deadline),
             in_flight_max: share(self.in_flight_max).max(1),
             backlog: WorkerGauge::new(&totals.backlog),

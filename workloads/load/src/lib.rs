@@ -15,6 +15,7 @@ mod coded;
 mod compactor;
 mod compat;
 mod drive;
+mod end;
 mod endpoint;
 mod files;
 mod flaw;
@@ -53,6 +54,8 @@ mod worker;
 pub use adapter::{ADAPTER_SUFFIX, Adapters, Nodes, Pipes, Requests};
 pub use bench::{Bench, BenchError, Client, files_not_written};
 pub use drive::{Load, Plan, drive};
+#[doc(hidden)]
+pub use end::End;
 pub use endpoint::{Endpoint, Security, Unreachable, check_reachable};
 pub use files::{HLOG, Journal, TaggedHistograms, read_hlog, read_results, rewrite_results, write_results};
 #[doc(hidden)]

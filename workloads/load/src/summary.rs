@@ -421,6 +421,10 @@ impl Collected {
         self.rows.last().expect("a row was added")
     }
 
+    pub(super) fn end_at(&mut self, end_s: f64) {
+        self.end = (end_s / self.length_s) as u64;
+    }
+
     /// Adds an interval to the sums only. Returns whether it is outside of the measurement.
     pub(super) fn count(&mut self, interval: &Interval) -> bool {
         let outside = interval.index < self.first || interval.index >= self.end;

@@ -24,8 +24,7 @@ const BATCH: usize = 64;
 #[derive(Debug)]
 pub(super) struct Settings {
     pub interval_ns: u64,
-    /// No operation starts at or after this time.
-    pub end_ns: u64,
+    pub end: super::end::End,
     pub deadline_ns: u64,
     pub in_flight_max: usize,
     /// Number of operations that are due but not sent.
@@ -80,7 +79,7 @@ impl<'a, T: Transport> Worker<'a, T> {
             let now = self.ledger.now();
             self.complete_intervals(now);
             let stopped = self.stop.load(Ordering::Relaxed);
-            if stopped || (now >= self.settings.end_ns && self.is_idle()) || self.is_done() {
+            if stopped || (now >= self.settings.end.ns() && self.is_idle()) || self.is_done() {
                 break;
             }
             self.transport.maintain(&mut self.ledger, now);
@@ -97,7 +96,7 @@ impl<'a, T: Transport> Worker<'a, T> {
         let waiting = match &self.ledger.pace {
             // A thread that woke up late must still send what was due before the end.
             Pace::Open { backlog, next_ns, .. } => {
-                !backlog.is_empty() || next_ns.is_some_and(|due| due < self.settings.end_ns)
+                !backlog.is_empty() || next_ns.is_some_and(|due| due < self.settings.end.ns())
             }
             Pace::Closed { .. } => false,
         };
@@ -141,7 +140,7 @@ impl<'a, T: Transport> Worker<'a, T> {
 
     /// Moves due operations to the backlog, and records how late they were noticed.
     fn collect_due(&mut self, now: u64) {
-        let end_ns = self.settings.end_ns;
+        let end_ns = self.settings.end.ns();
         if let Pace::Open { schedule, next_ns, backlog } = &mut self.ledger.pace {
             while let Some(due) = next_ns.filter(|due| *due <= now) {
                 if due >= end_ns {
@@ -173,7 +172,7 @@ impl<'a, T: Transport> Worker<'a, T> {
     fn send_due(&mut self) {
         let mut batch = 0;
         let mut now = self.ledger.now();
-        let ended = now >= self.settings.end_ns;
+        let ended = now >= self.settings.end.ns();
         let run_max = self.run_max();
         while self.ledger.in_flight < self.settings.in_flight_max {
             let due = match &mut self.ledger.pace {

@@ -9,6 +9,7 @@ mod cause;
 mod crashes;
 mod dead_keys;
 mod early_timeout;
+mod failovers;
 mod faults;
 mod findings;
 mod handover;
@@ -51,7 +52,7 @@ const HISTORY_RULES: [fn(&mut Checked<'_>, &mut Findings); 8] = [
 ];
 
 /// The rules for the run as a whole. Some ask what the earlier ones have found.
-const RUN_RULES: [fn(&Case<'_>, &mut Findings); 15] = [
+const RUN_RULES: [fn(&Case<'_>, &mut Findings); 16] = [
     harness::run_was_completed,
     protocol::answers_followed_it,
     protocol::answers_came_in_time,
@@ -65,6 +66,7 @@ const RUN_RULES: [fn(&Case<'_>, &mut Findings); 15] = [
     faults::each_had_its_turn,
     served::enough_was_served,
     harness::figures_are_the_stores,
+    failovers::are_told,
     blind_spots::of_faults,
     blind_spots::of_bench,
 ];

@@ -2,7 +2,7 @@
 //! verdict again.
 
 use crate::cluster::Crash;
-use crate::cluster::faults::{Family, Fault, FaultSet, Reach};
+use crate::cluster::faults::{Family, Fault, FaultSet, Reach, Takeover};
 use crate::report::{Availability, Check, FaultResult, WorkloadResult};
 use harness::Gap;
 use harness::scenario::Played;
@@ -111,6 +111,10 @@ pub(crate) struct Phase {
     /// By the number of the fault: what the nemesis has seen on the store's side, and the time from its proof until its undoing.
     pub reaches: BTreeMap<u64, Reach>,
     pub in_force: BTreeMap<u64, Duration>,
+    /// By the number of the fault, for those that may have hit the leader.
+    pub takeovers: BTreeMap<u64, Takeover>,
+    /// The faults that the test of failovers still lacks.
+    pub spared: Vec<Fault>,
     /// What the audits and the nemesis have not seen.
     pub gaps: Vec<Gap>,
     pub has_sole_server: bool,
@@ -130,6 +134,9 @@ pub(crate) struct FaultOutcome {
     pub start_ms: u64,
     /// Whether a step has ordered it.
     pub is_ordered: bool,
+    /// Whether the run has added it to test a failover.
+    #[serde(default)]
+    pub is_added: bool,
     /// Indexes of the nodes that it hit; empty if it selected them at its start.
     pub nodes: Vec<usize>,
     /// Those whose processes ended when it started them again.

@@ -1,7 +1,7 @@
 //! The rule about service: the store served enough of the load. A store that rejects nearly every request violates no guarantee.
 
 use super::findings::{Findings, Rank};
-use super::{Case, Terms};
+use super::{Case, Terms, failovers};
 use crate::report::{Availability, DoubtKind, FaultResult};
 
 /// Minimum served share of the whole load.
@@ -53,7 +53,15 @@ pub(super) fn enough_was_served(case @ Case { observed, .. }: &Case<'_>, finding
 fn must_serve(fault: &FaultResult, members: usize, duty: Duty) -> bool {
     let hit = fault.value["nodes"].as_array().map_or(0, Vec::len);
     // Slow clients send little.
-    duty == Duty::WithMajority && hit * 2 < members && fault.value["fault"] != "client-slow"
+    duty == Duty::WithMajority
+        && hit * 2 < members
+        && fault.value["fault"] != "client-slow"
+        && !is_added(fault)
+}
+
+/// Such a fault lasts until the store serves again, so the load during it says nothing.
+fn is_added(fault: &FaultResult) -> bool {
+    fault.value["added"] == true
 }
 
 /// Reasons why the run proves too little. Operations beyond the store's throughput are not counted as an outage.
@@ -77,18 +85,17 @@ fn too_little(case: &Case<'_>, duty: Duty) -> Vec<String> {
     let mut doubts = Vec::new();
     let members = case.observed.nodes.len();
     let mut whole = case.availability;
-    if whole.served >= AMPLE {
-        let is_outage = |fault: &&FaultResult| !must_serve(fault, members, duty) && fault.end_s.is_some();
-        // Faults that overlap must not excuse the same load twice.
-        let mut excused_until = 0.0;
-        for fault in case.faults.iter().filter(is_outage) {
-            if let Some(impact) = fault.impact
-                && fault.start_s >= excused_until
-            {
-                let missed = impact.during.due.saturating_sub(impact.during.served);
-                whole.due = whole.due.saturating_sub(missed).max(whole.served);
-                excused_until = fault.end_s.unwrap_or_default();
-            }
+    let is_ample = whole.served >= AMPLE;
+    let is_excused = |fault: &&FaultResult| is_added(fault) || is_ample && !must_serve(fault, members, duty);
+    // Faults that overlap must not excuse the same load twice.
+    let mut excused_until = 0.0;
+    for fault in case.faults.iter().filter(is_excused) {
+        if let Some((impact, end_s)) = fault.impact.zip(fault.end_s)
+            && fault.start_s >= excused_until
+        {
+            let missed = impact.during.due.saturating_sub(impact.during.served);
+            whole.due = whole.due.saturating_sub(missed).max(whole.served);
+            excused_until = end_s;
         }
     }
     if let Some(share) = share(whole).filter(|share| *share < LOAD_MIN) {
@@ -102,7 +109,9 @@ fn too_little(case: &Case<'_>, duty: Duty) -> Vec<String> {
     let is_long =
         |fault: &&FaultResult| fault.end_s.is_none_or(|end_s| end_s - fault.start_s > ELECTION_MAX_S);
     let survivable = case.faults.iter().filter(|fault| must_serve(fault, members, duty)).filter(is_long);
-    if let Some(share) = share(Availability::during(survivable)).filter(|share| *share < FAULTS_MIN) {
+    if let Some(share) = share(Availability::during(survivable)).filter(|share| *share < FAULTS_MIN)
+        && !failovers::was_seen(case)
+    {
         let what = "during faults that left a majority";
         let lengths_s = case.faults.iter().filter_map(|fault| Some(fault.end_s? - fault.start_s));
         let longest_s = lengths_s.fold(ELECTION_MAX_S, f64::max);

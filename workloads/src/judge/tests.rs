@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::cluster::Crash;
-use crate::cluster::faults::{Fault, Reach};
+use crate::cluster::faults::{Fault, Reach, Takeover};
 use crate::report::Anomaly;
 use ::harness::scenario::Played;
 use ::harness::{Gap, GapKind};
@@ -53,6 +53,7 @@ fn outcome(number: u64, name: &str, fate: Fate) -> FaultOutcome {
         fate,
         start_ms: 0,
         is_ordered: false,
+        is_added: false,
         nodes: vec![0],
         ended_at_start: Vec::new(),
     }
@@ -185,6 +186,13 @@ impl Run {
         self.terms().faults = faults;
         self.terms().planned = self.terms().faults.clone();
         self.phase().faults.push(outcome(1, name, fate));
+    }
+
+    /// The fault hits the leader, and another node takes over after this time.
+    fn depose(&mut self, after_s: Option<u64>) -> &mut Takeover {
+        let takeover =
+            Takeover { is_leader_known: true, after: after_s.map(Duration::from_secs), rivals: None };
+        self.phase().takeovers.entry(0).or_insert(takeover)
     }
 
     fn steps(&mut self) -> &mut Played {
@@ -415,6 +423,40 @@ fn known_bug_of_etcd_counts_only_if_its_fault_is_named() {
     assert!(results.verdict == Conclusion::Valid && results.left_out[0].contains("16822"), "{results:?}");
     run.terms().faults_named = true;
     assert_eq!(run.judged().verdict, Conclusion::Anomaly);
+}
+
+#[test]
+fn result_tells_of_failovers() {
+    let cases: [(Change, &str); 5] = [
+        (|run| _ = run.depose(Some(2)), "kill hit the leader; another node took over 1 time, after 2.0 s"),
+        (|run| _ = run.depose(None), "a failover: no other node took over in 3.0 s of a kill"),
+        (|run| run.depose(Some(1)).is_leader_known = false, "no leader is known"),
+        (|run| run.phase().spared.push(fault("pause-leader")), "a pause of the leader"),
+        (
+            |run| {
+                run.checked = Some(Conclusion::Anomaly);
+                run.depose(Some(1)).rivals = Some(["n1".into(), "n2".into()]);
+            },
+            "n1 and n2 both claimed to lead at 3.0 s",
+        ),
+    ];
+    for (change, words) in cases {
+        let results = judged(change);
+        assert!(
+            results.notes.iter().chain(&results.left_out).any(|note| note.contains(words)),
+            "{words}: {results:?}"
+        );
+    }
+}
+
+#[test]
+fn slow_failover_is_no_lack_of_service() {
+    let mut run = Run::sound();
+    run.fails = |request| FAULT_MS.contains(&request.ms);
+    run.depose(None);
+    assert_eq!(run.judged().verdict, Conclusion::Unknown);
+    run.depose(None).after = Some(Duration::from_secs(3));
+    assert_eq!(run.judged().verdict, Conclusion::Valid);
 }
 
 #[test]

@@ -7,6 +7,9 @@ use std::fmt;
 /// Begins a note about something that a reader could take for tested.
 pub(crate) const UNTESTED: &str = "not tested: ";
 
+/// Begins a part that was left out, in a run without any failover.
+pub(crate) const NO_FAILOVER: &str = "a failover";
+
 /// Begins the note that compares a shrunk run with a passing one.
 pub(crate) const CONTRAST: &str = "without step ";
 
@@ -30,6 +33,11 @@ pub(crate) enum Fact {
     Similar { name: String },
     /// Most answers came after the deadline.
     MostlyLate { late: u64, answers: u64, deadline: String },
+    /// The families of `faults` that hit the leader, and the time of each failover. If no leader is known, they hit some node, and
+    /// each time lasted until another node took a write.
+    Failovers { faults: Vec<String>, is_leader_known: bool, times_ms: Vec<u64> },
+    /// The old leader and the new one both claimed to lead, at this time of the run.
+    Rivals { nodes: [String; 2], at_ms: u64 },
 }
 
 impl Fact {
@@ -88,6 +96,39 @@ impl fmt::Display for Fact {
             Fact::MostlyLate { late, answers, deadline } => {
                 write!(f, "{late} of {answers} answers came after {deadline}; raise --deadline")
             }
+            Fact::Failovers { faults, is_leader_known, times_ms } => {
+                write!(f, "failovers: {}", failovers(&faults.join(", "), *is_leader_known, times_ms))
+            }
+            Fact::Rivals { nodes: [old, new], at_ms } => {
+                write!(
+                    f,
+                    "{old} and {new} both claimed to lead at {}, while {old} was cut off",
+                    seconds(*at_ms)
+                )
+            }
+        }
+    }
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{:.1} s", ms as f64 / 1e3)
+}
+
+fn failovers(faults: &str, is_leader_known: bool, times_ms: &[u64]) -> String {
+    let span =
+        times_ms.iter().min().zip(times_ms.iter().max()).map(|(least, most)| [*least, *most].map(seconds));
+    match (is_leader_known, span) {
+        (true, None) => format!("{faults} hit the leader; no other node took over"),
+        (true, Some([least, most])) => {
+            let times = if least == most { most } else { format!("{least} to {most}") };
+            format!(
+                "{faults} hit the leader; another node took over {}, after {times}",
+                super::counted(times_ms.len(), "time")
+            )
+        }
+        (false, None) => format!("no leader is known; during {faults}, no other node took a write"),
+        (false, Some([_, most])) => {
+            format!("no leader is known; during {faults}, the other nodes took writes after at most {most}")
         }
     }
 }

@@ -43,7 +43,7 @@ pub(crate) use bench::{
 };
 pub(crate) use chart::{Axis, HEIGHT, Line};
 pub use doubt::{Doubt, DoubtKind};
-pub(crate) use fact::{CONTRAST, Fact, UNTESTED};
+pub(crate) use fact::{CONTRAST, Fact, NO_FAILOVER, UNTESTED};
 pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;
 pub(crate) use inert::line as inert_line;

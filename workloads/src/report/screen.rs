@@ -142,7 +142,13 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
             Some(Fact::Similar { name }) => {
                 screen.always(format!("similar   to {name}, but it may be another bug; see docs/findings.md"))
             }
-            Some(Fact::Exactness { .. }) => screen.add(Priority::High, [format!("note: {note}")]),
+            Some(Fact::Failovers { .. }) => screen.add(
+                if story.is_empty() { Priority::High } else { Priority::Detail },
+                [note.replacen(':', "", 1)],
+            ),
+            Some(Fact::Exactness { .. } | Fact::Rivals { .. }) => {
+                screen.add(Priority::High, [format!("note: {note}")])
+            }
             Some(Fact::Level { .. } | Fact::MostlyLate { .. }) | None => notes.push(format!("note: {note}")),
         }
     }

@@ -248,7 +248,14 @@ impl Plan {
 
     fn successor(&self) -> faults::Plan {
         let &Plan { overlap, time_limit_ms, gap_min_ms, .. } = self;
-        faults::Plan { faults: convert(&self.faults), overlap, time_limit_ms, gap_min_ms, is_rough: false }
+        faults::Plan {
+            faults: convert(&self.faults),
+            overlap,
+            time_limit_ms,
+            gap_min_ms,
+            is_rough: false,
+            failover: None,
+        }
     }
 }
 
@@ -350,9 +357,7 @@ impl Summary {
             stopped,
             heal_errors,
             crashes,
-            reaches: BTreeMap::new(),
-            in_force: BTreeMap::new(),
-            ended_at_start: BTreeMap::new(),
+            ..faults::Summary::default()
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Starts a planned fault, and ends it.
 
 use super::data::DataFolders;
+use super::failover::Watched;
 use super::injection::{Active, FaultError, Held, Injection, Scene, merged};
 use super::shape::minority;
 use super::{Family, Fault, Planned, Trigger, View, target};
@@ -34,6 +35,14 @@ impl InjectedFault {
             self.value["nodes"].as_array().is_some_and(|all| all.contains(&node.to_string().into()))
         };
         self.scene.taken.iter().copied().filter(is_named).collect()
+    }
+
+    /// `None` if no failover can follow.
+    pub(super) fn watched(&self, fault: Fault) -> Option<Watched> {
+        // A partition that has drawn its nodes names them only as its first group.
+        let names = self.value.get("nodes").unwrap_or(&self.value["groups"][0]).as_array()?;
+        let hit = self.scene.testbed.indexes().filter(|node| names.contains(&node.to_string().into()));
+        Watched::new(fault, hit.collect(), self.scene.has_roles.then_some(self.scene.view.leader))
     }
 
     /// Notes the selection of nodes in the plan, so that a repetition hits the same ones.
@@ -145,7 +154,12 @@ pub(super) async fn begin(
     let injection = planned.fault.inject(&mut scene).await;
     drop(event);
     let injected = conclude(scene, planned.fault, injection, at).await?;
-    Ok(injected.map(|injected| InjectedFault { is_aimed, ..injected }))
+    Ok(injected.map(|mut injected| {
+        if planned.is_added {
+            injected.value["added"] = true.into();
+        }
+        InjectedFault { is_aimed, ..injected }
+    }))
 }
 
 /// Undoes a fault that has failed or has no proof. `at` is the event at which it began.

@@ -8,6 +8,7 @@
 mod begin;
 mod catalog;
 mod data;
+mod failover;
 mod injection;
 mod kinds;
 mod ledger;
@@ -26,6 +27,8 @@ mod words;
 
 pub use crate::testbed::View;
 pub use catalog::{Fault, UnknownFault};
+#[doc(hidden)]
+pub use failover::{FailoverTest, Takeover, Written};
 pub use kinds::admin::Task;
 pub use kinds::clock::ClockTrouble;
 #[doc(hidden)]
@@ -54,6 +57,8 @@ pub use plan::summary::{FaultRecord, Result, Summary};
 pub use plan::turns::Turns;
 #[doc(hidden)]
 pub use reach::Reach;
+#[doc(hidden)]
+pub use run::run_beside_clients;
 pub use run::{run, run_with_recovery};
 pub use set::FaultSet;
 pub use shape::Shape;

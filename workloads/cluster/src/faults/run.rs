@@ -1,6 +1,7 @@
 //! Executes a plan.
 
 use super::data::DataFolders;
+use super::failover::{BESIDE_MIN, Failovers, Written};
 use super::injection::Held;
 use super::ledger::{Ledger, Sink};
 use super::plan::rough;
@@ -29,6 +30,7 @@ struct Shared {
     active: Arc<AtomicUsize>,
     /// When the latest fault was undone, or the store had recovered from it.
     last_end: Mutex<Option<Instant>>,
+    failovers: Option<Failovers>,
 }
 
 /// Executes a plan, and undoes everything at the end: after the last fault, when the time is over, or when `stop`
@@ -57,6 +59,24 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     recovery: impl Fn(Fault) -> F,
     stop: impl Future<Output = ()>,
 ) -> Summary {
+    let recovery = async |fault| {
+        recovery(fault).await;
+        true
+    };
+    run_beside_clients(plan, testbed, sink, Arc::new(|_, _| None), ready, |fault| recovery(fault), stop).await
+}
+
+/// Like [`run_with_recovery`], with what the clients have seen. `recovery` tells whether the store has recovered. As long as it
+/// does, the faults that the plan's test of failovers lacks follow the planned ones.
+pub async fn run_beside_clients<F: Future<Output = bool>>(
+    plan: &Plan,
+    testbed: Arc<Testbed>,
+    sink: Sink,
+    written: Written,
+    ready: impl Future<Output = ()>,
+    recovery: impl Fn(Fault) -> F,
+    stop: impl Future<Output = ()>,
+) -> Summary {
     let mut summary = Summary::default();
     let mut stop = std::pin::pin!(stop);
     let mut ready = Some(ready);
@@ -79,6 +99,11 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
         last: plan.faults.last().map(|planned| planned.number),
         active: Arc::default(),
         last_end: Mutex::default(),
+        failovers: plan
+            .failover
+            .clone()
+            .filter(|_| testbed.members() > 1)
+            .map(|test| Failovers::new(test, written)),
     });
     let crashes_before = testbed.crashes().await;
     let lanes = Arc::new(Semaphore::new(plan.overlap));
@@ -118,7 +143,7 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
                 let stopped = stopping.subscribe();
                 let planned = planned.clone();
                 under_way.spawn(erased(async move {
-                    let outcome = shared.carry_out(planned, stopped).await;
+                    let outcome = shared.carry_out(planned, false, stopped).await;
                     drop((lane, running));
                     outcome
                 }));
@@ -141,6 +166,28 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
         }
     }
     summary.outcomes.shared_sort_by_key(|outcome| outcome.planned.number);
+    if let Some(failovers) = &shared.failovers {
+        if failovers.adds_faults() && !summary.stopped {
+            let mut adding = std::pin::pin!(shared.add_faults(
+                plan,
+                failovers,
+                &recovery,
+                &mut summary.outcomes,
+                stopping.subscribe()
+            ));
+            summary.spared = tokio::select! {
+                biased;
+                spared = &mut adding => spared,
+                () = &mut stop => {
+                    summary.stopped = true;
+                    stopping.send_replace(true);
+                    adding.await;
+                    Vec::new()
+                }
+            };
+        }
+        summary.takeovers = failovers.takeovers();
+    }
     shared.ledger.add_to(&mut summary);
     let cuts = plan.faults.iter().any(|planned| planned.fault.needs().contains(&Need::Links));
     summary.heal_errors.extend(heal(&testbed, cuts).await);
@@ -230,9 +277,57 @@ impl Shared {
         (self.ledger.now_ms().saturating_add(needed_ms) <= plan.time_limit_ms).then_some(lane)
     }
 
+    /// Injects each fault that the test of failovers lacks once, and returns those that it still lacks then.
+    async fn add_faults<F: Future<Output = bool>>(
+        &self,
+        plan: &Plan,
+        failovers: &Failovers,
+        recovery: &impl Fn(Fault) -> F,
+        outcomes: &mut Vec<FaultRecord>,
+        mut stopped: watch::Receiver<bool>,
+    ) -> Vec<Fault> {
+        let testbed = &self.ledger.testbed;
+        let is_leader_known = testbed.database().view().await.is_some();
+        let lacking = || failovers.lacking(is_leader_known, testbed.members());
+        let mut next = lacking().into_iter().peekable();
+        if next.peek().is_none() {
+            return Vec::new();
+        }
+        while let Some(FaultRecord { planned: last, result }) = outcomes.last() {
+            // The last fault may leave a node with damaged files, which must not become the leader.
+            let is_whole = last.fault.family() != Family::File
+                && matches!(result, FaultResult::Proved { .. } | FaultResult::Skipped);
+            let pause = async {
+                let has_recovered = is_whole && recovery(last.fault).await;
+                let next = next.next().filter(|_| has_recovered)?;
+                sleep(BESIDE_MIN).await;
+                Some(next)
+            };
+            let next = tokio::select! {
+                biased;
+                _ = stopped.wait_for(|&stopped| stopped) => None,
+                next = pause => next,
+            };
+            let Some((fault, node)) = next else { break };
+            let limit_ms = failovers.limit().as_millis() as u64;
+            let mut planned = Planned::new(fault, self.ledger.now_ms(), limit_ms, last.choice);
+            (planned.number, planned.nodes, planned.is_added) = (last.number + 1, Vec::from_iter(node), true);
+            if planned.end_ms() > plan.time_limit_ms {
+                break;
+            }
+            outcomes.push(self.carry_out(planned, true, stopped.clone()).await);
+        }
+        lacking().into_iter().map(|(fault, _)| fault).collect()
+    }
+
     /// Executes one fault from start to end. The returned plan contains the actual start time and the basis for the
-    /// selection of nodes.
-    async fn carry_out(&self, mut planned: Planned, mut stopped: watch::Receiver<bool>) -> FaultRecord {
+    /// selection of nodes. A fault that `ends_with_failover` may be shorter than planned, and gets its actual duration.
+    async fn carry_out(
+        &self,
+        mut planned: Planned,
+        ends_with_failover: bool,
+        mut stopped: watch::Receiver<bool>,
+    ) -> FaultRecord {
         let ledger = &self.ledger;
         self.active.fetch_add(1, Ordering::SeqCst);
         let active = Arc::clone(&self.active);
@@ -254,11 +349,27 @@ impl Shared {
             Ok(Some(injected)) => {
                 injected.note(&mut planned);
                 planned.start_ms = began_ms;
+                let mut watched = self.failovers.as_ref().zip(injected.watched(planned.fault));
                 let entry = ledger.open(&planned, injected);
                 let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(entry.start_ms));
+                let failover = async {
+                    if let Some((failovers, watched)) = &mut watched {
+                        watched.outlast_failover(&ledger.testbed, &failovers.written).await;
+                    }
+                    if !ends_with_failover {
+                        std::future::pending::<()>().await;
+                    }
+                };
                 tokio::select! {
                     () = sleep(Duration::from_millis(duration_ms)) => {}
                     _ = stopped.wait_for(|&stopped| stopped) => {}
+                    () = failover => {}
+                }
+                if ends_with_failover {
+                    planned.duration_ms = duration_ms.min(ledger.now_ms() - entry.start_ms);
+                }
+                if let Some((failovers, watched)) = watched {
+                    failovers.note(planned.number, watched);
                 }
                 ledger.close(&planned, entry).await
             }

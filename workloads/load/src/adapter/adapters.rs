@@ -7,6 +7,7 @@ use super::lines::{Generator, Lines, Ongoing};
 use super::message::NOT_SUPPORTED;
 use super::nodes::{ADAPTER_SUFFIX, Nodes, Requests};
 use crate::drive::{Plan, run_workers};
+use crate::end::End;
 use crate::flaw::{Flaw, FlawKind};
 use crate::http2::Failure;
 use crate::interval::Interval;
@@ -107,7 +108,7 @@ impl Adapters {
 
     /// Like [`crate::drive`].
     pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
-        self.carry(plan, Duration::ZERO, stop, each);
+        self.carry(plan, Duration::ZERO, &plan.end(), stop, each);
     }
 
     /// The same for the load whose [flaws](Adapters::flaws) are judged. Sweeps may follow before that.
@@ -115,15 +116,23 @@ impl Adapters {
         &self,
         plan: &Plan,
         warmup: Duration,
+        end: &End,
         stop: &AtomicBool,
         each: &mut dyn FnMut(Interval),
     ) {
-        self.carry(plan, warmup, stop, each);
+        self.carry(plan, warmup, end, stop, each);
         let ongoing = &mut self.lock().0;
         ongoing.measured = (std::mem::take(&mut ongoing.waits), ongoing.inside.times());
     }
 
-    fn carry(&self, plan: &Plan, warmup: Duration, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
+    fn carry(
+        &self,
+        plan: &Plan,
+        warmup: Duration,
+        end: &End,
+        stop: &AtomicBool,
+        each: &mut dyn FnMut(Interval),
+    ) {
         let names = self.names(plan);
         let (ops, nodes) = (names.len(), self.nodes.names().len());
         let (ongoing, requests) = &mut *self.lock();
@@ -139,7 +148,7 @@ impl Adapters {
         };
         let tracer = plan.trace.clone().map(|trace| Tracer::new(trace, nodes));
         let transports = vec![Lines::new(&*self.nodes, generator, ongoing, tracer)];
-        run_workers(plan, Part::WHOLE, Instant::now, transports, ops, stop, each);
+        run_workers(plan, Part::WHOLE, Instant::now, transports, ops, (end, stop), each);
     }
 
     /// Waits until the store takes a write, since it may still elect a leader.

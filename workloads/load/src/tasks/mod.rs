@@ -10,6 +10,7 @@ mod replay;
 mod unary;
 
 use super::drive::Plan;
+use super::end::End;
 use super::interval::Interval;
 use super::mix::Kind;
 use pacer::Pacer;
@@ -20,6 +21,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 pub(super) fn drive(
     plan: &Plan,
     due_events: &Arc<AtomicU64>,
+    end: &End,
     stop: &AtomicBool,
     mut each: impl FnMut(Interval),
 ) {
@@ -36,15 +38,19 @@ pub(super) fn drive(
     // Channels must be created inside their runtime.
     let driven = local.block_on(&runtime, async {
         match plan.workload.kind {
-            Kind::Calls => Pacer::new(plan, unary::Unary::new(plan, due_events)?).run(stop, &mut each).await,
+            Kind::Calls => {
+                Pacer::new(plan, end, unary::Unary::new(plan, due_events)?).run(stop, &mut each).await
+            }
             Kind::KeepAlive => {
                 let renewals = keep_alive::KeepAlive::prepare(plan).await?;
                 let granted = renewals.granted();
-                Pacer::new(plan, renewals).run(stop, &mut each).await;
+                Pacer::new(plan, end, renewals).run(stop, &mut each).await;
                 keep_alive::revoke(granted).await;
             }
             Kind::Replay { events } => {
-                Pacer::new(plan, replay::Replay::prepare(plan, events).await?).run(stop, &mut each).await;
+                Pacer::new(plan, end, replay::Replay::prepare(plan, events).await?)
+                    .run(stop, &mut each)
+                    .await;
             }
             Kind::Store => unreachable!("a store in this process is driven by `store_drive`"),
         }

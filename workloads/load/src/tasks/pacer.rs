@@ -1,6 +1,7 @@
 //! Starts calls at their due times, and measures them.
 
 use crate::drive::{Load, Plan};
+use crate::end::End;
 use crate::http2::{Answer, Failure};
 use crate::interval::Interval;
 use crate::schedule::Schedule;
@@ -58,7 +59,7 @@ pub(super) struct Pacer<C> {
     clock: LoadClock,
     began: Arc<OnceLock<Instant>>,
     interval_ns: u64,
-    end_ns: u64,
+    end: End,
     schedule: Option<Schedule>,
     next_ns: Option<u64>,
     backlog: VecDeque<u64>,
@@ -76,7 +77,7 @@ fn thread_cpu_ns() -> u64 {
 }
 
 impl<C: Caller> Pacer<C> {
-    pub(super) fn new(plan: &Plan, caller: C) -> Pacer<C> {
+    pub(super) fn new(plan: &Plan, end: &End, caller: C) -> Pacer<C> {
         let ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4);
         let (mut schedule, idle, left) = match &plan.load {
             Load::Open { shape, arrivals } => {
@@ -90,7 +91,7 @@ impl<C: Caller> Pacer<C> {
             clock: LoadClock(Instant::now()),
             began: Arc::clone(&plan.began),
             interval_ns: ns(plan.interval).max(1),
-            end_ns: ns(plan.duration),
+            end: end.clone(),
             next_ns: schedule.as_mut().and_then(Iterator::next),
             schedule,
             backlog: VecDeque::new(),
@@ -115,8 +116,8 @@ impl<C: Caller> Pacer<C> {
                 self.send_interval(each);
             }
             // Operations that were due before the end are started even if the thread woke up late.
-            let unnoticed = self.next_ns.is_some_and(|due| due < self.end_ns);
-            let over = now >= self.end_ns && !unnoticed && self.calls.is_empty() && self.backlog.is_empty();
+            let unnoticed = self.next_ns.is_some_and(|due| due < self.end.ns());
+            let over = now >= self.end.ns() && !unnoticed && self.calls.is_empty() && self.backlog.is_empty();
             let exhausted = self.schedule.is_some() && self.next_ns.is_none()
                 || self.schedule.is_none() && self.left == 0;
             let done = exhausted && self.calls.is_empty() && self.backlog.is_empty();
@@ -148,7 +149,7 @@ impl<C: Caller> Pacer<C> {
 
     fn collect_due(&mut self, now: u64) {
         while let Some(due) = self.next_ns.filter(|due| *due <= now) {
-            if due >= self.end_ns {
+            if due >= self.end.ns() {
                 self.next_ns = None;
                 break;
             }
@@ -162,7 +163,7 @@ impl<C: Caller> Pacer<C> {
     fn begin_due(&mut self) {
         let now = self.clock.now_ns();
         while self.calls.len() < self.in_flight_max {
-            let due_ns = if self.idle > 0 && self.left > 0 && now < self.end_ns {
+            let due_ns = if self.idle > 0 && self.left > 0 && now < self.end.ns() {
                 self.idle -= 1;
                 self.left -= 1;
                 now

@@ -2,7 +2,9 @@
 
 use crate::campaigns::workers::{self, Team};
 use crate::failure::Failure;
-use crate::load::{Adapters, Bench, BenchResults, Flaw, FlawKind, Load, Measurement, Row, Timeline, Trace};
+use crate::load::{
+    Adapters, Bench, BenchResults, End, Flaw, FlawKind, Load, Measurement, Row, Timeline, Trace,
+};
 use crate::recorder::Recorder;
 use crate::run::bench::SharedRequests;
 use crate::run::runner::Started;
@@ -81,12 +83,17 @@ impl Generator {
     }
 
     pub(super) fn generate(&self, dir: Option<&Path>) -> Result<Measured, Failure> {
+        self.generate_until(&End::at(self.bench.plan.duration), dir)
+    }
+
+    /// Workers keep to the duration of the plan.
+    fn generate_until(&self, end: &End, dir: Option<&Path>) -> Result<Measured, Failure> {
         let Generator { bench, route, base, stop, show, .. } = self;
         let (figures, flaws) = if let Route::Workers(team, _) = route {
             team.blocking_lock().measure(bench, dir, base.clone(), stop, &**show)?
         } else {
             let outcome =
-                bench.run_through(self.adapters().map(Arc::as_ref), dir, base.clone(), stop, &**show);
+                bench.run_until(end, self.adapters().map(Arc::as_ref), dir, base.clone(), stop, &**show);
             let (figures, _) = outcome.map_err(|error| Failure::Unknown(error.to_string()))?;
             let flaws = figures.flaws_of_generator();
             (figures, flaws)
@@ -284,7 +291,12 @@ impl Job for BenchJob {
     }
 
     fn waits_for_plan(&self) -> bool {
-        false
+        self.has_faults && !matches!(self.generator.route, Route::Workers(..))
+    }
+
+    /// An objective may need all the time that the plan has left for the recovery.
+    fn rest_max(&self) -> Duration {
+        Duration::MAX
     }
 
     async fn warm_up(&self) {
@@ -294,15 +306,25 @@ impl Job for BenchJob {
         sleep(self.generator.bench.warmup).await;
     }
 
-    async fn load(self: Arc<Self>, _: Duration, _: Flag) -> io::Result<Sent> {
-        let generate = move || {
-            let measured =
-                self.generator.generate(Some(&self.dir)).map_err(|why| io::Error::other(why.to_string()))?;
-            self.measured.get_or_init(|| measured);
-            // The figures have the counts.
-            Ok(Sent::default())
+    async fn load(self: Arc<Self>, _: Duration, may_end: Flag) -> io::Result<Sent> {
+        let plan = &self.generator.bench.plan;
+        let end = End::at(if self.waits_for_plan() { Duration::MAX } else { plan.duration });
+        let (job, until) = (Arc::clone(&self), end.clone());
+        let mut generating = spawn_blocking(move || job.generator.generate_until(&until, Some(&job.dir)));
+        let measured = tokio::select! {
+            measured = &mut generating => measured,
+            () = may_end.cancelled(), if self.waits_for_plan() => {
+                // The current interval is completed, so that it is measured.
+                let elapsed = plan.began.get().map(Instant::elapsed).unwrap_or_default();
+                let intervals = elapsed.div_duration_f64(plan.interval) as u32 + 1;
+                end.set(plan.duration.max(plan.interval * intervals));
+                generating.await
+            }
         };
-        spawn_blocking(generate).await?
+        let measured = measured?.map_err(|why| io::Error::other(why.to_string()))?;
+        self.measured.get_or_init(|| measured);
+        // The figures have the counts.
+        Ok(Sent::default())
     }
 
     async fn audit_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {

@@ -56,6 +56,7 @@ impl From<PhaseResult> for Phase {
             },
             start_ms: planned.start_ms,
             is_ordered: planned.is_ordered,
+            is_added: planned.is_added,
             nodes: planned.nodes.iter().map(|node| node.0).collect(),
             ended_at_start: summary
                 .ended_at_start
@@ -69,6 +70,8 @@ impl From<PhaseResult> for Phase {
             faults: summary.outcomes.iter().map(outcome).collect(),
             reaches: summary.reaches,
             in_force: summary.in_force,
+            takeovers: summary.takeovers,
+            spared: summary.spared,
             gaps: result.gaps,
             has_sole_server: result.has_sole_server,
             slow_recoveries: result.slow_recoveries,

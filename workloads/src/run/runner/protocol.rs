@@ -55,6 +55,12 @@ impl Store for ProtocolStore {
         vec![self.workloads.iter().map(workload).collect()]
     }
 
+    /// A program does not tell its leader, and a search tests its failovers in situations.
+    fn failover_limit(&self) -> Option<Duration> {
+        let recovery = self.subject.system_file().and_then(|(file, _)| file.time_limits.recovery);
+        (!self.subject.is_program()).then(|| recovery.unwrap_or_default().max(super::store::FAILOVER_LIMIT))
+    }
+
     fn plan(
         &self,
         spec: &RunSpec,

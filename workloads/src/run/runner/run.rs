@@ -9,7 +9,7 @@ use super::stop::Stop;
 use super::store::{Running, Store};
 use super::verdict::{judge_run, write_early};
 use super::yardstick::Yardstick;
-use crate::cluster::faults::{Plan, PlanFile, Rough};
+use crate::cluster::faults::{FailoverTest, Plan, PlanFile, Rough};
 use crate::cluster::testbed::{Need, Testbed};
 use crate::judge::{Incident, Machine};
 use crate::machine_load;
@@ -205,6 +205,7 @@ pub(crate) fn plans(store: &dyn Store, spec: &RunSpec) -> Result<Vec<Plan>, Stri
         if spec.fault_at.is_some() {
             plan.faults.iter_mut().for_each(|planned| planned.trigger.clone_from(&spec.fault_at));
         }
+        plan.failover = failover_test(store, spec, phase);
         earlier.extend(plan.faults.iter().cloned());
         plans.push(plan);
     }
@@ -215,6 +216,19 @@ pub(crate) fn plans(store: &dyn Store, spec: &RunSpec) -> Result<Vec<Plan>, Stri
         duration::format(spec.time_limit),
         (needed.as_secs_f64() * phases as f64).ceil()
     ))
+}
+
+/// The first phase adds what its faults lack to test the failover, unless the user has said when each fault comes.
+fn failover_test(store: &dyn Store, spec: &RunSpec, phase: usize) -> Option<FailoverTest> {
+    let is_plain = !spec.is_round && !spec.is_rough() && spec.scenario.is_none() && spec.fault_at.is_none();
+    let limit = store.failover_limit().filter(|_| is_plain)?;
+    let promised = store.faults_of(spec, phase);
+    Some(match spec.fault_time {
+        _ if phase > 1 || spec.replay.is_some() => FailoverTest::default(),
+        Some(time) => FailoverTest::adding(&promised, time),
+        None if spec.has_failover => FailoverTest::adding(&promised, limit),
+        None => FailoverTest::without_waiting(&promised),
+    })
 }
 
 /// The flags of a run with these plans.

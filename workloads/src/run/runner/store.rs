@@ -36,6 +36,9 @@ pub(crate) struct Workload {
     pub weight: u64,
 }
 
+/// Outlasts a failover of a minute, and the time beside the old leader after it.
+pub(super) const FAILOVER_LIMIT: Duration = Duration::from_secs(70);
+
 /// A store that is not started yet, with the workloads for it.
 #[async_trait]
 pub(crate) trait Store: Send + Sync {
@@ -62,6 +65,11 @@ pub(crate) trait Store: Send + Sync {
         duration: Duration,
         earlier: &[Planned],
     ) -> Result<Plan, Duration>;
+
+    /// The longest time that an added fault waits for a failover; `None` if failovers are not watched.
+    fn failover_limit(&self) -> Option<Duration> {
+        Some(FAILOVER_LIMIT)
+    }
 
     /// Starts the store, or connects to it. If it is not there, nothing is left running, and `collected` has the reason.
     async fn start(

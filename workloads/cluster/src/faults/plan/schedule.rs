@@ -1,7 +1,7 @@
 //! The schedule of faults, drawn from the seed before the run.
 
 use crate::NodeIndex;
-use crate::faults::{Family, Fault, FaultSet, Trigger, View};
+use crate::faults::{FailoverTest, Family, Fault, FaultSet, Trigger, View};
 use checker::sort::SharedSort;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -100,6 +100,10 @@ pub struct Planned {
     #[serde(skip)]
     #[doc(hidden)]
     pub is_ordered: bool,
+    /// Whether the run has added it after the faults of its seed, to test a failover.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_added: bool,
 }
 
 impl Planned {
@@ -114,6 +118,7 @@ impl Planned {
             nodes: Vec::new(),
             trigger: None,
             is_ordered: false,
+            is_added: false,
         }
     }
 
@@ -140,6 +145,10 @@ pub struct Plan {
     #[doc(hidden)]
     #[serde(skip)]
     pub is_rough: bool,
+    /// `None` if failovers are not watched.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub failover: Option<FailoverTest>,
 }
 
 impl Plan {
@@ -166,6 +175,7 @@ impl Plan {
             time_limit_ms: limit_ms,
             gap_min_ms: *options.pace.gap_ms.start(),
             is_rough: false,
+            failover: None,
         };
         if options.faults.is_empty() {
             return plan;
@@ -204,14 +214,14 @@ impl Plan {
         self
     }
 
-    /// A plan that repeats the given faults as they were executed, as far as they begin within the time limit.
+    /// A plan that repeats the given faults as they were executed, as far as they begin within the time limit or were added after it.
     pub fn again(mut faults: Vec<Planned>, time_limit: Duration) -> Plan {
         let time_limit_ms = u64::try_from(time_limit.as_millis()).unwrap_or(u64::MAX);
-        faults.retain(|planned| planned.start_ms < time_limit_ms);
+        faults.retain(|planned| planned.start_ms < time_limit_ms || planned.is_added);
         let active_at =
             |ms| faults.iter().filter(|other| (other.start_ms..other.end_ms()).contains(&ms)).count();
         let overlap = faults.iter().map(|planned| active_at(planned.start_ms)).max().unwrap_or(0).max(1);
-        Plan { overlap, faults, time_limit_ms, gap_min_ms: 0, is_rough: false }
+        Plan { overlap, faults, time_limit_ms, gap_min_ms: 0, is_rough: false, failover: None }
     }
 
     /// The same faults as a rough plan.

@@ -1,6 +1,6 @@
 //! The results of a plan.
 
-use crate::faults::{Family, Planned, Reach};
+use crate::faults::{Family, Fault, Planned, Reach, Takeover};
 use crate::{Crash, NodeIndex};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -74,6 +74,14 @@ pub struct Summary {
     #[doc(hidden)]
     #[serde(skip)]
     pub ended_at_start: BTreeMap<u64, Vec<NodeIndex>>,
+    /// By the number of the fault, for those that may have hit the leader.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub takeovers: BTreeMap<u64, Takeover>,
+    /// The faults that the test of failovers still lacks.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub spared: Vec<Fault>,
 }
 
 impl Summary {
@@ -86,6 +94,8 @@ impl Summary {
         self.reaches.append(&mut other.reaches);
         self.in_force.append(&mut other.in_force);
         self.ended_at_start.append(&mut other.ended_at_start);
+        self.takeovers.append(&mut other.takeovers);
+        self.spared.append(&mut other.spared);
     }
 
     /// Number of proved faults per family.

@@ -1,0 +1,96 @@
+//! Says which faults have reached the leader, and which failovers followed. None of this changes the verdict.
+
+use super::findings::Findings;
+use super::{Case, FaultOutcome};
+use crate::cluster::faults::{Family, Takeover};
+use crate::report::{Conclusion, Fact, NO_FAILOVER};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// A fault that hit the leader, or any node of a store without a known leader.
+struct Tried<'a> {
+    phase: usize,
+    fault: &'a FaultOutcome,
+    takeover: &'a Takeover,
+    lasted: Duration,
+}
+
+impl Tried<'_> {
+    /// Whether it should have shown a failover. Without a known leader, only an added fault was given the time for that.
+    fn is_vain(&self) -> bool {
+        self.takeover.after.is_none() && (self.takeover.is_leader_known || self.fault.is_added)
+    }
+}
+
+fn tried<'a>(case: &Case<'a>) -> Vec<Tried<'a>> {
+    let mut all = Vec::new();
+    for (number, phase) in (1..).zip(&case.observed.phases) {
+        for fault in &phase.faults {
+            let seen = phase.takeovers.get(&fault.number).zip(phase.in_force.get(&fault.number));
+            all.extend(seen.map(|(takeover, &lasted)| Tried { phase: number, fault, takeover, lasted }));
+        }
+    }
+    all
+}
+
+/// Whether the other nodes have ever served while a fault may have held the leader.
+pub(super) fn was_seen(case: &Case<'_>) -> bool {
+    let tried = tried(case);
+    let is_vain = |one: &Tried<'_>| one.is_vain() && one.fault.is_added;
+    tried
+        .iter()
+        .any(|one| one.takeover.after.is_some() && (one.takeover.is_leader_known || one.fault.is_added))
+        && !tried.iter().any(|one| is_vain(one) && !one.takeover.is_leader_known)
+}
+
+pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
+    let tried = tried(case);
+    let spared: BTreeSet<Family> =
+        observed.phases.iter().flat_map(|phase| &phase.spared).map(|fault| fault.family()).collect();
+    let is_leader_known = tried.iter().any(|one| one.takeover.is_leader_known);
+    let times_ms: Vec<u64> =
+        tried.iter().filter_map(|one| Some(one.takeover.after?.as_millis() as u64)).collect();
+    let families: BTreeSet<Family> = tried.iter().map(|one| one.fault.fault.family()).collect();
+    if !tried.is_empty() {
+        let faults = families.iter().map(Family::to_string).collect();
+        findings.facts.push(Fact::Failovers { faults, is_leader_known, times_ms: times_ms.clone() });
+    }
+    tell_rivals(case, &tried, findings);
+    if observed.is_stopped() {
+        return;
+    }
+    findings.left_out.extend(spared.iter().map(|family| {
+        format!("a {family} of the leader that lasts beyond its failover; the run could not add one")
+    }));
+    for family in families.into_iter().filter(|_| observed.terms.has_failover) {
+        let own = || tried.iter().filter(|one| one.fault.fault.family() == family);
+        let has_failover = is_leader_known && own().any(|one| one.takeover.after.is_some());
+        let Some(longest) = own().filter(|one| one.is_vain() && !has_failover).map(|one| one.lasted).max()
+        else {
+            continue;
+        };
+        let what = if is_leader_known && !times_ms.is_empty() { "this failover" } else { NO_FAILOVER };
+        findings.left_out.push(format!(
+            "{what}: no other node took over in {:.1} s of a {family}; if the store needs longer, set --fault-time; if it has none, \
+             write `failover = false` in its system file",
+            longest.as_secs_f64()
+        ));
+    }
+}
+
+/// Many sound leaders notice only later that they have been replaced, so this is told only beside an anomaly.
+fn tell_rivals(Case { workloads, faults, .. }: &Case<'_>, tried: &[Tried<'_>], findings: &mut Findings) {
+    if workloads.iter().all(|workload| workload.verdict != Conclusion::Anomaly) {
+        return;
+    }
+    for Tried { phase, fault, takeover, .. } in tried {
+        let recorded = faults.iter().find(|one| (one.phase, one.number) == (*phase, fault.number));
+        if let (Some([old, new]), Some(after), Some(recorded)) = (&takeover.rivals, takeover.after, recorded)
+        {
+            let at_s = recorded.start_s + after.as_secs_f64();
+            findings
+                .facts
+                .push(Fact::Rivals { nodes: [old.clone(), new.clone()], at_ms: (at_s * 1e3) as u64 });
+        }
+    }
+}
