@@ -49,7 +49,8 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
     let is_last = |read: &Read<'_>| last[&*read.call.op.key].call.id == read.call.id;
     // Returns the wrong reads, and those that were compared only with their bounds.
     let compare = |first: i128| -> Result<[Vec<&Read<'_>>; 2], Stop> {
-        let (mut wrong, mut bounded) = (Vec::new(), Vec::new());
+        let mut wrong = Vec::new();
+        let mut bounded = Vec::new();
         for read in &reads {
             context.budget.go_on()?;
             match read.is_explained(first, if is_last(read) { Effort::THOROUGH } else { Effort::QUICK }) {

@@ -41,7 +41,8 @@ impl Lack {
     fn sentence(&self, node: &str, nodes: usize) -> String {
         let before = |width: usize| match width {
             _ if width == nodes => "all nodes".to_owned(),
-            _ => format!("{width} of the nodes"),
+            1 => "one node".to_owned(),
+            _ => format!("{width} nodes"),
         };
         match *self {
             Lack::Service => format!("{node} served no request after healing"),

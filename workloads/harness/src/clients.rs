@@ -1,7 +1,7 @@
 //! The client processes of one workload, and their history.
 
 use crate::coverage::{Coverage, Function};
-use crate::{Completion, Flag, Gap, Invocation, Load, Waits, is_answer};
+use crate::{Completion, Flag, Gap, Invocation, Load, Waits};
 use checker::history::event::{OpError, ProcessId, What};
 use checker::history::recorder::Recorder;
 use parking_lot::Mutex;
@@ -178,28 +178,8 @@ impl<L: Load> Clients<L> {
     }
 }
 
-/// Whether a node that works has turned the request away, as a follower does.
-pub(crate) fn is_refusal(completion: &Completion) -> bool {
-    matches!(completion, Completion::Fail(error) if ["unavailable", "abort"].contains(&&*error.kind))
-}
-
-/// Whether the store itself has answered.
-pub(crate) fn is_service(completion: &Completion) -> bool {
-    match completion {
-        Completion::Ok(..) => true,
-        Completion::Fail(error) => is_answer(&error.kind),
-        Completion::Info(_) => false,
-    }
-}
-
-impl Completion {
-    #[doc(hidden)]
-    pub fn into_event(self, p: ProcessId, f: &str, key: Option<String>) -> What {
-        let f = f.to_owned();
-        match self {
-            Completion::Ok(value, rev) => What::Ok { p, f, key, value: value.into(), rev },
-            Completion::Fail(error) => What::Fail { p, f, key, error },
-            Completion::Info(error) => What::Info { p, f, key, error },
-        }
+impl Function {
+    pub(crate) fn of<L: Load>(op: &L::Op) -> Function {
+        Function { name: L::invocation(op).f, is_write: L::is_write(op) }
     }
 }

@@ -3,8 +3,7 @@
 //! Stores differ in that: all nodes may serve everything, or only a leader may take writes, or only a leader may serve at all. The first
 //! audit finds it out before the first fault, and the second one must find as much after healing.
 
-use crate::clients::{is_refusal, is_service};
-use crate::{Completion, Load};
+use crate::completion::{Completion, is_refusal, is_service};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
@@ -17,12 +16,6 @@ const STREAK_MIN: u32 = 3;
 pub(crate) struct Function {
     pub(crate) name: &'static str,
     pub(crate) is_write: bool,
-}
-
-impl Function {
-    pub(crate) fn of<L: Load>(op: &L::Op) -> Function {
-        Function { name: L::invocation(op).f, is_write: L::is_write(op) }
-    }
 }
 
 /// The best outcome of a function at a node, in the current audit.

@@ -1,6 +1,6 @@
 //! The final reads: every node must read back everything that was written.
 
-use crate::clients::is_refusal;
+use crate::completion::is_refusal;
 use crate::{Clients, Completion, Gap, GapKind, Load, Settings, Wait};
 use checker::history::event::OpError;
 use futures_util::future::try_join_all;

@@ -128,6 +128,7 @@
 
 mod audit;
 mod clients;
+mod completion;
 mod coverage;
 pub mod duration;
 mod ending;
@@ -146,8 +147,9 @@ mod wait;
 mod wanted;
 
 pub use clients::{Clients, Process, Settings, Show};
+pub use completion::Completion;
 pub use evidence::{Gap, GapKind, is_answer};
-pub use load::{Completion, Invocation, Load};
+pub use load::{Invocation, Load};
 pub use open_loop::Sent;
 pub use phase::{Driver, Job, Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;

@@ -1,6 +1,6 @@
 //! A workload together with the driver of its store.
 
-use crate::{Clients, Impossible, Wanted};
+use crate::{Clients, Completion, Impossible, Wanted};
 use checker::history::event::{OpError, ProcessId};
 use serde_json::Value;
 use std::io;
@@ -12,17 +12,6 @@ pub struct Invocation {
     pub f: &'static str,
     pub key: Option<String>,
     pub value: Value,
-}
-
-/// How an operation ended.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Completion {
-    /// It took effect, at this revision if the store has revisions.
-    Ok(Value, Option<i64>),
-    /// It certainly had no effect.
-    Fail(OpError),
-    /// It may have an effect.
-    Info(OpError),
 }
 
 /// Draws the operations of one workload, and executes them.

@@ -5,6 +5,7 @@
 //! the end are counted, but not sent.
 
 use crate::clients::Invoked;
+use crate::wait::REFUSED_PAUSE;
 use crate::{Clients, Completion, Flag, Load, Process};
 use checker::history::event::ProcessId;
 use std::collections::VecDeque;
@@ -14,9 +15,6 @@ use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// Pause of a process after a refused connection or a rejected request. Without it, the processes of a crashed node or a
-/// learner would always be free at once, and would take most operations.
-pub(crate) const REFUSED_PAUSE: Duration = Duration::from_millis(100);
 /// Time after which a slot returns to its home node after an operation of unknown outcome moved it away. Without this, a
 /// node that was isolated once would have no clients left, and later faults on it would go unnoticed.
 const RETURN_AFTER: Duration = Duration::from_secs(3);

@@ -12,6 +12,9 @@ use std::time::Duration;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep};
 
+/// Pause of a process after a refused connection or a rejected request. Without it, the processes of a crashed node or a
+/// learner would always be free at once, and would take most operations.
+pub(crate) const REFUSED_PAUSE: Duration = Duration::from_millis(100);
 /// Outlasts a timer of a minute, such as one for redelivery, anti-entropy or reconnection.
 const OUTWAIT: Duration = Duration::from_secs(70);
 /// Progress extends a wait to at most this many times its limit.
@@ -171,7 +174,7 @@ impl Wait {
         if age >= NOTICEABLE {
             self.waits.check_histories(age);
         }
-        let pause = (age / 8).clamp(crate::open_loop::REFUSED_PAUSE, NOTICEABLE).min(left);
+        let pause = (age / 8).clamp(REFUSED_PAUSE, NOTICEABLE).min(left);
         self.stop.run_until_cancelled(sleep(pause)).await.is_some()
     }
 }
@@ -226,7 +229,8 @@ mod tests {
                 ("write", json!(2), Value::Null),
                 ("read", Value::Null, json!(found)),
             ] {
-                let (f, key) = (f.to_owned(), Some("k".to_owned()));
+                let f = f.to_owned();
+                let key = Some("k".to_owned());
                 let invoke =
                     What::Invoke { p: 0, node: None, f: f.clone(), key: key.clone(), value: value.into() };
                 recorder.append(invoke).unwrap();

@@ -373,7 +373,7 @@ impl Driver for Store {
     }
 
     fn recovery_limit(&self) -> Option<Duration> {
-        self.subject.system_file().map(|(file, _)| file.time_limits.recovery.unwrap_or(RECOVERY_LIMIT))
+        self.subject.system_file().map(|(file, _)| file.recovery_limit().unwrap_or(RECOVERY_LIMIT))
     }
 
     async fn recovered(&self) -> Result<(), String> {

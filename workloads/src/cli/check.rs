@@ -156,7 +156,7 @@ pub(super) fn check(mut args: CheckArgs) -> Result<u8, Failure> {
             }
         }
     }
-    let worse = runs.judge(&mut results);
+    let (worse, untested) = runs.judge(&mut results);
     if results.len() > 1 && matches!(args.format, CheckFormat::Text) {
         print(&worse.concat())?;
     }
@@ -176,6 +176,9 @@ pub(super) fn check(mut args: CheckArgs) -> Result<u8, Failure> {
             };
             print(&page)?;
         }
+    }
+    if all.verdict == Conclusion::Valid && matches!(args.format, CheckFormat::Text) {
+        untested.iter().try_for_each(|line| print(&format!("    {}\n", report::inert_line(line))))?;
     }
     Ok(all.verdict.exit_code())
 }

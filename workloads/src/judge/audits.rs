@@ -21,11 +21,11 @@ pub(super) fn first_was_served(Case { observed, .. }: &Case<'_>, findings: &mut 
 pub(super) fn second_was_served(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
     for (phase, gap) in observed.gaps() {
         if matches!(gap.kind, GapKind::Unread(_) | GapKind::NotSettled) {
-            findings.doubt(
-                Rank::NotSettled,
-                DoubtKind::NotSettled,
-                format!("phase {phase}: {}", gap.sentence),
-            );
+            let remedy = gap.node.as_ref().map(|node| {
+                format!("; the log of {node} may tell why, and --final-reads gives it more time")
+            });
+            let sentence = format!("phase {phase}: {}{}", gap.sentence, remedy.unwrap_or_default());
+            findings.doubt(Rank::NotSettled, DoubtKind::NotSettled, sentence);
         }
     }
     for phase in &observed.phases {

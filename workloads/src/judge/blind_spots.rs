@@ -98,6 +98,13 @@ pub(super) fn of_workload(
         "kafka" if may_lose && operations.iter().any(|operation| operation.f == "commit_offsets") => {
             Some("the loss of a committed offset that a later commit replaces; a model can demand each")
         }
+        "g-set"
+            if !observed.terms.needs_few_operations()
+                && !observed.terms.is_round
+                && !has_repeat(operations) =>
+        {
+            Some("a second addition of an element; it needs `adds-per-element = 2` and over 128 additions")
+        }
         "total-queue" => Some("how often an element is delivered; `queue` demands a single delivery"),
         _ => None,
     };
@@ -121,6 +128,12 @@ pub(super) fn of_workload(
                 .to_owned(),
         );
     }
+}
+
+fn has_repeat(operations: &[Operation]) -> bool {
+    let mut added = BTreeSet::new();
+    let mut additions = operations.iter().filter(|operation| operation.f == "add" && operation.is_ok());
+    additions.any(|addition| !added.insert(addition.value.read().to_string()))
 }
 
 pub(super) fn of_faults(Case { observed, faults, workloads, .. }: &Case<'_>, findings: &mut Findings) {

@@ -85,7 +85,8 @@ fn tell_rivals(Case { workloads, faults, .. }: &Case<'_>, tried: &[Tried<'_>], f
     }
     for Tried { phase, fault, takeover, .. } in tried {
         let recorded = faults.iter().find(|one| (one.phase, one.number) == (*phase, fault.number));
-        if let (Some([old, new]), Some(after), Some(recorded)) = (&takeover.rivals, takeover.after, recorded)
+        if let Some([old, new]) = &takeover.rivals
+            && let Some((after, recorded)) = takeover.after.zip(recorded)
         {
             let at_s = recorded.start_s + after.as_secs_f64();
             findings

@@ -479,7 +479,8 @@ fn cause_comes_before_its_consequences() {
 
 #[test]
 fn valid_names_its_blind_spots() {
-    let cases: [(Change, &str); 10] = [
+    let cases: [(Change, &str); 11] = [
+        (|run| run.observed.parts[0].name = "g-set".into(), "a second addition"),
         (|run| run.phase().has_sole_server = true, "the data of followers"),
         (|run| run.terms().has_failover = false, "a kill of n2, n3"),
         (|run| run.terms().store.kills_some = true, "never hits all nodes"),

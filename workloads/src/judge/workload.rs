@@ -19,7 +19,8 @@ pub(super) fn online_check_counts(Checked { part, workload, .. }: &mut Checked<'
 pub(super) fn availability_was_met(Checked { observed, workload, .. }: &mut Checked<'_>, _: &mut Findings) {
     let Some(least) = observed.terms.availability else { return };
     let all = workload.counts.values().copied().fold(Counts::default(), Counts::plus);
-    let (ok, total) = (all.ok, all.total());
+    let ok = all.ok;
+    let total = all.total();
     let counts = [("ok".to_owned(), ok), ("operations".to_owned(), total)].into();
     let mut check =
         Check { name: "availability".into(), decided_by: "counting".into(), counts, ..Check::default() };

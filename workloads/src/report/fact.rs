@@ -1,5 +1,6 @@
 //! The facts about a run on which other commands decide. `results.json` has them under `facts`, and as sentences among the notes.
 
+use crate::words::counted;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -123,7 +124,7 @@ fn failovers(faults: &str, is_leader_known: bool, times_ms: &[u64]) -> String {
             let times = if least == most { most } else { format!("{least} to {most}") };
             format!(
                 "{faults} hit the leader; another node took over {}, after {times}",
-                super::counted(times_ms.len(), "time")
+                counted(times_ms.len(), "time")
             )
         }
         (false, None) => format!("no leader is known; during {faults}, no other node took a write"),

@@ -180,13 +180,18 @@ fn add_anomaly(screen: &mut Screen, results: &Results) {
 
 /// The untested things that a reader could think `valid` covers.
 fn untested(results: &Results) -> impl Iterator<Item = String> {
+    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
+    untested_by_run(results).chain(checks.flat_map(figures::uncompared))
+}
+
+/// The same without those that the checks of its histories tell.
+pub(crate) fn untested_by_run(results: &Results) -> impl Iterator<Item = String> {
     let has_steps = results.checks.iter().any(|check| check.counts.contains_key("steps"));
     let remedy = if has_steps { "add a step that injects one" } else { "name some with --faults" };
     let without_faults = results.faults.is_empty().then(|| format!("faults; {remedy}"));
     let of_notes = results.notes.iter().filter_map(|note| note.strip_prefix(UNTESTED)).map(str::to_owned);
-    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
     let all = results.left_out.iter().cloned().chain(without_faults).chain(of_notes);
-    all.map(|what| format!("{UNTESTED}{what}")).chain(checks.flat_map(figures::uncompared))
+    all.map(|what| format!("{UNTESTED}{what}"))
 }
 
 /// Only verdicts that agree with the run's are shown. A workload that passed its checks in a run without enough evidence is

@@ -47,7 +47,8 @@ pub(super) fn exists(
 fn steps(amounts: impl Iterator<Item = (u64, u64)>) -> Vec<u128> {
     let mut steps = Vec::new();
     for (amount, count) in amounts {
-        let (mut left, mut next) = (u128::from(count), 1);
+        let mut left = u128::from(count);
+        let mut next = 1;
         while left > 0 {
             let times = left.min(next);
             steps.push(u128::from(amount) * times);
@@ -67,7 +68,8 @@ fn by_bits(steps: &[u128], wanted: u128) -> bool {
     let mut words = vec![0_u64; wanted / 64 + 1];
     words[0] = 1;
     for step in steps {
-        let (by, shift) = (*step as usize / 64, step % 64);
+        let by = *step as usize / 64;
+        let shift = step % 64;
         for at in (by..words.len()).rev() {
             let from = at - by;
             let carried = if shift > 0 && from > 0 { words[from - 1] >> (64 - shift) } else { 0 };

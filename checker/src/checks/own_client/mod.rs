@@ -51,7 +51,8 @@ fn unread(context: Context<'_>) -> Option<String> {
 /// Reads of sets and lists may lag, but a node that never catches up looks the same.
 fn lagging_node(history: &History, answered: &[&Operation]) -> Option<String> {
     let spec = history.spec();
-    let (mut additions, mut last_reads) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+    let mut additions = BTreeMap::<_, Vec<_>>::new();
+    let mut last_reads = BTreeMap::new();
     for &operation in answered {
         let has_elements =
             spec == Spec::Append || operation.answer().is_some_and(|all| all.parts().is_some());

@@ -18,7 +18,8 @@ pub(super) fn lack(history: &History) -> Option<String> {
                 .to_owned(),
         );
     }
-    let (all, healed) = (history.operations(), healed(history)?);
+    let all = history.operations();
+    let healed = healed(history)?;
     let late = &all[all.partition_point(|operation| operation.invoked.i < healed)..];
     let outage = unproven_node(history, late).or_else(|| failed_writes(history, late))?;
     Some(format!(

@@ -56,7 +56,8 @@ pub(super) fn lack(history: &History, answered: &[&Operation]) -> Option<String>
 fn outages(history: &History) -> Vec<Outage<'_>> {
     let mut all: Vec<Outage<'_>> = Vec::new();
     for fault in history.faults() {
-        let (start, end) = (fault.start.i, fault.end.unwrap_or(fault.start).i);
+        let start = fault.start.i;
+        let end = fault.end.unwrap_or(fault.start).i;
         let nodes = fault.value["nodes"].as_array().filter(|_| RESTARTS.contains(&fault.f.as_str()));
         let restarted = nodes.into_iter().flatten().filter_map(|node| node.as_str());
         match all.last_mut().filter(|last| start < last.end) {

@@ -33,7 +33,8 @@ pub(crate) fn judge_files(
     let rows = &measurement.results.rows;
     judge(written, measurement, |offer| {
         // The service times are the last entry of a cell.
-        let (mut response, mut failed) = (Vec::new(), Vec::new());
+        let mut response = Vec::new();
+        let mut failed = Vec::new();
         visit_hlog(hlog, |tag, start_s, times| {
             let buckets =
                 times.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()));

@@ -36,7 +36,8 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io
     let mut latest = BTreeMap::new();
     let mut outlook = Outlook::default();
     loop {
-        let (mut silent, mut has_changed) = (Vec::new(), false);
+        let mut silent = Vec::new();
+        let mut has_changed = false;
         let all = join_all((0..settings.nodes.len()).map(|node| read(clients, node, &reads))).await;
         for (node, result) in all.into_iter().enumerate() {
             match result {
@@ -58,9 +59,10 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io
         if has_changed {
             outlook = look(clients, events(clients, &reads, &latest)).await?;
         }
-        let doubt = outlook.doubt.as_ref().and_then(|_| lag(&settings.nodes, &latest, outlook.lacks_writes));
+        let lag = lag(&settings.nodes, &latest, outlook.lacks_writes);
+        let doubt = outlook.doubt.as_ref().and(lag.as_ref());
         let lack = match (outlook.pending.is_some() || doubt.is_some(), silent.first()) {
-            (true, _) => "the nodes have not caught up".to_owned(),
+            (true, _) => lag.as_deref().unwrap_or("the nodes agree, but not with the writes").to_owned(),
             (false, Some(node)) => format!("{node} does not answer the final reads"),
             (false, None) if latest.is_empty() && clients.has_sole_server() => "no node serves".to_owned(),
             (false, None) if outlook.proved.is_none() => return Ok(None),
@@ -75,7 +77,7 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io
     }
 }
 
-/// Describes the lag behind a doubt of the checks. Their own sentence names reads that are not in the history.
+/// Describes the lag. The checks' own sentence names reads that are not in the history.
 fn lag(nodes: &[String], answers: &BTreeMap<usize, Vec<Value>>, lacks_writes: bool) -> Option<String> {
     let mut neighbours = answers.iter().zip(answers.iter().skip(1));
     match neighbours.find(|((_, one), (_, other))| one != other) {

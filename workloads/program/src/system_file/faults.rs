@@ -57,6 +57,12 @@ impl SystemFile {
         self.failover.unwrap_or(true)
     }
 
+    /// The time that the store may need after a fault, if the file tells.
+    #[doc(hidden)]
+    pub fn recovery_limit(&self) -> Option<std::time::Duration> {
+        self.time_limits.recovery
+    }
+
     /// The most faults at a time that the store survives, if the file tells.
     #[doc(hidden)]
     pub fn overlap(&self) -> Option<usize> {

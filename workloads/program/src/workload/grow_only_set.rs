@@ -73,9 +73,13 @@ impl Sender for GrowOnlySet {
     }
 
     fn next(&mut self, _rng: &mut ChaCha8Rng) -> Request {
-        let add = self.last_write();
-        self.repeats.note(&add);
-        add
+        self.last_write()
+    }
+
+    fn on_ok(&mut self, request: &Request, _result: &Value) {
+        if !request.read_only {
+            self.repeats.note_acknowledged(request);
+        }
     }
 
     fn last_write(&mut self) -> Request {

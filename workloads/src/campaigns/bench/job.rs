@@ -309,7 +309,8 @@ impl Job for BenchJob {
     async fn load(self: Arc<Self>, _: Duration, may_end: Flag) -> io::Result<Sent> {
         let plan = &self.generator.bench.plan;
         let end = End::at(if self.waits_for_plan() { Duration::MAX } else { plan.duration });
-        let (job, until) = (Arc::clone(&self), end.clone());
+        let job = Arc::clone(&self);
+        let until = end.clone();
         let mut generating = spawn_blocking(move || job.generator.generate_until(&until, Some(&job.dir)));
         let measured = tokio::select! {
             measured = &mut generating => measured,

@@ -4,7 +4,7 @@ use super::{CheckArgs, JUDGED_AS};
 use crate::judge::{Observations, Part, Terms};
 use crate::report::{self, Check, Conclusion, Results, WorkloadResult, inert_line};
 use crate::run::runner;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The name of the check that stands for the doubts of a run.
@@ -70,9 +70,15 @@ impl Runs {
         }
     }
 
-    /// Adds the verdict of each run to the result of its first history. Returns a line for each run that is worse than its histories.
-    pub(super) fn judge(&self, results: &mut [WorkloadResult]) -> Vec<String> {
+    /// Adds the verdict of each run to the result of its first history. Returns a line for each run that is worse than its histories,
+    /// and what the runs have not tested.
+    pub(super) fn judge(&self, results: &mut [WorkloadResult]) -> (Vec<String>, BTreeSet<String>) {
         let mut lines = Vec::new();
+        let mut untested = BTreeSet::new();
+        let mut checks_of = |run: &Results| {
+            untested.extend(report::untested_by_run(run));
+            checks_of(run)
+        };
         for (folder, (record, histories)) in &self.all {
             let mut own: Vec<_> =
                 results.iter_mut().filter(|result| histories.contains(&result.history)).collect();
@@ -98,7 +104,7 @@ impl Runs {
             first.verdict = first.verdict.max(worst.verdict);
             first.checks.extend(checks);
         }
-        lines
+        (lines, untested)
     }
 }
 

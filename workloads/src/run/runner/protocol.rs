@@ -57,7 +57,7 @@ impl Store for ProtocolStore {
 
     /// A program does not tell its leader, and a search tests its failovers in situations.
     fn failover_limit(&self) -> Option<Duration> {
-        let recovery = self.subject.system_file().and_then(|(file, _)| file.time_limits.recovery);
+        let recovery = self.subject.system_file().and_then(|(file, _)| file.recovery_limit());
         (!self.subject.is_program()).then(|| recovery.unwrap_or_default().max(super::store::FAILOVER_LIMIT))
     }
 
