@@ -62,17 +62,18 @@ pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut F
     findings.left_out.extend(spared.iter().map(|family| {
         format!("a {family} of the leader that lasts beyond its failover; the run could not add one")
     }));
-    for family in families.into_iter().filter(|_| observed.terms.has_failover) {
-        let own = || tried.iter().filter(|one| one.fault.fault.family() == family);
-        let has_failover = is_leader_known && own().any(|one| one.takeover.after.is_some());
-        let Some(longest) = own().filter(|one| one.is_vain() && !has_failover).map(|one| one.lasted).max()
-        else {
-            continue;
-        };
-        let what = if is_leader_known && !times_ms.is_empty() { "this failover" } else { NO_FAILOVER };
+    let has_failover = |family: Family| {
+        is_leader_known
+            && tried.iter().any(|one| one.fault.fault.family() == family && one.takeover.after.is_some())
+    };
+    let vain = || tried.iter().filter(|one| one.is_vain() && !has_failover(one.fault.fault.family()));
+    if let Some(longest) = vain().map(|one| one.lasted).max().filter(|_| observed.terms.has_failover) {
+        let what = if is_leader_known && !times_ms.is_empty() { "some failovers" } else { NO_FAILOVER };
+        let families: BTreeSet<String> = vain().map(|one| one.fault.fault.family().to_string()).collect();
         findings.left_out.push(format!(
-            "{what}: no other node took over in {:.1} s of a {family}; if the store needs longer, set --fault-time; if it has none, \
-             write `failover = false` in its system file",
+            "{what}: no other node took over during {}, for up to {:.1} s; if the store needs longer, set --fault-time; if it has \
+             none, write `failover = false` in its system file",
+            Vec::from_iter(families).join(", "),
             longest.as_secs_f64()
         ));
     }

@@ -429,7 +429,7 @@ fn known_bug_of_etcd_counts_only_if_its_fault_is_named() {
 fn result_tells_of_failovers() {
     let cases: [(Change, &str); 5] = [
         (|run| _ = run.depose(Some(2)), "kill hit the leader; another node took over 1 time, after 2.0 s"),
-        (|run| _ = run.depose(None), "a failover: no other node took over in 3.0 s of a kill"),
+        (|run| _ = run.depose(None), "a failover: no other node took over during kill, for up to 3.0 s"),
         (|run| run.depose(Some(1)).is_leader_known = false, "no leader is known"),
         (|run| run.phase().spared.push(fault("pause-leader")), "a pause of the leader"),
         (
