@@ -1,7 +1,7 @@
 //! The reasons why network namespaces cannot be used.
 
-use std::fmt;
 use std::path::PathBuf;
+use std::{fmt, fs};
 
 /// Why network namespaces are unavailable. The error text contains a remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,27 +37,72 @@ impl fmt::Display for Why {
         match self {
             Why::NotEntered => f.write_str("this process has not entered namespaces of its own"),
             Why::Missing { program, package } => {
-                write!(f, "no program `{program}`; install {package}, or use --cluster local")
+                write!(f, "there is no program `{program}`; run `sudo apt-get install {package}`")
             }
-            Why::Refused { message } => write!(
-                f,
-                "namespaces are not allowed here ({message}); run as root, allow user namespaces \
-                 (sysctl kernel.apparmor_restrict_unprivileged_userns=0, kernel.unprivileged_userns_clone=1, \
-                 user.max_user_namespaces), or use --cluster local"
-            ),
+            Why::Refused { message } => match obstacle(|path| fs::read_to_string(path).ok()) {
+                Some(obstacle) => f.write_str(&obstacle),
+                None => write!(f, "namespaces are not allowed here ({message}); run the command with `sudo`"),
+            },
             Why::Network { message } => write!(
                 f,
-                "no network can be made inside namespaces ({message}); the kernel needs veth and iptables' filter \
-                 table; or use --cluster local"
+                "no network can be made inside namespaces ({message}); run `sudo modprobe -a veth iptable_filter`"
             ),
-            Why::Hidden { path } => write!(
-                f,
-                "{} lies below /run, which is not to be seen inside namespaces; work elsewhere, or use \
-                 --cluster local",
-                path.display()
-            ),
+            Why::Hidden { path } => {
+                write!(f, "{} lies below /run, which namespaces hide; work in another folder", path.display())
+            }
         }
     }
 }
 
 impl std::error::Error for Why {}
+
+/// Kernel settings with the value that forbids user namespaces, and one that allows them. Sources: Ubuntu 24.04's release notes,
+/// Debian's patch of the kernel, and namespaces(7).
+const SETTINGS: [(&str, &str, &str); 3] = [
+    ("kernel.apparmor_restrict_unprivileged_userns", "1", "0"),
+    ("kernel.unprivileged_userns_clone", "0", "1"),
+    ("user.max_user_namespaces", "0", "15000"),
+];
+
+/// The likely cause of a refusal, with the command that removes it. `read` returns the text of a file.
+fn obstacle(read: impl Fn(&str) -> Option<String>) -> Option<String> {
+    const PRIVILEGED: &str = "use `docker run --privileged`";
+    // A container sees the settings of its host, but its own limits would remain after a change of them.
+    if read("/.dockerenv").or_else(|| read("/run/.containerenv")).is_some() {
+        return Some(format!("this container forbids new namespaces; {PRIVILEGED}"));
+    }
+    let of_setting = SETTINGS.iter().find_map(|(name, forbids, allows)| {
+        let value = read(&format!("/proc/sys/{}", name.replace('.', "/")))?;
+        (value.trim() == *forbids)
+            .then(|| format!("the kernel forbids user namespaces; run `sudo sysctl -w {name}={allows}`"))
+    });
+    of_setting.or_else(|| {
+        let has_filter = read("/proc/self/status")?.contains("\nSeccomp:\t2");
+        has_filter.then(|| format!("a seccomp filter forbids namespaces; leave the sandbox, or {PRIVILEGED}"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_obstacle_has_its_own_command() {
+        let apparmor = ("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", "1\n");
+        let filter = ("/proc/self/status", "NoNewPrivs:\t1\nSeccomp:\t2\n");
+        for (files, command) in [
+            (&[apparmor][..], Some("sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0")),
+            (
+                &[("/proc/sys/user/max_user_namespaces", "0\n")],
+                Some("sudo sysctl -w user.max_user_namespaces=15000"),
+            ),
+            (&[apparmor, filter, ("/.dockerenv", "")], Some("docker run --privileged")),
+            (&[filter], Some("docker run --privileged")),
+            (&[(apparmor.0, "0\n"), (filter.0, "NoNewPrivs:\t0\nSeccomp:\t0\n")], None),
+        ] {
+            let read = |path: &str| files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned());
+            let text = obstacle(read);
+            assert_eq!(text.as_deref().and_then(|text| text.split('`').nth(1)), command, "{files:?}");
+        }
+    }
+}

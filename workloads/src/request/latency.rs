@@ -116,7 +116,9 @@ impl Latencies {
         lack: impl FnOnce() -> Option<Lack>,
     ) -> Result<Delays, Failure> {
         let lack = || match placement.and_then(Placement::site) {
-            Some(_) => Lack::always("only nodes on this machine get a steady delay; use --cluster netns"),
+            Some(_) => {
+                Lack::of_namespaces("a steady delay needs nodes on this machine, in network namespaces")
+            }
             None => lack(),
         };
         if let Some(lack) = (!self.is_zero()).then(lack).flatten() {

@@ -61,7 +61,7 @@ fn flags_that_do_not_apply_to_programs_are_refused() {
         ("--program /bin/cat --workload echo --nodes 1 --faults partition", "needs 2 nodes"),
         ("--loss 5", "--program"),
         ("--program /bin/cat --workload echo --latency n1/n2=5ms", "groups are for servers"),
-        ("--cluster local --latency 5ms", "--cluster netns"),
+        ("--cluster local --latency 5ms", "need network namespaces"),
     ] {
         dir.run(&format!("run {args}")).refuses(text);
     }

@@ -149,6 +149,12 @@ pub(super) mod tests {
             .possible(|need| etcd::lack(need, Kind::Local, &system, false));
         assert_eq!(possible.iter().collect::<Vec<_>>(), [Fault::Kill(Target::One)]);
         assert_eq!(left_out.len(), 2);
-        assert!(left_out.iter().all(|(_, lack)| !lack.of_machine && lack.text.contains("--cluster netns")));
+        let has_namespaces = crate::netns::available().is_ok();
+        for (_, lack) in left_out {
+            assert_eq!(
+                (!lack.of_machine, lack.text.contains("--cluster netns")),
+                (has_namespaces, has_namespaces)
+            );
+        }
     }
 }

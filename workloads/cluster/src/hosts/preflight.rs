@@ -6,6 +6,18 @@ use crate::{Ability, Kind, Lack, System, virtual_time};
 use std::path::Path;
 use std::{env, fs};
 
+impl Lack {
+    /// The lack of hosts other than network namespaces. The remedy is `--cluster netns`
+    /// only if this machine would accept that.
+    #[doc(hidden)]
+    pub fn of_namespaces(need: &str) -> Option<Lack> {
+        match netns::available() {
+            Ok(()) => Lack::always(format!("{need}; use --cluster netns")),
+            Err(why) => Some(Lack { text: format!("{need}, but {why}"), of_machine: true }),
+        }
+    }
+}
+
 impl Ability {
     /// Why a cluster of this kind and system lacks the ability on this machine; `None` if it has the ability. For a
     /// `netns` cluster, the process must have entered its namespaces.
@@ -34,7 +46,7 @@ impl Ability {
             _ if virtual_time::is_chosen() => None,
             (Ability::ClientLinks, Kind::Netns | Kind::Compose) => None,
             (Ability::ClientLinks, Kind::Local) => {
-                never("clients of a local cluster connect directly; use --cluster netns or compose")
+                Lack::of_namespaces("the links of clients need network namespaces")
             }
             (Ability::Payload, Kind::Netns) => netns::payload_available().err().and_then(|error| {
                 not_here(format!(
@@ -46,7 +58,9 @@ impl Ability {
             (Ability::Packets, Kind::Netns) => netns::packets_available().err().and_then(|error| {
                 not_here(format!("the kernel hands out no packets ({error}); it needs NFQUEUE"))
             }),
-            (Ability::Packets, Kind::Local | Kind::Compose) => never("packet faults need --cluster netns"),
+            (Ability::Packets, Kind::Local | Kind::Compose) => {
+                Lack::of_namespaces("packet faults need network namespaces")
+            }
             (Ability::Syscalls, Kind::Netns | Kind::Local) => no_strace().and_then(not_here),
             (Ability::Syscalls, Kind::Compose) => {
                 never("strace does not reach into containers; use --cluster netns or local")
@@ -56,13 +70,14 @@ impl Ability {
                 no_loop_devices().or_else(disk::Throttle::lack).and_then(not_here)
             }
             (Ability::Disks | Ability::SlowDisks, Kind::Local | Kind::Compose) => {
-                never("disks are mounted where only the run sees them; use --cluster netns, as root")
+                let lack = Lack::of_namespaces("disk faults need namespaces")?;
+                if lack.of_machine { Some(lack) } else { never(&format!("{}, as root", lack.text)) }
             }
             (Ability::TimeOfDay | Ability::Uptime, Kind::Compose) => {
                 never("clocks are set where the harness starts the processes; use --cluster netns or local")
             }
             (Ability::TimeOfDay, Kind::Netns | Kind::Local) => no_libfaketime().and_then(not_here),
-            (Ability::Uptime, Kind::Netns | Kind::Local) => no_time_namespaces(kind).and_then(not_here),
+            (Ability::Uptime, Kind::Netns | Kind::Local) => no_time_namespaces(kind),
         }
     }
 }
@@ -70,7 +85,7 @@ impl Ability {
 /// The missing requirement for attaching strace to a node's process, if any.
 fn no_strace() -> Option<String> {
     if !on_path("strace") {
-        return Some("there is no program `strace`; install it (Debian: strace)".into());
+        return Some("there is no program `strace`; run `sudo apt-get install strace`".into());
     }
     // With 0 and 1, a process may trace its own user's processes or its descendants. Our nodes are not descendants of
     // strace.
@@ -81,42 +96,51 @@ fn no_strace() -> Option<String> {
         "3" => Some("tracing is disabled (kernel.yama.ptrace_scope is 3)".into()),
         _ if powerful => None,
         scope => Some(format!(
-            "strace may not attach to processes (kernel.yama.ptrace_scope is {scope}); run as root, use --cluster \
-             netns, or set it to 0"
+            "strace may not attach to processes (kernel.yama.ptrace_scope is {scope}); run \
+             `sudo sysctl -w kernel.yama.ptrace_scope=0`"
         )),
     }
 }
 
 /// The missing requirement for changing a server's time of day, if any.
 fn no_libfaketime() -> Option<String> {
-    clocks::library().is_none().then(|| "there is no libfaketime; install it (Debian: libfaketime)".into())
+    clocks::library()
+        .is_none()
+        .then(|| "there is no libfaketime; run `sudo apt-get install libfaketime`".into())
 }
 
 /// The missing requirement for processes with their own uptime, if any.
-fn no_time_namespaces(kind: Kind) -> Option<String> {
+fn no_time_namespaces(kind: Kind) -> Option<Lack> {
     if !Path::new("/proc/self/timens_offsets").exists() {
-        return Some("the kernel has no time namespaces (CONFIG_TIME_NS)".into());
+        return Some(Lack {
+            text: "the kernel has no time namespaces (CONFIG_TIME_NS)".into(),
+            of_machine: true,
+        });
     }
     // In a `netns` cluster, the process is root of its user namespace.
     let powerful = kind == Kind::Netns || nix::unistd::geteuid().is_root();
-    (!powerful).then(|| "time namespaces need root, or --cluster netns".into())
+    if powerful {
+        None
+    } else {
+        Lack::of_namespaces("without root, a jump of the uptime needs user namespaces")
+    }
 }
 
 /// The missing requirement for nodes with their own disks, if any.
 pub(crate) fn no_loop_devices() -> Option<String> {
     for (program, package) in [("mkfs.ext4", "e2fsprogs"), ("mount", "mount"), ("umount", "mount")] {
         if !on_path(program) {
-            return Some(format!("there is no program `{program}`; install {package}"));
+            return Some(format!("there is no program `{program}`; run `sudo apt-get install {package}`"));
         }
     }
     // All user ids are mapped to themselves, so this is the machine's real root.
     let map = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
     let own: Vec<&str> = map.split_whitespace().collect();
     if !nix::unistd::geteuid().is_root() || own != ["0", "0", "4294967295"] {
-        return Some("disk faults need root".into());
+        return Some("disk faults need root; run the command with `sudo`".into());
     }
     if !Path::new("/dev/loop-control").exists() {
-        return Some("the kernel has no loop devices (modprobe loop)".into());
+        return Some("the kernel has no loop devices; run `sudo modprobe loop`".into());
     }
     None
 }

@@ -3,7 +3,7 @@
 use crate::{Ability, Kind, Lack, virtual_time};
 
 pub(super) const NO_CLIENT_PACKETS: &str =
-    "only servers with --cluster netns, on real time, get slow and cut requests";
+    "slow and cut requests need real time, and servers in network namespaces";
 
 /// A requirement of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,10 +39,10 @@ impl Need {
     /// Why hosts lack [`Need::ClientPackets`]. `kind` is `None` unless they are servers on this machine.
     #[doc(hidden)]
     pub fn lack_of_client_packets(kind: Option<Kind>) -> Option<Lack> {
-        if kind == Some(Kind::Netns) && !virtual_time::is_chosen() {
-            None
-        } else {
-            Lack::always(NO_CLIENT_PACKETS)
+        match kind {
+            Some(Kind::Netns) if !virtual_time::is_chosen() => None,
+            Some(Kind::Local) => Lack::of_namespaces(NO_CLIENT_PACKETS),
+            Some(Kind::Netns | Kind::Compose) | None => Lack::always(NO_CLIENT_PACKETS),
         }
     }
 }

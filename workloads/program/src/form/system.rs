@@ -43,7 +43,7 @@ impl Form for System {
             }
             (_, Placement::Remote(site)) => site.lack(need),
             (Need::Links, Placement::ThisMachine(Kind::Local)) => {
-                Lack::always("a partition needs a network namespace for every node; use --cluster netns")
+                Lack::of_namespaces("a partition needs network namespaces")
             }
             (Need::ClientPackets, Placement::ThisMachine(kind)) => Need::lack_of_client_packets(Some(*kind)),
             (Need::Hosts(ability), Placement::ThisMachine(kind)) => ability.lack_of_hosts(*kind),

@@ -95,7 +95,8 @@ pub(crate) fn kind(arg: Cluster, notes: &mut Vec<String>) -> Result<Kind, Failur
         }
         Cluster::Netns => {}
     }
-    netns::enter().map_err(|why| Failure::Usage(format!("--cluster netns: {why}")))?;
+    netns::enter()
+        .map_err(|why| Failure::Usage(format!("--cluster netns: {why}; or leave out --cluster")))?;
     Ok(Kind::Netns)
 }
 

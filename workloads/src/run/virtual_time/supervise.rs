@@ -23,9 +23,7 @@ pub(crate) fn supervise(
     // The end of this process takes the namespaces with it, and so every traced or stopped process.
     set_pdeathsig(Signal::SIGKILL).map_err(io::Error::from)?;
     netns::enter().map_err(|why| {
-        Failure::Usage(format!(
-            "--virtual-time needs user, pid, mount and network namespaces, and in a container --privileged: {why}"
-        ))
+        Failure::Usage(format!("--virtual-time needs user, pid, mount and network namespaces: {why}"))
     })?;
     let failed =
         |error: io::Error| Failure::Unknown(format!("--virtual-time: {}", name_nodes(&error.to_string())));

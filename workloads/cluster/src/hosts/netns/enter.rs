@@ -21,6 +21,7 @@ use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio, exit};
+use std::sync::OnceLock;
 use std::{env, fmt, fs};
 
 /// Environment variable with the role of a process: `init:PID` for process 1 of a new pid namespace, whose parent is
@@ -70,11 +71,16 @@ fn current_namespace() -> io::Result<String> {
     Ok(fs::read_link("/proc/self/ns/net")?.to_string_lossy().into_owned())
 }
 
-/// Checks whether a `netns` cluster is possible here, by a test in temporary namespaces. Takes about 50 ms.
+/// Checks whether a `netns` cluster is possible here, by a test in temporary namespaces. The first call takes about 50 ms.
 ///
 /// # Errors
 /// The missing requirement.
 pub fn available() -> Result<(), Why> {
+    static FOUND: OnceLock<Result<(), Why>> = OnceLock::new();
+    FOUND.get_or_init(try_namespaces).clone()
+}
+
+fn try_namespaces() -> Result<(), Why> {
     const TRIAL: &str = "mount --make-rprivate / && mount -t proc proc /proc && echo in && \
         mount -t tmpfs tmpfs /run && ip link set lo up && \
         ip link add v0 type veth peer name v1 && iptables-restore -w -n && iptables-save -c -t filter >&2 && \

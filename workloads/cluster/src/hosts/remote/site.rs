@@ -58,7 +58,7 @@ pub trait Site: Send + Sync + Debug {
                 "every host needs IPv4, NFQUEUE, the capability NET_RAW, and TCP port 9 open to the other nodes",
             ),
             Need::Hosts(_) => {
-                return Lack::always("only nodes on this machine get that fault; use --cluster netns");
+                return Lack::of_namespaces("that fault needs nodes on this machine, in network namespaces");
             }
             Need::ClientPackets => return Need::lack_of_client_packets(None),
             Need::DataFiles

@@ -27,7 +27,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         )),
         Need::Hosts(Ability::SlowDisks) => no_loop_devices().or_else(Throttle::lack).map(not_here),
         Need::Hosts(Ability::Packets) => {
-            never("packets between containers are not delayed; use a system file with --cluster netns")
+            Lack::of_namespaces("packet faults need a system file, and its nodes in network namespaces")
         }
         Need::Hosts(Ability::Syscalls) => {
             never("strace does not reach into containers; use a system file with --cluster netns or local")
