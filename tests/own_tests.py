@@ -209,7 +209,7 @@ class Go(Project):
         in_goroutine = """done := make(chan bool)
             go func() { cluster.Record("read", "x", nil, "n1", func() (any, error) { return nil, os.ErrInvalid }); done <- true }()
             <-done"""
-        self.edit("store_test.go", ('cluster.Do(Step{"isolate": "n2"})', in_goroutine))
+        self.edit("store_test.go", ('cluster.Do(Step{"kill": "n2"})', in_goroutine))
         self.fails(["wrap ErrUnknownOutcome"], "go", "test", "./...")
 
 

@@ -133,7 +133,7 @@ def example_test(assay: Path, work: Path, language: str) -> Subject:
     text = (EXAMPLES.parent / "workloads/adapters/tests" / name).read_text()
     steps = re.search(r'^\s+write\((cluster, )?"n1"', text, re.MULTILINE)
     assert steps
-    patterns = {"role": r'"n\d', "step": r'"(?:isolate|heal)'}
+    patterns = {"role": r'"n\d', "step": r'"(?:kill|heal)'}
     spoiled = [*renamed(text, patterns, steps.start()), *shortened(text, r"^[ \t]+\S.*\n", steps.start())]
     return Subject(name, text, spoiled, run)
 

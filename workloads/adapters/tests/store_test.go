@@ -30,7 +30,7 @@ func ask(address, request string) (any, error) {
 	}
 }
 
-func TestIsolatedReplicaGivesNoStaleRead(t *testing.T) {
+func TestRestartedReplicaGivesNoStaleRead(t *testing.T) {
 	cluster := Start(t, "--system-file", "store.toml", "--own-client", "--env", "BUG="+os.Getenv("BUG"))
 	// The history has the errors of requests. Any other error has failed the test.
 	write := func(node, key string, value int) {
@@ -45,10 +45,10 @@ func TestIsolatedReplicaGivesNoStaleRead(t *testing.T) {
 	}
 
 	write("n1", "x", 1)
-	cluster.Do(Step{"isolate": "n2"})
+	cluster.Do(Step{"kill": "n2"})
 	write("n1", "x", 2)
-	read("n2", "x")
 	cluster.Do(Step{"heal": "all"})
+	read("n2", "x")
 	read("n3", "x")
 	cluster.AssertValid()
 }

@@ -17,7 +17,7 @@ fn ask(address: SocketAddr, request: &str) -> Result<Value, Failure> {
 }
 
 #[test]
-fn isolated_replica_gives_no_stale_read() {
+fn restarted_replica_gives_no_stale_read() {
     let bug = format!("BUG={}", std::env::var("BUG").unwrap_or_default());
     let cluster = Cluster::start(&["--system-file", "store.toml", "--own-client", "--env", &bug]);
     // The history has the failures.
@@ -31,10 +31,10 @@ fn isolated_replica_gives_no_stale_read() {
     };
 
     write("n1", "x", 1);
-    cluster.perform(json!({"isolate": "n2"}));
+    cluster.perform(json!({"kill": "n2"}));
     write("n1", "x", 2);
-    read("n2", "x");
     cluster.perform(json!({"heal": "all"}));
+    read("n2", "x");
     read("n3", "x");
     cluster.assert_valid();
 }

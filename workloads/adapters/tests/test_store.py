@@ -31,11 +31,11 @@ def read(cluster, node, key):
     cluster.record("read", key, None, node, lambda: ask(cluster, node, f"read {key}"))
 
 
-def test_isolated_replica_gives_no_stale_read(cluster):
+def test_restarted_replica_gives_no_stale_read(cluster):
     write(cluster, "n1", "x", 1)
-    cluster.do({"isolate": "n2"})
+    cluster.do({"kill": "n2"})
     write(cluster, "n1", "x", 2)
-    read(cluster, "n2", "x")
     cluster.do({"heal": "all"})
+    read(cluster, "n2", "x")
     read(cluster, "n3", "x")
     cluster.assert_valid()
