@@ -11,11 +11,20 @@ import threading
 
 values = {}
 lock = threading.Lock()
-log = open(os.path.join(os.environ["DATA"], "log"), "a+")
+log = open(os.path.join(os.environ["DATA"], "log"), "a+b")
 log.seek(0)
+intact_bytes = 0
 for line in log:
+    # A power loss can leave a part of the last line, or zeros in it.
+    if not line.endswith(b"\n") or b"\0" in line:
+        break
     key, value = json.loads(line)
     values[key] = value
+    intact_bytes += len(line)
+log.seek(intact_bytes)
+log.truncate()
+# A killed server may have left a line that it had not synced yet.
+os.fsync(log.fileno())
 
 
 def answer(request):
@@ -23,7 +32,7 @@ def answer(request):
     with lock:
         before = values.get(key)
         if "value" in request and request.get("expected", before) == before:
-            log.write(json.dumps([key, request["value"]]) + "\n")
+            log.write(json.dumps([key, request["value"]]).encode() + b"\n")
             log.flush()
             if os.environ["SYNC"] == "yes":
                 os.fsync(log.fileno())

@@ -167,9 +167,9 @@ impl Example<'_> {
             return (TESTED_SYSTEM_FILE.to_owned(), [vec![TESTED_SERVER], self.language.test().0].concat());
         }
         let mut programs = match self.store.to_ascii_lowercase().as_str() {
-            "etcd" => return (with_overlap(program::TEMPLATE_ETCD), templates(&["etcd.py", "maelstrom.py"])),
+            "etcd" => return (with_promise(program::TEMPLATE_ETCD), templates(&["etcd.py", "maelstrom.py"])),
             "assay" => {
-                return (with_overlap(program::TEMPLATE_ASSAY), templates(&["etcd.py", "maelstrom.py"]));
+                return (with_promise(program::TEMPLATE_ASSAY), templates(&["etcd.py", "maelstrom.py"]));
             }
             _ if self.model => [MODEL_STORE.to_vec(), templates(&["maelstrom.py"])].concat(),
             _ => templates(&["server.py"]),
@@ -185,13 +185,13 @@ impl Example<'_> {
             }
             Some(adapter) => {
                 programs.extend(adapter.files);
-                with_overlap(program::TEMPLATE).replace("python3 adapter.py", adapter.program)
+                with_promise(program::TEMPLATE).replace("python3 adapter.py", adapter.program)
             }
             None => {
                 programs.extend(templates(&["adapter.py", "maelstrom.py"]));
                 // Scripts for compose files rely on it.
                 programs.extend(templates(&["etcd.py"]));
-                with_overlap(program::TEMPLATE)
+                with_promise(program::TEMPLATE)
             }
         };
         (text, programs)
@@ -210,7 +210,7 @@ impl Example<'_> {
             "maelstrom" => "the library with which adapters and programs talk to Assay",
             "model" => "the model: it generates the requests, and says which answers are right",
             "assay_model" => "the library for models",
-            "test_store" | "store_test" => "the test: it cuts a node off, and records what its client sees",
+            "test_store" | "store_test" => "the test: it kills a node, and records what its client sees",
             "assay_cluster" => "the library with which a test drives a cluster",
             _ if name.ends_with(".scenario.toml") => "the steps that show a finding in this store",
             "go" | "Cargo" | "manifest" => "the manifest for the build",
@@ -222,12 +222,18 @@ impl Example<'_> {
     }
 }
 
-/// Adds the key after `faults`. The public templates must lack it, since the released type `System` reads them, and refuses it.
-fn with_overlap(template: &str) -> String {
-    const OVERLAP: &str = "\n# The most faults at a time in a search. Write 1 if the store must recover from each fault before the next one.\noverlap = 3\n";
+/// Replaces the line with `faults`. The public templates must lack power losses and `overlap`, since the released type `System` reads
+/// them, and refuses both.
+fn with_promise(template: &str) -> String {
+    const PROMISE: &str = r#"# Remove the power losses if the store may answer a write before it has synced it.
+faults = ["kill", "kill-all", "pause", "partition", "disk-power-loss", "disk-power-loss-all"]
+
+# The most faults at a time in a search. Write 1 if the store must recover from each fault before the next one.
+overlap = 3
+"#;
     template
         .split_inclusive('\n')
-        .flat_map(|line| [line, if line.starts_with("faults = ") { OVERLAP } else { "" }])
+        .map(|line| if line.starts_with("faults = ") { PROMISE } else { line })
         .collect()
 }
 

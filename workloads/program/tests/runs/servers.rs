@@ -40,10 +40,7 @@ fn template_is_valid_under_kills_and_pauses() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let config = Config {
-        faults: vec![Fault::Kill, Fault::Pause],
-        ..config(folder.path(), "SYNC = \"no\"", "SYNC = \"yes\"")
-    };
+    let config = Config { faults: vec![Fault::Kill, Fault::Pause], ..config(folder.path(), "", "") };
     let outcome = run(&config).unwrap();
     assert_eq!((outcome.complaints, outcome.fault_errors), (vec![], vec![]));
     let history = History::load(&config.history).unwrap();
