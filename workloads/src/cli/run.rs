@@ -67,15 +67,16 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
         let folder = std::env::current_dir().unwrap_or_default();
         request.replay = Some(path.strip_prefix(&folder).map(Path::to_owned).unwrap_or(path));
     }
-    let request = &request;
-    let (baseline, mut notes) = (read_baseline(request)?, Vec::new());
+    let (baseline, mut notes) = (read_baseline(&request)?, Vec::new());
     if request.clock.virtual_time {
         cluster::virtual_time::choose();
     }
     if request.store.own_client {
         Forwarding::prepare()?;
     }
-    let tested = setup::open(request, &mut notes)?;
+    let tested = setup::open(&request, &mut notes)?;
+    notes.extend(setup::choose_clock(&mut request, &*tested, None)?);
+    let request = &request;
     let (faults, _) = faults_of(request, &*tested, &mut Vec::new())?;
     unused.extend(Resolved::of_run(request, &*tested, faults.clone())?.check(given)?);
     let of_steps = steps_of(request, &tested, &faults, 0)?.map(|steps| steps.faults).unwrap_or_default();

@@ -61,7 +61,7 @@ pub use results::{
 };
 pub(crate) use run_results::RunResults;
 pub use schema::schema;
-pub(crate) use screen::{Priority, Screen, screen, untested_by_run};
+pub(crate) use screen::{LEFT_OUT, Priority, Screen, impossible_faults, screen, untested_by_run};
 pub(crate) use series::faults;
 pub use series::measure;
 pub(crate) use status_line::StatusLine;

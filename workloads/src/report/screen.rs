@@ -104,7 +104,9 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
     let results = &inert(results);
     let mut screen = Screen::default();
     screen.always("");
-    screen.always(verdict_line(results, colour));
+    let impossible = impossible_faults(&results.left_out).join(", ");
+    let gap = if impossible.is_empty() { impossible } else { format!("; {UNTESTED}{impossible}") };
+    screen.always(verdict_line(results, colour) + &gap);
     let indented = |line: String| format!("  {line}");
     let mut reasons = reasons(results).into_iter().map(indented);
     let story = super::story(results, dir);
@@ -164,6 +166,15 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
     screen.always(format!("report    {}", dir.join(super::PAGE).display()));
     screen.always(format!("repeat    {}", results.run.command));
     screen.text(false)
+}
+
+/// Stands between the names of faults and the reason why the run cannot have them.
+pub(crate) const LEFT_OUT: &str = " left out: ";
+
+/// The names of the faults among the parts that were left out.
+pub(crate) fn impossible_faults<'a>(left_out: impl IntoIterator<Item = &'a String>) -> Vec<&'a str> {
+    let lists = left_out.into_iter().filter_map(|part| part.split_once(LEFT_OUT));
+    BTreeSet::from_iter(lists.flat_map(|(names, _)| names.split(", "))).into_iter().collect()
 }
 
 fn add_anomaly(screen: &mut Screen, results: &Results) {

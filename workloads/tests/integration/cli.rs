@@ -17,8 +17,6 @@ fn usage_errors_exit_with_2_and_leave_no_files() {
         ("run --store assay --env A=1", "--env does not apply"),
         ("run --store etcd", "--etcd-bin PATH"),
         ("run --cluster local --store etcd --etcd-bin /nonexistent", "/nonexistent/etcd"),
-        ("run --cluster local --faults packet", "need --cluster netns"),
-        ("run --cluster local --faults kill,disk-full", "as root"),
         ("run --overlap 0", "1 to 8 faults"),
         ("run --settings speed=9", "snapshot-count"),
         ("run --replay /nonexistent", "/nonexistent/faults.jsonl"),

@@ -7,6 +7,7 @@ mod cli;
 mod dead_store;
 mod driver;
 mod init;
+mod machine;
 mod maelstrom;
 mod objectives;
 mod program;

@@ -8,6 +8,7 @@ use crate::run::runner::SCENARIO;
 use crate::words::{counted, quote};
 use checker::render::visible;
 use harness::duration;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -113,9 +114,11 @@ impl Outcome {
         }
     }
 
-    /// Ends a sentence with the families of the promise that had no turn.
+    /// Ends a sentence with the families of the promise that had no turn, or that the hosts do not allow.
     pub(super) fn missing_families(&self) -> String {
-        let missing = self.named.missing_families(&self.coverage.faults);
+        let mut missing = report::impossible_faults(self.coverage.left_out.keys());
+        missing.extend(self.named.missing_families(&self.coverage.faults));
+        let missing = Vec::from_iter(BTreeSet::from_iter(missing));
         if missing.is_empty() || self.coverage.rounds == 0 {
             String::new()
         } else {
@@ -211,6 +214,12 @@ impl Outcome {
             });
         }
         results.left_out.extend(self.coverage.left_out.keys().cloned());
+        if self.findings.is_empty() && self.coverage.rounds > 0 {
+            let explain = |family| format!("{family}: no such fault took effect; raise --time-limit");
+            results
+                .left_out
+                .extend(self.named.missing_families(&self.coverage.faults).into_iter().map(explain));
+        }
         results.run.duration_s = self.duration_s;
         results.weigh();
         results
@@ -275,4 +284,20 @@ fn list(counts: &Counts) -> String {
         &counts.iter().map(|(name, count)| format!("{count} {name}")).collect::<Vec<_>>().join(", "),
         LINE_CHARS_MAX,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_line_and_junit_name_impossible_and_missing_families() {
+        let mut outcome = Outcome::new(String::new(), 1);
+        outcome.coverage.rounds = 1;
+        outcome.coverage.left_out.insert(format!("packet, partition{}the cause", report::LEFT_OUT), 1);
+        outcome.named.families.insert("kill".into(), ["kill-one".to_owned()].into());
+        assert!(outcome.headline().ends_with("; not tested: kill, packet, partition"));
+        let junit = report::junit(&outcome.as_checks()).unwrap();
+        assert!(junit.contains("partition left out: the cause") && junit.contains("kill: no such fault"));
+    }
 }

@@ -258,6 +258,8 @@ impl Survey<'_> {
             }
             space.faults = space.faults.iter().filter(|fault| keeps_memory(fault.family())).collect();
             space.sizes.retain(|size| *size > 1);
+            // The faults that remain need nothing of the machine.
+            space.gaps_of_promise.clear();
         }
         let is_silent = |(_, results): &(_, RunResults)| figures::message_types(results).next().is_none();
         if space.guesses_durability && !served.is_empty() && served.iter().all(is_silent) {

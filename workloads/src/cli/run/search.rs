@@ -121,6 +121,9 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             cluster::virtual_time::choose();
         }
         let tested = setup::open(request, &mut Vec::new())?;
+        let mut request = request.clone();
+        print_notes(setup::choose_clock(&mut request, &*tested, args.without.as_deref())?.as_slice());
+        let request = &request;
         steps_of(request, &tested, &Default::default(), seed)?;
         let space = setup::space(request, &*tested, &args.vary, args.without.as_deref())?;
         print_notes(&[unused, Resolved::of_search(request, &*tested, &space)?.check(&given)?].concat());
@@ -137,7 +140,9 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             time_limit,
             shrink_time: args.shrink_time,
             keeps_going: args.keep_going,
-            tries_virtual_time: !request.clock.virtual_time && tested.properties().runs_side_by_side,
+            tries_virtual_time: !request.clock.virtual_time
+                && tested.properties().runs_side_by_side
+                && cluster::virtual_time::is_available(),
             width,
             out: out.clone(),
             stop,

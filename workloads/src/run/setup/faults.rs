@@ -1,11 +1,12 @@
 //! The faults of a run: those that its request names, as far as the store can have them.
 
+use super::power_loss::explain;
 use super::store::StoreUnderTest;
-use crate::cluster::Lack;
 use crate::cluster::faults::{Fault, FaultSet, Trigger};
 use crate::cluster::testbed::Need;
+use crate::cluster::{Ability, Lack};
 use crate::failure::Failure;
-use crate::report::UNTESTED;
+use crate::report::{LEFT_OUT, UNTESTED};
 use crate::request::{Cluster, Request};
 use std::collections::BTreeMap;
 
@@ -49,14 +50,15 @@ pub(crate) fn named_faults_of(request: &Request, tested: &dyn StoreUnderTest) ->
         .collect()
 }
 
-/// The faults that the store can have, and those among them that were named one by one. Adds notes on the others.
+/// The faults that the store can have, and those among them that were named one by one. Adds notes on the others, unless they are
+/// among the [`gaps_of`] the run.
 pub(crate) fn faults_of(
     request: &Request,
     tested: &dyn StoreUnderTest,
     notes: &mut Vec<String>,
 ) -> Result<(FaultSet, FaultSet), Failure> {
     let refuse = |text: &str| Failure::Usage(format!("--faults: {text}"));
-    let given = fault_names(request).map_or_else(|| tested.properties().default_faults, str::to_owned);
+    let given = names_in_force(request, tested);
     let mut names: Vec<&str> = split(&given).collect();
     if names.is_empty() {
         return Err(refuse("it names nothing; write `none` for a run without faults"));
@@ -75,13 +77,14 @@ pub(crate) fn faults_of(
     tested.check_faults(request, &asked)?;
     let fitting = for_nodes(request, tested, &asked, &single, notes)?;
     let (possible, left_out) = tested.possible(fitting);
-    // Ready stores and other machines serve a user without root too, with a note on the faults that this leaves out.
+    // A system file serves many machines, so the hosts may lack a part of its promise.
     let in_pods = request.hosts.cluster == Cluster::Kubernetes;
     let is_remote = in_pods || !request.hosts.remote.hosts.is_empty();
     let is_essential = |(fault, lack): &&(Fault, Lack)| {
         // For pods that cannot cut links, the user can change the image or the cluster's policy.
         let is_remediable = in_pods && lack.of_machine && fault.needs().contains(&Need::Links);
-        let takes_any = (request.store.ready_store().is_some() || is_remote)
+        let is_promised = fault_names(request).is_none() && is_of_hosts(tested, *fault, lack);
+        let takes_any = (request.store.ready_store().is_some() || is_remote || is_promised)
             && request.faults.names.is_none()
             && !is_remediable;
         let loses_family = !asks_for_all(request) && !possible.families().contains(&fault.family());
@@ -89,13 +92,71 @@ pub(crate) fn faults_of(
     };
     let essential: Vec<&(Fault, Lack)> = left_out.iter().filter(is_essential).collect();
     if !essential.is_empty() && (possible.is_empty() || !request.series.is_of_bench) {
-        let text = format!("--faults: {}", by_reason(&left_out).join("; "));
+        let text = format!(
+            "--faults: {}",
+            by_reason(request, tested, &left_out, |fault| fault.to_string()).join("; ")
+        );
         let is_of_machine = essential.iter().all(|(_, lack)| lack.of_machine);
         return Err(if is_of_machine { Failure::Unknown(text) } else { Failure::Usage(text) });
     }
-    notes.extend(by_reason(&left_out).iter().map(|why| format!("{UNTESTED}{why}")));
+    let gaps = Gaps::of(request, tested, &given).faults;
+    let others = Vec::from_iter(left_out.into_iter().filter(|(fault, _)| !gaps.contains(*fault)));
+    let others = by_reason(request, tested, &others, |fault| fault.to_string());
+    notes.extend(others.iter().map(|why| format!("{UNTESTED}{why}")));
     let required = single.iter().filter(|fault| possible.contains(*fault)).collect();
     Ok((possible, required))
+}
+
+/// The parts of a promise that the hosts cannot give the store: whole families, and faults that were named one by one. The first line
+/// of the result names them.
+#[derive(Default)]
+pub(super) struct Gaps {
+    pub(super) faults: FaultSet,
+    /// One for each cause, with its remedy.
+    pub(super) sentences: Vec<String>,
+}
+
+impl Gaps {
+    /// `names` is a value of `--faults`.
+    pub(super) fn of(request: &Request, tested: &dyn StoreUnderTest, names: &str) -> Gaps {
+        let asked = tested.parse_faults(names).unwrap_or_default();
+        let (possible, mut left_out) =
+            tested.possible(asked.iter().filter(|fault| tested.too_small(*fault).is_none()).collect());
+        let is_named = |fault: Fault| split(names).any(|name| name == fault.to_string());
+        left_out.retain(|(fault, lack)| {
+            is_of_hosts(tested, *fault, lack) && (is_named(*fault) || !has_similar(&possible, *fault))
+        });
+        let name =
+            |fault: Fault| if is_named(fault) { fault.to_string() } else { fault.family().to_string() };
+        let sentences = by_reason(request, tested, &left_out, name);
+        Gaps { faults: left_out.into_iter().map(|(fault, _)| fault).collect(), sentences }
+    }
+}
+
+/// Whether one of the faults is of the same family. The loss of a whole disk is no substitute for a power loss.
+pub(super) fn has_similar(faults: &FaultSet, fault: Fault) -> bool {
+    faults.iter().any(|other| other.family() == fault.family() && other.needs_disks() == fault.needs_disks())
+}
+
+pub(super) fn gaps_of(request: &Request, tested: &dyn StoreUnderTest) -> Gaps {
+    Gaps::of(request, tested, &names_in_force(request, tested))
+}
+
+/// Whether other hosts would allow the fault, without a change to the store's files.
+fn is_of_hosts(tested: &dyn StoreUnderTest, fault: Fault, lack: &Lack) -> bool {
+    let is_up_to_hosts = |need: Need| match need {
+        // It also needs a key of the system file.
+        Need::Hosts(Ability::TimeOfDay) => lack.of_machine,
+        Need::Hosts(_) | Need::Links | Need::DataFiles | Need::ClientPackets => {
+            lack.of_machine || !tested.properties().is_routed
+        }
+        _ => false,
+    };
+    fault.needs().into_iter().all(|need| is_up_to_hosts(need) || tested.lack(need).is_none())
+}
+
+fn names_in_force(request: &Request, tested: &dyn StoreUnderTest) -> String {
+    fault_names(request).map_or_else(|| tested.properties().default_faults, str::to_owned)
 }
 
 /// Leaves out the faults for which there are too few nodes.
@@ -127,7 +188,7 @@ fn for_nodes(
     Ok(fitting.into_iter().collect())
 }
 
-fn promised(tested: &dyn StoreUnderTest) -> Option<String> {
+pub(super) fn promised(tested: &dyn StoreUnderTest) -> Option<String> {
     let properties = tested.properties();
     properties.promises_faults.then_some(properties.default_faults)
 }
@@ -148,10 +209,16 @@ fn split(names: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A sentence for each reason why faults are left out.
-fn by_reason(left_out: &[(Fault, Lack)]) -> Vec<String> {
-    let mut all: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+fn by_reason(
+    request: &Request,
+    tested: &dyn StoreUnderTest,
+    left_out: &[(Fault, Lack)],
+    name: impl Fn(Fault) -> String,
+) -> Vec<String> {
+    let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (fault, lack) in left_out {
-        all.entry(&lack.text).or_default().push(fault.to_string());
+        let names = all.entry(explain(request, tested, *fault, lack)).or_default();
+        names.extend(Some(name(*fault)).filter(|name| !names.contains(name)));
     }
-    all.iter().map(|(reason, faults)| format!("{} left out: {reason}", faults.join(", "))).collect()
+    all.iter().map(|(reason, names)| format!("{}{LEFT_OUT}{reason}", names.join(", "))).collect()
 }

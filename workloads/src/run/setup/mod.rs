@@ -7,6 +7,7 @@ mod effects;
 mod etcd;
 mod faults;
 mod open;
+mod power_loss;
 mod program;
 pub(crate) mod promise;
 mod protocol;
@@ -34,6 +35,7 @@ pub(crate) use faults::{faults_of, named_faults_of};
 pub(crate) use open::{fresh_seed, kind, open, open_here, own_prefix, set_variables, system};
 #[cfg(test)]
 pub(crate) use open::{open_on, program_of};
+pub(crate) use power_loss::choose_clock;
 #[cfg(test)]
 pub(crate) use program::protocol_workloads;
 pub(crate) use repeat::command;

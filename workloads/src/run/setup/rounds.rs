@@ -65,6 +65,8 @@ pub(crate) struct Space {
     pub(crate) gaps: Vec<Duration>,
     /// The parts of a search that the store does not get, by the reason.
     pub(crate) left_out: BTreeMap<String, Vec<String>>,
+    /// A sentence for each cause that keeps a part of the promise from these hosts.
+    pub(crate) gaps_of_promise: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -1,7 +1,7 @@
 //! Turns the request of a command into the settings of its runs.
 
 use super::effects::remove_misleading;
-use super::faults::{faults_of, names_faults, trigger_of};
+use super::faults::{faults_of, gaps_of, names_faults, trigger_of};
 use super::repeat::{command, with_pinned_defaults};
 use super::steps::steps_of;
 use super::store::{Draft, StoreUnderTest};
@@ -67,7 +67,7 @@ impl Setting {
         let mut draft = Draft {
             request: request.clone(),
             notes: self.notes.clone(),
-            left_out: Vec::new(),
+            left_out: gaps_of(request, tested).sentences,
             model: None,
             baseline: self.baseline.clone(),
         };

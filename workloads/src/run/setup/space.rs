@@ -1,6 +1,7 @@
 //! Turns the request and the store of a search into the choices of its rounds.
 
-use super::faults::{faults_of, named_faults_of, trigger_of};
+use super::faults::{Gaps, faults_of, gaps_of, has_similar, named_faults_of, trigger_of};
+use super::power_loss::explain;
 use super::store::{Properties, StoreUnderTest};
 use crate::cluster::Ability;
 use crate::cluster::faults::{Effect, Family, Fault, FaultSet};
@@ -11,6 +12,7 @@ use crate::run::setup::promise;
 use crate::run::setup::rounds::{Choice, Space};
 use crate::run::trial::Width;
 use program::SystemFile;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Mean times between faults, in ms. They lie around the usual timeouts of servers.
@@ -44,7 +46,10 @@ pub(crate) fn space(
     let mut space = Space {
         members: tested.node_names().into_iter().take(tested.members()).collect(),
         tells_leader: !is_routed && tested.lack(Need::Leader).is_none(),
-        shows_calls: runs_side_by_side && tested.lack(Need::Hosts(Ability::Syscalls)).is_none(),
+        // Steps wait for calls with the supervisor's tracer.
+        shows_calls: cfg!(target_arch = "x86_64")
+            && runs_side_by_side
+            && tested.lack(Need::Hosts(Ability::Syscalls)).is_none(),
         has_failover: file.is_none_or(SystemFile::has_failover),
         shows_messages: is_routed,
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),
@@ -55,6 +60,9 @@ pub(crate) fn space(
             || request.store.system_file.is_some(),
         ..Space::default()
     };
+    if !cfg!(target_arch = "x86_64") {
+        space.leave_out("rounds of crash points", "their steps need an x86-64 processor");
+    }
     space.choices.push(DEADLINES_MS.map(Duration::from_millis).map(Choice::Deadline).to_vec());
     add_variables(&tested.properties(), varied, &mut space)?;
     let usual = tested.add_choices(request, &mut space)?;
@@ -161,8 +169,30 @@ fn add_faults(
             .iter()
             .any(|need| matches!(need, Need::Admin | Need::Pods | Need::Messages) || is_of_servers(need))
     };
+    let gaps = if is_named {
+        gaps_of(request, tested)
+    } else {
+        // The usual faults are for all kinds of hosts, so only those count that a user would expect here.
+        let expected = lacking.iter().filter(|(fault, lack)| {
+            promised.contains(*fault)
+                && !has_similar(&possible, *fault)
+                && (lack.of_machine || fault.needs().contains(&Need::Links))
+        });
+        let always = parse(promise::ALWAYS);
+        let families =
+            expected.filter(|(fault, _)| !always.contains(*fault)).map(|(fault, _)| fault.family());
+        let names = Vec::from_iter(BTreeSet::from_iter(families).iter().map(|family| format!("{family}-*")));
+        Gaps::of(request, tested, &names.join(","))
+    };
+    space.gaps_of_promise = gaps.sentences;
+    let is_told = |fault: &Fault| {
+        gaps.faults.contains(*fault)
+            || gaps.faults.families().contains(&fault.family()) && !has_similar(&possible, *fault)
+    };
+    let lacking = lacking.iter().filter(|(fault, _)| !is_foreign(fault) && !is_told(fault));
     let lacking =
-        lacking.iter().filter(|(fault, _)| !is_foreign(fault)).map(|(fault, lack)| (*fault, &*lack.text));
+        Vec::from_iter(lacking.map(|(fault, lack)| (*fault, explain(request, tested, *fault, lack))));
+    let lacking = lacking.iter().map(|(fault, why)| (*fault, why.as_str()));
     let unpromised = possible.iter().filter(|fault| !promised.contains(*fault));
     let left_out: Vec<(Fault, &str)> = unpromised.map(|fault| (fault, beyond)).chain(lacking).collect();
     let is_whole = |family: Family, why| {

@@ -103,6 +103,9 @@ impl Execution<'_> {
         let mut results: RunResults = serde_json::from_str(&text).map_err(io::Error::from)?;
         results.run.command.clone_from(&self.spec.command);
         results.notes.splice(..0, self.spec.notes.iter().cloned());
+        // The supervised run was asked only for the possible faults.
+        results.left_out.retain(|part| !self.spec.left_out.contains(part));
+        results.left_out.splice(..0, self.spec.left_out.iter().cloned());
         results.mark_virtual();
         Ok(results)
     }
