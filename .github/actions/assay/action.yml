@@ -69,9 +69,10 @@ runs:
       with:
         path: ${{ steps.program.outputs.target }}
         key: assay-${{ steps.program.outputs.key }}
-    - if: runner.os == 'Linux'
+    # Partitions and virtual time need user namespaces, which Ubuntu 24.04 forbids (actions/runner-images issue 10443). A hosted
+    # runner ends with its job. The settings of a self-hosted one are up to its owner.
+    - if: runner.os == 'Linux' && runner.environment == 'github-hosted'
       shell: bash
-      # Clusters in network namespaces need them open to ordinary users; without that they are plain processes.
       run: sudo -n sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
     - id: run
       shell: bash
