@@ -8,7 +8,7 @@ use crate::cluster::{Ability, Lack};
 use crate::failure::Failure;
 use crate::report::{LEFT_OUT, UNTESTED};
 use crate::request::{Cluster, Request};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The names that the user gave.
 pub(crate) fn fault_names(request: &Request) -> Option<&str> {
@@ -128,8 +128,11 @@ impl Gaps {
         });
         let name =
             |fault: Fault| if is_named(fault) { fault.to_string() } else { fault.family().to_string() };
-        let sentences = by_reason(request, tested, &left_out, name);
-        Gaps { faults: left_out.into_iter().map(|(fault, _)| fault).collect(), sentences }
+        let faults = left_out.iter().map(|(fault, _)| *fault).collect();
+        // A family gets the cause of its first fault.
+        let mut told = BTreeSet::new();
+        left_out.retain(|(fault, _)| told.insert(name(*fault)));
+        Gaps { faults, sentences: by_reason(request, tested, &left_out, name) }
     }
 }
 
@@ -217,8 +220,7 @@ fn by_reason(
 ) -> Vec<String> {
     let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (fault, lack) in left_out {
-        let names = all.entry(explain(request, tested, *fault, lack)).or_default();
-        names.extend(Some(name(*fault)).filter(|name| !names.contains(name)));
+        all.entry(explain(request, tested, *fault, lack)).or_default().push(name(*fault));
     }
     all.iter().map(|(reason, names)| format!("{}{LEFT_OUT}{reason}", names.join(", "))).collect()
 }
