@@ -65,7 +65,7 @@ fn name_nodes(message: &str) -> String {
 
 fn mount_folders(run: &Path) -> io::Result<()> {
     let none: Option<&str> = None;
-    [MOUNT, TEMPORARY].into_iter().try_for_each(fs::create_dir)?;
+    [MOUNT, TEMPORARY].into_iter().try_for_each(fs::create_dir_all)?;
     mount(Some(run), MOUNT, none, MsFlags::MS_BIND, none)?;
     let here = env::current_dir()?;
     for private in [TEMPORARY, "/dev/shm"].map(Path::new) {

@@ -112,7 +112,7 @@ def check_clock_jump(clock, flags, expected):
 def check_address(host):
     """The C library asks through netlink, and Java with an ioctl."""
     linux.ask({"Join": host})
-    get_address, first = 0x8915, ctypes.c_void_p()
+    get_address, get_mask, first = 0x8915, 0x891B, ctypes.c_void_p()
     linux.libc.getifaddrs(ctypes.byref(first))
     listed, entry = [], first.value
     while entry:
@@ -120,8 +120,9 @@ def check_address(host):
         family, ip = struct.unpack("H2x4s", ctypes.string_at(address, 8))
         listed += [socket.inet_ntoa(ip)] * (family == socket.AF_INET)
     with socket.socket(type=socket.SOCK_DGRAM) as control:
-        listed.append(socket.inet_ntoa(fcntl.ioctl(control, get_address, struct.pack("40s", b"eth0"))[20:24]))
-    return listed == ["127.0.0.1", host, host] or print(f"WRONG: {host} has the addresses {listed}")
+        for request in get_address, get_mask:
+            listed.append(socket.inet_ntoa(fcntl.ioctl(control, request, struct.pack("40s", b"eth0"))[20:24]))
+    return listed == ["127.0.0.1", host, host, "255.255.255.0"] or print(f"WRONG: {host} has the addresses {listed}")
 
 
 if sys.argv[1:] == ["inside"]:

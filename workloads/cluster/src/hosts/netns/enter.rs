@@ -7,6 +7,7 @@
 //! its pid namespace.
 
 use super::Why;
+use super::run_folders::Folders;
 use crate::linux::disk::Throttle;
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
@@ -219,7 +220,10 @@ fn init(parent: &str) -> String {
         mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none)?;
         let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
         mount(Some("proc"), "/proc", Some("proc"), flags, none)?;
-        mount(Some("tmpfs"), "/run", Some("tmpfs"), flags, none)?;
+        let run = Path::new("/run");
+        let folders = Folders::read(run);
+        mount(Some("tmpfs"), run, Some("tmpfs"), flags, none)?;
+        folders.create(run)?;
         let signals = hold_signals()?;
         let child = again(&format!("inside:{}", current_namespace()?))?;
         Ok((child, signals))

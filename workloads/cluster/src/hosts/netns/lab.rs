@@ -91,8 +91,9 @@ impl Lab {
         let mut responder = Responder::default();
         for (node, place) in places.iter().enumerate() {
             let address = address(NodeIndex(node));
+            // With `noprefixroute` the subnet gets no direct route, which would lead to no peer. Source: ip-address(8).
             let inside = format!(
-                "link set lo up\naddr add {address}/32 dev eth0\nlink set eth0 up\n\
+                "link set lo up\naddr add {address}/24 dev eth0 noprefixroute\nlink set eth0 up\n\
                  route add {HUB}/32 dev eth0\nroute add 10.99.0.0/24 via {HUB} dev eth0\n"
             );
             run_in(place, Command::new("ip").args(["-batch", "-"]), &inside).await?;

@@ -6,7 +6,7 @@
 //! is no route to the outside. (A bridge would not work reliably, because iptables sees bridged frames only with a
 //! kernel module that only root can load.)
 //!
-//! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I).
+//! Addresses: the hub is 10.99.0.1, node `nI` is 10.99.0.(10+I). The nodes see a subnet of 24 bits, but route it through the hub.
 
 mod cut;
 mod enter;
@@ -14,6 +14,7 @@ mod forward;
 mod lab;
 mod payload;
 mod rules;
+mod run_folders;
 mod shaper;
 
 pub(crate) use crate::linux::subnet::address;

@@ -57,6 +57,29 @@ fn create_link(kind: &str) -> io::Result<()> {
     )
 }
 
+/// Makes all addresses local that share their first `octets` with `host`.
+fn make_local(host: Host, octets: u8) -> io::Result<()> {
+    // The head `rtmsg`.
+    let head = [
+        libc::AF_INET as u8,
+        8 * octets,
+        0,
+        0,
+        libc::RT_TABLE_LOCAL,
+        libc::RTPROT_BOOT,
+        libc::RT_SCOPE_HOST,
+        libc::RTN_LOCAL,
+    ];
+    let mut network = host.octets();
+    network[usize::from(octets)..].fill(0);
+    let network = attribute(libc::RTA_DST, &network);
+    let device = attribute(libc::RTA_OIF, &LOOPBACK_INDEX.to_ne_bytes());
+    match create(libc::RTM_NEWROUTE, &[[&head[..], &[0; 4]].concat(), network, device]) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        outcome => outcome,
+    }
+}
+
 fn socket_address(address: [u8; 4]) -> Vec<u8> {
     [libc::AF_INET.to_ne_bytes(), address].concat()
 }
@@ -66,20 +89,7 @@ impl Interface {
     pub fn new(host: Host) -> io::Result<Interface> {
         let mut interface = Interface { control: UdpSocket::bind((Host::UNSPECIFIED, 0))?, shown: None };
         interface.raise("lo")?;
-        // The head `rtmsg`.
-        let head = [
-            libc::AF_INET as u8,
-            8,
-            0,
-            0,
-            libc::RT_TABLE_LOCAL,
-            libc::RTPROT_BOOT,
-            libc::RT_SCOPE_HOST,
-            libc::RTN_LOCAL,
-        ];
-        let network = attribute(libc::RTA_DST, &[host.octets()[0], 0, 0, 0]);
-        let device = attribute(libc::RTA_OIF, &LOOPBACK_INDEX.to_ne_bytes());
-        create(libc::RTM_NEWROUTE, &[[&head[..], &[0; 4]].concat(), network, device])?;
+        make_local(host, 1)?;
         if interface.add_link().is_ok() {
             interface.assign(host)?;
         }
@@ -118,8 +128,9 @@ impl Interface {
         let hardware = [[libc::ARPHRD_ETHER as u8, 0, 2, 0], host.octets()];
         self.request(libc::SIOCSIFHWADDR, NAME, hardware.as_flattened())?;
         self.request(libc::SIOCSIFADDR, NAME, &socket_address(host.octets()))?;
-        // The route of a wider network would hide the local route, and other hosts could not bind their addresses.
-        self.request(libc::SIOCSIFNETMASK, NAME, &socket_address([255; 4])).map(drop)
+        // The subnet's route would hide a local route with a shorter prefix, and other hosts could not bind their addresses.
+        make_local(host, 3)?;
+        self.request(libc::SIOCSIFNETMASK, NAME, &socket_address([255, 255, 255, 0])).map(drop)
     }
 
     /// Returns false if there is no `eth0`.
