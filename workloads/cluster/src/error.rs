@@ -45,7 +45,7 @@ pub enum ClusterError {
         after: Duration,
         /// The last error that it returned.
         last_error: String,
-        /// The last lines of its log.
+        /// The last lines of its log, and a line for each other node that is not ready.
         log_tail: String,
     },
     /// Network namespaces are unavailable.

@@ -23,6 +23,8 @@ mod netns_error;
 #[path = "../../../tests/skip.rs"]
 mod skip;
 mod spec;
+#[doc(hidden)]
+pub mod starting;
 mod system;
 #[doc(hidden)]
 pub mod task;

@@ -3,8 +3,10 @@
 use crate::nodes::adapter::Adapter;
 use crate::store::crash_text;
 use crate::{ComplaintKind, RunError, Store};
-use cluster::testbed::{Port, last_lines};
-use cluster::{ClusterError, Kind, NodeIndex, ProcessState};
+use checker::sort::SharedSort;
+use cluster::starting::{self, Excerpt};
+use cluster::testbed::Port;
+use cluster::{ClusterError, Crash, Kind, Node, NodeIndex, ProcessState};
 use futures_util::future::join_all;
 use std::fs;
 use std::time::{Duration, Instant};
@@ -12,6 +14,38 @@ use tokio::time::sleep;
 
 /// Time between two looks whether a process is ready.
 const POLL: Duration = Duration::from_millis(30);
+
+/// A started node during a failed start.
+struct Finding<'a> {
+    node: &'a Node,
+    state: State,
+    log: Excerpt,
+}
+
+enum State {
+    Ready,
+    NotReady(String),
+    Ended(Crash),
+}
+
+impl Finding<'_> {
+    /// `None` for a ready node without an error in its log.
+    fn text(&self) -> Option<String> {
+        match &self.state {
+            State::Ready => self.log.error().map(|error| format!("ready, but its log has: {error}")),
+            State::NotReady(why) => Some(format!("{why}; {}", self.log)),
+            State::Ended(crash) => Some(crash_text(crash)),
+        }
+    }
+}
+
+/// Adds a line for each node to a message, the likeliest cause first.
+fn with_findings(message: String, findings: &[Finding<'_>]) -> String {
+    let mut findings = Vec::from_iter(findings);
+    findings.shared_sort_by_key(|finding| finding.log.rank());
+    let line = |finding: &Finding<'_>| Some(format!("\n  {}: {}", finding.node.name, finding.text()?));
+    message + &String::from_iter(findings.into_iter().filter_map(line))
+}
 
 impl Store {
     /// Starts everything, and waits until it is ready. Returns false if a process breaks the protocol; [`Store::end`] then
@@ -34,9 +68,12 @@ impl Store {
         // A requirement may be the adapter's alone, so it only explains a failure.
         let missing = self.missing_on_hosts().await;
         let failed = |why: String| {
-            RunError::Program(self.subject.name.clone().into(), [&[why], &missing[..]].concat().join("; "))
+            let mut lines: Vec<String> = why.split('\n').map(str::to_owned).collect();
+            lines[0] = [&lines[..1], &missing[..]].concat().join("; ");
+            RunError::Program(self.subject.name.clone().into(), lines.join("\n"))
         };
         for node in self.testbed.nodes() {
+            starting::report(format!("preparing {}", node.name));
             self.testbed.database().prepare(node).await.map_err(failed)?;
         }
         let all: Vec<NodeIndex> = self.testbed.indexes().collect();
@@ -53,7 +90,12 @@ impl Store {
         if !self.servers_own_their_ports().await {
             return Ok(false);
         }
-        self.set_up().await.map_err(failed)?;
+        if let Err(why) = self.set_up().await {
+            let mut findings = self.examine(self.testbed.nodes()).await;
+            // The output of a script is also in the log of its node.
+            findings.retain(|finding| finding.log.error().is_none_or(|error| !why.contains(error)));
+            return Err(failed(with_findings(why, &findings)));
+        }
         self.start_adapters().await?;
         let is_ready = self.subject.has_own_client || self.wait_for_connections().await;
         // A power loss must not undo the setup.
@@ -151,23 +193,30 @@ impl Store {
         true
     }
 
+    /// Waits for `nodes`, which are the last ones that were started.
     async fn wait_for_servers(&self, nodes: &[NodeIndex]) -> Result<(), String> {
         let (begun, database) = (Instant::now(), self.testbed.database());
+        let (started, unstarted) =
+            self.testbed.nodes().split_at(nodes.last().map_or(0, |last| last.number()));
+        let mut surveyed = begun;
+        starting::report(format!(
+            "waiting for {}",
+            starting::names(nodes.iter().map(|node| &*self.testbed.node(*node).name))
+        ));
         for node in nodes.iter().map(|node| self.testbed.node(*node)) {
             loop {
                 let answer = database.answers(node).await;
                 // The others may be waiting for a server that has ended.
                 if let Some(crash) = self.testbed.crashes().await.first() {
-                    let is_daemon = crash.status.ends_with("status: 0");
-                    let remedy =
-                        if is_daemon { "; `start` must run the server in the foreground" } else { "" };
-                    return Err(format!("`start` failed on {}: {}{remedy}", crash.node, crash_text(crash)));
+                    return Err(self.explain_crash(crash, started).await);
                 }
                 let Err(why) = answer else { break };
                 if begun.elapsed() > database.limits().start {
-                    let seconds = begun.elapsed().as_secs();
-                    let remedy = self.remedy_for_silence(node.index).await;
-                    return Err(format!("{} is not ready after {seconds} s: {why}; {remedy}", node.name));
+                    return Err(self.explain_timeout((node, why), begun.elapsed(), started, unstarted).await);
+                }
+                if surveyed.elapsed() >= starting::SURVEY_EVERY {
+                    starting::report_waiting(&self.not_ready(&started[node.index.0..]).await);
+                    surveyed = Instant::now();
                 }
                 sleep(POLL).await;
             }
@@ -175,23 +224,65 @@ impl Store {
         Ok(())
     }
 
-    /// Tells a server that listens on another address from one that starts slowly.
-    async fn remedy_for_silence(&self, node: NodeIndex) -> String {
-        let log = match last_lines(&self.testbed.log_tail(node)) {
-            lines if lines.is_empty() => "its log is empty".to_owned(),
-            lines => format!("the server's log ends: {lines}"),
+    /// The names of those `nodes` that are not ready now, with the reasons.
+    async fn not_ready<'a>(&self, nodes: &'a [Node]) -> Vec<(&'a str, String)> {
+        let answers = join_all(nodes.iter().map(|node| self.testbed.database().answers(node))).await;
+        nodes.iter().zip(answers).filter_map(|(node, answer)| Some((&*node.name, answer.err()?))).collect()
+    }
+
+    async fn examine<'a>(&self, nodes: &'a [Node]) -> Vec<Finding<'a>> {
+        let (not_ready, crashes) = (self.not_ready(nodes).await, self.testbed.crashes().await);
+        let finding = |node: &'a Node| {
+            let crash = crashes.iter().find(|crash| crash.node == node.name);
+            let state = match (crash, not_ready.iter().find(|(name, _)| *name == node.name)) {
+                (Some(crash), _) => State::Ended(crash.clone()),
+                (None, Some((_, why))) => State::NotReady(why.clone()),
+                (None, None) => State::Ready,
+            };
+            Finding { node, state, log: Excerpt::of(&self.testbed.log_tail(node.index)) }
         };
-        let more_time = "`start` in [time-limits] gives it more time";
-        let addresses: Vec<String> =
-            self.testbed.other_addresses(node).await.iter().map(ToString::to_string).collect();
-        if addresses.is_empty() {
-            return format!("{log}; {more_time}");
+        nodes.iter().map(finding).collect()
+    }
+
+    async fn explain_crash(&self, crash: &Crash, started: &[Node]) -> String {
+        let is_daemon = crash.status.ends_with("status: 0");
+        let remedy = if is_daemon { "; `start` must run the server in the foreground" } else { "" };
+        let mut others = self.examine(started).await;
+        others.retain(|finding| finding.node.name != crash.node);
+        with_findings(format!("`start` failed on {}: {}{remedy}", crash.node, crash_text(crash)), &others)
+    }
+
+    /// `late` is the node whose time is over, with its last answer.
+    async fn explain_timeout(
+        &self,
+        (late, why): (&Node, String),
+        waited: Duration,
+        started: &[Node],
+        unstarted: &[Node],
+    ) -> String {
+        let mut findings = self.examine(started).await;
+        findings[late.index.0].state = State::NotReady(why);
+        for Finding { node, state, .. } in &mut findings {
+            let State::NotReady(why) = state else { continue };
+            let addresses = Vec::from_iter(
+                self.testbed.other_addresses(node.index).await.iter().map(ToString::to_string),
+            );
+            if !addresses.is_empty() {
+                *why += &format!(
+                    "; the server listens on {} instead: make it listen on $IP and $PORT, or change `port`",
+                    addresses.join(" and ")
+                );
+            }
         }
-        format!(
-            "the server listens on {} instead: make it listen on $IP and $PORT, or change `port`. If it opens that port later, \
-             {more_time}; {log}",
-            addresses.join(" and ")
-        )
+        let not_ready = findings.iter().filter(|finding| !matches!(finding.state, State::Ready));
+        let names = Vec::from_iter(not_ready.map(|finding| &*finding.node.name));
+        let verb = if names.len() == 1 { "is" } else { "are" };
+        let mut message = format!("{} {verb} not ready after {} s", starting::names(names), waited.as_secs());
+        if !unstarted.is_empty() {
+            let names = starting::names(unstarted.iter().map(|node| &*node.name));
+            message += &format!(", so `start-in-turn` has not started {names}");
+        }
+        with_findings(message + "; if the logs show no cause, raise `start` in [time-limits]", &findings)
     }
 
     /// Runs `setup` on the first node and `after-setup` on each, and waits until some node leads.
@@ -199,14 +290,17 @@ impl Store {
         let Some(scripts) = &self.scripts else { return Ok(()) };
         let first = NodeIndex(0);
         if let Some(text) = &scripts.file.setup {
+            starting::report("waiting for `setup`".to_owned());
             scripts.run(first, "setup", &scripts.logged(first, text)).await?;
         }
         if let Some(text) = &scripts.file.after_setup {
             for node in (0..scripts.members).map(NodeIndex) {
+                starting::report(format!("waiting for `after-setup` on {}", self.testbed.node(node).name));
                 scripts.run(node, "after-setup", &scripts.logged(node, text)).await?;
             }
         }
         let (begun, Some(text)) = (Instant::now(), &scripts.file.leader) else { return Ok(()) };
+        starting::report("waiting for a node on which `leader` succeeds".to_owned());
         while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {
             if begun.elapsed() > scripts.file.start_limit() {
                 let failure = scripts.look(first, "leader", text).await.err();
@@ -221,8 +315,9 @@ impl Store {
 
     /// Waits until all programs or adapters have answered their first requests.
     async fn wait_for_connections(&self) -> bool {
+        let mut surveyed = Instant::now();
         loop {
-            let mut are_ready = true;
+            let (mut waiting, mut has_failed) = (Vec::new(), false);
             for (at, id) in self.connections.ids.iter().enumerate() {
                 let state = match self.adapters.get(at) {
                     Some(adapter) => adapter.process.lock().await.state().await,
@@ -231,21 +326,53 @@ impl Store {
                 match self.connections.greeting(at) {
                     _ if matches!(state, ProcessState::Exited { .. }) => return false,
                     Some(Ok(())) => {}
-                    Some(Err(why)) => {
-                        self.connections.network.complaints.add(id, ComplaintKind::Silent, None, &why);
-                        return false;
-                    }
-                    None => are_ready = false,
+                    Some(Err(_)) => has_failed = true,
+                    None => waiting.push(id.as_str()),
                 }
             }
-            if are_ready {
+            if has_failed {
+                self.complain_of_silence().await;
+                return false;
+            }
+            if waiting.is_empty() {
                 return true;
             }
             // An adapter would wait in vain for a server that has ended.
             if !self.testbed.crashes().await.is_empty() {
                 return false;
             }
+            if surveyed.elapsed() >= starting::SURVEY_EVERY {
+                starting::report(format!("waiting for {} to answer `init`", starting::names(waiting)));
+                starting::report_waiting(&self.not_ready(self.servers_of_adapters()).await);
+                surveyed = Instant::now();
+            }
             sleep(POLL).await;
+        }
+    }
+
+    /// The nodes that this run has started, and that adapters may wait for.
+    fn servers_of_adapters(&self) -> &[Node] {
+        if self.adapters.is_empty() || self.namespace().is_some() { &[] } else { self.testbed.nodes() }
+    }
+
+    /// Names each program or adapter that has not answered its first requests, and each server that is not ready.
+    async fn complain_of_silence(&self) {
+        let complaints = &self.connections.network.complaints;
+        for (at, id) in self.connections.ids.iter().enumerate() {
+            let waiting = || Err(format!("{id} had not finished its start either"));
+            if let Err(why) = self.connections.greeting(at).unwrap_or_else(waiting) {
+                complaints.add(id, ComplaintKind::Silent, None, &why);
+            }
+        }
+        for finding in self.examine(self.servers_of_adapters()).await {
+            if let (State::NotReady(_), Some(text)) = (&finding.state, finding.text()) {
+                complaints.add(
+                    &self.subject.form.process_name(&finding.node.name),
+                    ComplaintKind::Silent,
+                    None,
+                    &text,
+                );
+            }
         }
     }
 }

@@ -18,8 +18,9 @@ use crate::{
 use async_trait::async_trait;
 use checker::isolation::levels::STRONGEST;
 use cluster::faults::{Fault, Target};
+use cluster::starting::Excerpt;
 use cluster::task::erased;
-use cluster::testbed::{Testbed, last_lines};
+use cluster::testbed::Testbed;
 use cluster::{Crash, Node, NodeIndex};
 use harness::{Clients, Driver, Job, Settings};
 use std::path::{Path, PathBuf};
@@ -391,8 +392,5 @@ impl Driver for Store {
 }
 
 pub(crate) fn crash_text(crash: &Crash) -> String {
-    match last_lines(&crash.log_tail) {
-        lines if lines.is_empty() => format!("{}; its log is empty", crash.status),
-        lines => format!("{}; its log ends: {lines}", crash.status),
-    }
+    format!("{}; {}", crash.status, Excerpt::of(&crash.log_tail))
 }

@@ -2,6 +2,7 @@
 
 use super::results::Counts;
 use super::status_line::StatusLine;
+use crate::cluster::starting;
 use crate::recorder::{Record, Recorder};
 use crate::workload::Completion;
 use checker::history::event::What;
@@ -148,6 +149,14 @@ impl Progress {
     /// Changes the text of the current activity. It is shown at the next regular time.
     pub(crate) fn update(&self, doing: String) {
         self.shared.lock().doing = doing;
+    }
+
+    /// Runs the start of a store as the activity `doing`, and adds what the start waits for.
+    pub(crate) async fn follow_start<T>(&self, doing: &str, start: impl Future<Output = T>) -> T {
+        let show = |activity: &str| self.update(format!("{doing}: {}", visible(activity)));
+        let outcome = starting::follow(Box::pin(start), show).await;
+        self.update(doing.to_owned());
+        outcome
     }
 
     pub(crate) fn set_terse(&self, is_terse: bool) {

@@ -123,6 +123,51 @@ fn exported_values_reach_all_nodes_and_adapters() {
 }
 
 #[test]
+fn failed_start_names_each_node_and_quotes_the_cause_first() {
+    // `ready` fails only after the groups have written their logs.
+    let file = r#"
+        port = 7001
+        start = 'echo "waits for the monitor"; exec sleep 600'
+        ready = 'until test -e monitor1 -a -e proxy1; do sleep 0.05; done; false'
+        adapter = "exec python3 adapter.py"
+        [time-limits]
+        start = 1
+        ready = 60
+        [groups.monitor]
+        nodes = 1
+        start = 'echo "FATAL: no lock file"; seq 4; touch $NODE; exec sleep 600'
+        ready = 'false'
+        [groups.proxy]
+        nodes = 1
+        start = 'echo "ERROR: no backend"; touch $NODE; exec sleep 600'
+        "#;
+    let Some((_dir, output)) = run(file, "--nodes 2 --faults none --time-limit 1s") else { return };
+    let text = text(&output);
+    let lines = Vec::from_iter(text.lines().skip_while(|line| !line.contains("are not ready after")));
+    let expected = [
+        ("assay: ", "n1, n2 and monitor1 are not ready"),
+        ("  monitor1: ", "its log has: FATAL: no lock file; it ends: 1 / 2 / 3 / 4"),
+        ("  proxy1: ", "ready, but its log has: ERROR: no backend"),
+        ("  n1: ", "`ready` failed"),
+        ("  n2: ", "`ready` failed"),
+    ];
+    for (at, (start, part)) in expected.into_iter().enumerate() {
+        assert!(lines.get(at).is_some_and(|line| line.starts_with(start) && line.contains(part)), "{text}");
+    }
+}
+
+#[test]
+fn nodes_in_namespaces_share_a_subnet_and_have_the_folders_of_run() {
+    if let Err(why) = workloads::cluster::netns::available() {
+        return crate::skip(&why.to_string());
+    }
+    let lock = if Path::new("/run/lock").is_dir() { "test -d /run/lock" } else { "true" };
+    let file = format!("{SERVER}prepare = '{lock}; ip -o address show eth0; exit 7'");
+    let Some((_dir, output)) = run(&file, "--cluster netns --faults none --time-limit 1s") else { return };
+    assert!(text(&output).contains("inet 10.99.0.11/24 "), "{}", text(&output));
+}
+
+#[test]
 fn late_fault_delays_the_next_of_its_family() {
     // All nodes share the mark, so a fault that begins too early finds it.
     let slow =

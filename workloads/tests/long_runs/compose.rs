@@ -402,6 +402,20 @@ fn partition_of_a_users_file_cuts_ipv6_between_replicas() {
 }
 
 #[test]
+fn service_that_dies_at_each_restart_is_named_with_its_log() {
+    let Some(project) = UsersProject::new(5) else { return };
+    let dies = "{command: [/usr/bin/sh, -c, 'echo no password; exit 4']}";
+    fs::write(project.folder.path().join("b.yml"), format!("services: {{db: {dies}, peer: {dies}}}"))
+        .unwrap();
+    assert_eq!(project.run("--faults none --time-limit 1s").0.wait().unwrap().code(), Some(3));
+    let results = project.read("results.json");
+    assert!(
+        results.contains("the service db ended by itself") && results.contains("no password"),
+        "{results}"
+    );
+}
+
+#[test]
 fn killed_run_of_a_users_file_leaves_no_disk() {
     let Some(project) = UsersProject::new(2) else { return };
     let mut run = project.run("--faults disk-power-loss --fault-time 1s --time-limit 60s");

@@ -4,8 +4,10 @@ use super::MemberStatus;
 use super::database::Etcd;
 use super::layout::{lay_out, lay_out_on, version_of};
 use crate::hosts::remote::Site;
+use crate::starting::{self, Excerpt};
 use crate::testbed::Testbed;
-use crate::{ClusterError, Kind, NodeIndex, ProcessState, Spec, System};
+use crate::{ClusterError, Kind, Node, NodeIndex, ProcessState, Spec, System};
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -155,19 +157,47 @@ impl Cluster {
     /// [`ClusterError::Exited`] as soon as a process has ended by itself, [`ClusterError::NotReady`] after `limit`.
     pub async fn wait_ready(&self, limit: Duration) -> Result<(), ClusterError> {
         let start = Instant::now();
+        let mut surveyed = start;
         for index in self.testbed.indexes() {
             loop {
                 self.all_run().await?;
                 match self.etcd.clients[index.0].linearizable_read().await {
                     Ok(()) => break,
                     Err(answer) if start.elapsed() >= limit => {
-                        return Err(self.not_ready(index, start.elapsed(), &answer));
+                        let mut error = self.not_ready(index, start.elapsed(), &answer);
+                        if let ClusterError::NotReady { log_tail, .. } = &mut error {
+                            log_tail.push_str(&self.describe_others(index).await);
+                        }
+                        return Err(error);
+                    }
+                    Err(_) if surveyed.elapsed() >= starting::SURVEY_EVERY => {
+                        let silent = self.silent().await.into_iter();
+                        starting::report_waiting(&Vec::from_iter(
+                            silent.map(|(node, why)| (&*node.name, why)),
+                        ));
+                        surveyed = Instant::now();
                     }
                     Err(_) => sleep(POLL).await,
                 }
             }
         }
         Ok(())
+    }
+
+    /// The nodes that answer no linearizable read now, with their errors.
+    async fn silent(&self) -> Vec<(&Node, String)> {
+        let answers = join_all(self.etcd.clients.iter().map(|client| client.linearizable_read())).await;
+        let nodes = self.testbed.nodes().iter().zip(answers);
+        nodes.filter_map(|(node, answer)| Some((node, answer.err()?.message().to_owned()))).collect()
+    }
+
+    /// A line for each other node that does not serve. One of them may keep the first from a quorum.
+    async fn describe_others(&self, first: NodeIndex) -> String {
+        let line = |(node, why): (&Node, String)| {
+            let log = Excerpt::of(&self.testbed.log_tail(node.index));
+            format!("\n{} does not serve either: {why}; {log}", node.name)
+        };
+        self.silent().await.into_iter().filter(|(node, _)| node.index != first).map(line).collect()
     }
 
     /// Fails if a process has ended by itself, because the other members may be waiting for it.

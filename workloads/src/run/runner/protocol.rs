@@ -88,7 +88,8 @@ impl Store for ProtocolStore {
         let faults = spec.faults_to_prepare();
         let names = subject.nodes()[..subject.members()].to_vec();
         let verb = if subject.endpoints().is_some() { "connecting to" } else { "starting" };
-        progress.phase(&format!("{verb} {} of {}", counted(names.len(), "node"), subject.name()), Vec::new());
+        let mut doing = format!("{verb} {} of {}", counted(names.len(), "node"), subject.name());
+        progress.phase(&doing, Vec::new());
         let node = |name: &String| NodeResult {
             name: name.clone(),
             url: subject.channel().name.to_owned(),
@@ -98,11 +99,14 @@ impl Store for ProtocolStore {
         lock(collected).set_nodes(names.iter().map(node).collect());
         let refuse = |error: program::RunError| lock(collected).usage = Some(error.to_string());
         let create = program::Store::create_for(subject, &self.workloads, &faults, &folder, spec.seed);
-        let store = stop.run_until_cancelled(create).await?.map_err(refuse).ok()?;
+        let store =
+            stop.run_until_cancelled(progress.follow_start(&doing, create)).await?.map_err(refuse).ok()?;
         if let Some(namespace) = store.namespace() {
-            progress.phase(&format!("creating {namespace} for the run's keys"), Vec::new());
+            doing = format!("creating {namespace} for the run's keys");
+            progress.phase(&doing, Vec::new());
         }
-        let is_up = stop.run_until_cancelled(store.start()).await.transpose().map_err(refuse);
+        let start = progress.follow_start(&doing, store.start());
+        let is_up = stop.run_until_cancelled(start).await.transpose().map_err(refuse);
         let may_have_data = spec.recorded == Recorded::Nothing || spec.rate.per_s() == 0;
         let is_up = is_up == Ok(Some(true)) && (may_have_data || store.is_empty(spec.deadline).await);
         if !stop.is_cancelled() {

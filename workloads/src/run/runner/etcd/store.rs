@@ -157,10 +157,8 @@ impl EtcdStore {
                 return collected.usage.is_none().then(|| (None, members.clone()));
             }
         };
-        progress.phase(
-            &format!("starting {} of {system} ({})", counted(nodes, "node"), self.hosts_name()),
-            Vec::new(),
-        );
+        let doing = format!("starting {} of {system} ({})", counted(nodes, "node"), self.hosts_name());
+        progress.phase(&doing, Vec::new());
         let dir = run.out.join("nodes");
         // The paths become arguments of the nodes' programs, so they must not depend on the working directory.
         let dir = std::path::absolute(&dir).unwrap_or(dir);
@@ -170,9 +168,8 @@ impl EtcdStore {
         spec.direct = run.recorded != Recorded::All && run.faults.is_empty();
         etcd::prepare(&mut spec, run.faults_to_prepare());
         lock(collected).system = Some(system.to_string());
-        let started =
-            Cluster::start_on(placement.site(), spec, self.upgrade_from.as_ref().unwrap_or(system).clone())
-                .await;
+        let first = self.upgrade_from.as_ref().unwrap_or(system).clone();
+        let started = progress.follow_start(&doing, Cluster::start_on(placement.site(), spec, first)).await;
         let mut collected = lock(collected);
         match started {
             Ok(cluster) => {

@@ -7,7 +7,7 @@ use super::config::{Config, Replica};
 use super::others::describe_all;
 use super::pinning;
 use super::volume::{self, Volume};
-use crate::{ClusterError, NodeIndex};
+use crate::{ClusterError, NodeIndex, starting};
 use checker::sort::SharedSort;
 use std::fs;
 use std::path::PathBuf;
@@ -72,6 +72,7 @@ impl Builder<'_> {
         let files = [self.config.files.clone(), vec![file]].concat();
         // Compose would first look for these names in a registry.
         if arguments.last() != Some(&"--force-rm") {
+            starting::report("waiting for `compose build`".to_owned());
             self.project.compose_files(&files, &arguments).await?;
         }
         self.config.files = files;
@@ -81,6 +82,7 @@ impl Builder<'_> {
     /// Runs `compose up` for the active services, and for the named ones of other profiles.
     pub(super) async fn up(&self, options: &[&str]) -> Result<(), ClusterError> {
         let mut arguments = [&["up", "--no-recreate"], options].concat();
+        starting::report(format!("waiting for `compose up {}`", options.join(" ")));
         match self.project.compose_files(&self.config.files, &arguments).await {
             Err(ClusterError::Tool(tool)) if tool.message.contains("no service selected") => {}
             outcome => drop(outcome?),

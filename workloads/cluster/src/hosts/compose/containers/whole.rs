@@ -101,12 +101,7 @@ impl Containers {
             let lines = [vec![error.to_string()], others::troubles(&all).await].concat();
             return Err(ClusterError::Spec(lines.join("\n")));
         }
-        let mut remarks = Vec::new();
-        for blueprint in &mut blueprints {
-            if blueprint.take_restart_policy() {
-                remarks.extend(readiness::settle(&engine, &place, blueprint).await?);
-            }
-        }
+        let remarks = readiness::settle(&engine, &place, project.name(), &mut blueprints).await?;
         let firewall = |blueprint: &Blueprint| Firewall::new(engine.clone(), project.name(), &blueprint.name);
         let links = Arc::new(Links::new(blueprints.iter().map(firewall)));
         let blueprints = blueprints.into_iter().map(Mutex::new).collect();
@@ -169,7 +164,7 @@ impl Containers {
     /// # Errors
     /// What was observed instead.
     pub async fn check_health(&self, node: NodeIndex, serves: bool) -> Result<(), String> {
-        readiness::check(&self.engine, &self.place, &self.blueprint(node), serves).await
+        readiness::check(&self.engine, &self.place, &self.blueprint(node), serves).await.map(drop)
     }
 
     /// The id of the image that a node's container has, according to docker.
