@@ -45,7 +45,8 @@ pub fn report_waiting(nodes: &[(&str, String)]) {
 
 /// A list such as `n1, n2 and n3`.
 pub fn names<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
-    match Vec::from_iter(names).split_last() {
+    let names: Vec<&str> = names.into_iter().collect();
+    match names.split_last() {
         Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
         Some((last, [])) => (*last).to_owned(),
         None => String::new(),

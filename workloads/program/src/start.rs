@@ -41,10 +41,10 @@ impl Finding<'_> {
 
 /// Adds a line for each node to a message, the likeliest cause first.
 fn with_findings(message: String, findings: &[Finding<'_>]) -> String {
-    let mut findings = Vec::from_iter(findings);
+    let mut findings: Vec<_> = findings.iter().collect();
     findings.shared_sort_by_key(|finding| finding.log.rank());
     let line = |finding: &Finding<'_>| Some(format!("\n  {}: {}", finding.node.name, finding.text()?));
-    message + &String::from_iter(findings.into_iter().filter_map(line))
+    message + &findings.into_iter().filter_map(line).collect::<String>()
 }
 
 impl Store {
@@ -231,7 +231,8 @@ impl Store {
     }
 
     async fn examine<'a>(&self, nodes: &'a [Node]) -> Vec<Finding<'a>> {
-        let (not_ready, crashes) = (self.not_ready(nodes).await, self.testbed.crashes().await);
+        let not_ready = self.not_ready(nodes).await;
+        let crashes = self.testbed.crashes().await;
         let finding = |node: &'a Node| {
             let crash = crashes.iter().find(|crash| crash.node == node.name);
             let state = match (crash, not_ready.iter().find(|(name, _)| *name == node.name)) {
@@ -264,9 +265,8 @@ impl Store {
         findings[late.index.0].state = State::NotReady(why);
         for Finding { node, state, .. } in &mut findings {
             let State::NotReady(why) = state else { continue };
-            let addresses = Vec::from_iter(
-                self.testbed.other_addresses(node.index).await.iter().map(ToString::to_string),
-            );
+            let addresses: Vec<String> =
+                self.testbed.other_addresses(node.index).await.iter().map(ToString::to_string).collect();
             if !addresses.is_empty() {
                 *why += &format!(
                     "; the server listens on {} instead: make it listen on $IP and $PORT, or change `port`",
@@ -275,7 +275,7 @@ impl Store {
             }
         }
         let not_ready = findings.iter().filter(|finding| !matches!(finding.state, State::Ready));
-        let names = Vec::from_iter(not_ready.map(|finding| &*finding.node.name));
+        let names: Vec<&str> = not_ready.map(|finding| &*finding.node.name).collect();
         let verb = if names.len() == 1 { "is" } else { "are" };
         let mut message = format!("{} {verb} not ready after {} s", starting::names(names), waited.as_secs());
         if !unstarted.is_empty() {
@@ -317,7 +317,8 @@ impl Store {
     async fn wait_for_connections(&self) -> bool {
         let mut surveyed = Instant::now();
         loop {
-            let (mut waiting, mut has_failed) = (Vec::new(), false);
+            let mut waiting = Vec::new();
+            let mut has_failed = false;
             for (at, id) in self.connections.ids.iter().enumerate() {
                 let state = match self.adapters.get(at) {
                     Some(adapter) => adapter.process.lock().await.state().await,
@@ -365,7 +366,9 @@ impl Store {
             }
         }
         for finding in self.examine(self.servers_of_adapters()).await {
-            if let (State::NotReady(_), Some(text)) = (&finding.state, finding.text()) {
+            if let State::NotReady(_) = finding.state
+                && let Some(text) = finding.text()
+            {
                 complaints.add(
                     &self.subject.form.process_name(&finding.node.name),
                     ComplaintKind::Silent,

@@ -143,7 +143,7 @@ fn failed_start_names_each_node_and_quotes_the_cause_first() {
         "#;
     let Some((_dir, output)) = run(file, "--nodes 2 --faults none --time-limit 1s") else { return };
     let text = text(&output);
-    let lines = Vec::from_iter(text.lines().skip_while(|line| !line.contains("are not ready after")));
+    let lines: Vec<&str> = text.lines().skip_while(|line| !line.contains("are not ready after")).collect();
     let expected = [
         ("assay: ", "n1, n2 and monitor1 are not ready"),
         ("  monitor1: ", "its log has: FATAL: no lock file; it ends: 1 / 2 / 3 / 4"),

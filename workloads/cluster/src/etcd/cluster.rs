@@ -172,9 +172,8 @@ impl Cluster {
                     }
                     Err(_) if surveyed.elapsed() >= starting::SURVEY_EVERY => {
                         let silent = self.silent().await.into_iter();
-                        starting::report_waiting(&Vec::from_iter(
-                            silent.map(|(node, why)| (&*node.name, why)),
-                        ));
+                        let silent: Vec<_> = silent.map(|(node, why)| (&*node.name, why)).collect();
+                        starting::report_waiting(&silent);
                         surveyed = Instant::now();
                     }
                     Err(_) => sleep(POLL).await,

@@ -29,8 +29,11 @@ impl Folders {
     /// Skips the contents of other file systems, and of folders that this user cannot read.
     pub(super) fn read(root: &Path) -> Folders {
         let device = fs::metadata(root).map(|root| root.dev()).ok();
-        let (mut found, mut unread) = (Vec::new(), VecDeque::from([PathBuf::new()]));
-        while let Some(parent) = unread.pop_front().filter(|_| found.len() < ENTRIES_MAX) {
+        let mut found = Vec::new();
+        let mut unread = VecDeque::from([PathBuf::new()]);
+        while found.len() < ENTRIES_MAX
+            && let Some(parent) = unread.pop_front()
+        {
             for entry in fs::read_dir(root.join(&parent)).into_iter().flatten().flatten() {
                 let path = parent.join(entry.file_name());
                 let Ok(metadata) = entry.metadata() else { continue };
@@ -74,8 +77,8 @@ mod tests {
 
     #[test]
     fn copy_has_folders_and_their_links_but_no_files() {
-        let (machine, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (machine, copy) = (machine.path(), copy.path());
+        let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [machine, copy] = folders.each_ref().map(tempfile::TempDir::path);
         for folder in ["lock", "db/main", SYSTEMD_MARK] {
             fs::create_dir_all(machine.join(folder)).unwrap();
         }

@@ -86,7 +86,8 @@ pub(super) async fn settle(
     project: &str,
     nodes: &mut [Blueprint],
 ) -> Result<Vec<String>, ClusterError> {
-    let (mut remarks, mut has_failed) = (Vec::new(), false);
+    let mut remarks = Vec::new();
+    let mut has_failed = false;
     for node in nodes {
         if !node.take_restart_policy() {
             continue;
@@ -145,7 +146,8 @@ async fn wait_until_up(
 /// Whether each container has ended or keeps failing, so that none is left for the others to wait for.
 fn is_stuck(containers: &[Value]) -> bool {
     containers.iter().all(|container| {
-        let (state, restarts) = (&container["State"], container["RestartCount"].as_u64());
+        let state = &container["State"];
+        let restarts = container["RestartCount"].as_u64();
         state["Running"] == false || state["Restarting"] == true && restarts >= Some(RESTARTS_STUCK)
     })
 }
