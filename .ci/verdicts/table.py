@@ -49,7 +49,7 @@ LACKS = "lacks row|lacks the last change|delivers no new message"
 TAKES_NO_WRITE = "no write|served no request|served nothing"
 DEAD = "did not answer|served no request|served nothing"
 SPLIT = "share one queue"
-MALFORMED = "was answered by|the answer needs|was not empty"
+MALFORMED = "was answered by|but clients write integers|the answer needs|was not empty"
 
 MISBEHAVIOURS = [
     Row("stale-node", READABLE - {"predicates", "change-stream"}, "anomaly", kills=True),
@@ -102,9 +102,9 @@ ODDITIES = [
     Row("null-for-empty", {"kafka", "predicates", "change-stream", "consumer-group"} | SETS, "valid"),
     Row("indefinite-errors", STATEFUL, "valid"),
     Row("conflicts", STATEFUL, "valid"),
-    Row("only-leader-writes", READABLE, "valid", kills=True),
-    # The followers can serve none of these requests.
-    Row("only-leader-writes", WRITE_ONLY, "valid unknown", "serve", kills=True),
+    Row("only-leader-writes", STATEFUL - {"consumer-group"}, "valid", kills=True),
+    # The model asks each node for a message, which a follower cannot deliver.
+    Row("only-leader-writes", {"consumer-group"}, "valid unknown", LACKS, kills=True),
     Row("lagging-reads", LAGGING, "valid"),
     Row("applied-twice", {"total-queue", "g-set"}, "valid"),
     Row("short-polls", {"kafka", "change-stream", "consumer-group"}, "valid"),

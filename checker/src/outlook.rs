@@ -84,11 +84,21 @@ fn read(recorder: &Recorder, workload: Option<&str>, more: Vec<What>) -> Option<
 
 /// Whether the anomaly would vanish if a lagging node caught up.
 fn is_pending(Context { history, options, .. }: Context<'_>, anomaly: &Anomaly) -> bool {
-    use AnomalyKind::{DuplicateElement, FailedOpObserved, LostElement, PhantomElement, PhantomValue};
-    may_lag(&history.header().scenario, options.model)
+    use AnomalyKind as Kind;
+    let workload = &history.header().scenario;
+    may_lag(workload, options.model)
         && match anomaly.kind {
-            LostElement => true,
-            DuplicateElement | FailedOpObserved | PhantomElement | PhantomValue => false,
+            Kind::LostElement => true,
+            // The witnesses of these may quote a final read, but no lag causes them.
+            Kind::DuplicateElement
+            | Kind::FailedOpObserved
+            | Kind::PhantomElement
+            | Kind::PhantomValue
+            | Kind::NegativeBalance
+            | Kind::SkippedOffset
+            | Kind::DuplicateOffset => false,
+            // A level of transactions that allows a lag has no anomaly for one.
+            _ if Spec::named(workload).has_levels() => false,
             _ => anomaly.witness.operations.iter().any(|operation| history.is_final(operation)),
         }
 }

@@ -183,7 +183,7 @@ fn loss_of_a_write_with_a_receipt_is_never_valid() {
             // Only the writes that the result counts may be lost unnoticed.
             let passes =
                 |lost: &&u64| report(&forgetful(spec, seed, Some(**lost)).0, None).verdict.is_valid();
-            let unnoticed = Vec::from_iter(at_risk.iter().filter(passes));
+            let unnoticed: Vec<_> = at_risk.iter().filter(passes).collect();
             let counted = unread(&sound).map_or(0, |(count, _)| count as usize);
             // A queue delivers another element in place of a lost one, so any of them may be the one that stays.
             let is_covered = unnoticed.len() <= counted || counted > 0 && spec.ends_with("queue");

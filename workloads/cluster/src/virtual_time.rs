@@ -19,12 +19,6 @@ pub fn is_chosen() -> bool {
     IS_CHOSEN.load(Relaxed)
 }
 
-/// Whether a supervisor can run on this machine.
-#[doc(hidden)]
-pub fn is_available() -> bool {
-    cfg!(target_arch = "x86_64") && crate::netns::available().is_ok()
-}
-
 pub(crate) fn ask<T: DeserializeOwned>(request: &Request) -> Result<T, ClusterError> {
     request.send().map_err(ClusterError::io("asking the supervisor"))
 }

@@ -1,5 +1,6 @@
 //! The client processes of one workload, and their history.
 
+use crate::completion::NOT_SENT;
 use crate::coverage::{Coverage, Function};
 use crate::{Completion, Flag, Gap, Invocation, Load, Waits};
 use checker::history::event::{OpError, ProcessId, What};
@@ -167,7 +168,7 @@ impl<L: Load> Clients<L> {
 
     /// Tells the load that an operation that it has drawn is not sent.
     pub(crate) fn abandon(&self, op: &L::Op) {
-        let error = OpError { kind: "not_sent".to_owned(), text: String::new() };
+        let error = OpError { kind: NOT_SENT.to_owned(), text: String::new() };
         self.load.on_abandoned(op, &Completion::Fail(error));
     }
 

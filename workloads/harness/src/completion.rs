@@ -4,6 +4,9 @@ use crate::is_answer;
 use checker::history::event::{OpError, ProcessId, What};
 use serde_json::Value;
 
+/// The kind of error of an operation that was drawn, but not sent. It is not in the history.
+pub const NOT_SENT: &str = "not_sent";
+
 /// How an operation ended.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Completion {

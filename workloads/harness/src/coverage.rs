@@ -154,8 +154,10 @@ impl Coverage {
         let is_due = |tally: &Tally| {
             tally.is_drawn && tally.succeeding < self.nodes.len() && tally.best[node] == Best::Untried
         };
-        let mut functions = self.functions.iter().filter(|_| self.stage == Stage::FirstAudit);
-        functions.find(|(_, tally)| is_due(tally)).map(|(function, _)| *function)
+        if self.stage != Stage::FirstAudit {
+            return None;
+        }
+        self.functions.iter().find(|(_, tally)| is_due(tally)).map(|(function, _)| *function)
     }
 
     pub(crate) fn is_first_audit_complete(&self) -> bool {

@@ -148,6 +148,8 @@ mod wanted;
 
 pub use clients::{Clients, Process, Settings, Show};
 pub use completion::Completion;
+#[doc(hidden)]
+pub use completion::NOT_SENT;
 pub use evidence::{Gap, GapKind, is_answer};
 pub use load::{Invocation, Load};
 pub use open_loop::Sent;

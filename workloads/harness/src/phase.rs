@@ -516,9 +516,11 @@ impl Phase<'_> {
             sleep(RECOVERY_POLL).await;
             let now = self.served_counts();
             let idle = now.iter().zip(&before).position(|(now, then)| now == then);
-            let lack = match idle.filter(|_| now == before || !self.has_sole_server()) {
-                Some(node) => Err(format!("{} served no request", self.jobs[0].served()[node].0)),
-                None => self.driver.recovered().await,
+            let lack = match idle {
+                Some(node) if now == before || !self.has_sole_server() => {
+                    Err(format!("{} served no request", self.jobs[0].served()[node].0))
+                }
+                _ => self.driver.recovered().await,
             };
             let Err(lack) = lack else { break };
             if begun.elapsed() >= limit {

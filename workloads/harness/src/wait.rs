@@ -151,7 +151,9 @@ impl Wait {
 
     /// Shows a wait that has lasted for a while.
     pub fn show(&self, lack: &str, left: Duration) {
-        if let Some(show) = self.waits.show.as_ref().filter(|_| self.begun.elapsed() >= NOTICEABLE) {
+        if let Some(show) = &self.waits.show
+            && self.begun.elapsed() >= NOTICEABLE
+        {
             show(Waiting { lack, left, outwaits: self.left(self.limit).is_zero() });
         }
     }

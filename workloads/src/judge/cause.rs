@@ -74,7 +74,7 @@ pub(super) fn explain_lack_of_service(case: &Case<'_>, findings: &mut Findings) 
     }
     // The refusals of followers are no lack of service.
     let has_followers = case.observed.phases.iter().any(|phase| phase.has_sole_server);
-    let likeliest = findings.diagnoses.drain(..).min().filter(|_| !has_followers);
+    let likeliest = if has_followers { None } else { findings.diagnoses.drain(..).min() };
     if let Some((rank, sentence)) = likeliest.or_else(|| Some((Rank::Outage, small_load(case, findings)?))) {
         findings.doubt(rank, DoubtKind::HardlyServed, sentence);
     }
@@ -242,7 +242,7 @@ pub(super) mod tests {
         };
         let kill = FaultResult { f: "kill".into(), start_s: 3.0, end_s: Some(4.0), ..FaultResult::default() };
         let deadline = Deadline { limit: Duration::from_secs(1), slowest_late: None };
-        let all = diagnoses(&Vec::from_iter((0..120).map(operation)), &[kill], deadline);
+        let all = diagnoses(&(0..120).map(operation).collect::<Vec<_>>(), &[kill], deadline);
         all.into_iter().min().map_or("none".to_owned(), |(_, sentence)| sentence)
     }
 

@@ -67,13 +67,15 @@ pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut F
             && tried.iter().any(|one| one.fault.fault.family() == family && one.takeover.after.is_some())
     };
     let vain = || tried.iter().filter(|one| one.is_vain() && !has_failover(one.fault.fault.family()));
-    if let Some(longest) = vain().map(|one| one.lasted).max().filter(|_| observed.terms.has_failover) {
+    if let Some(longest) = vain().map(|one| one.lasted).max()
+        && observed.terms.has_failover
+    {
         let what = if is_leader_known && !times_ms.is_empty() { "some failovers" } else { NO_FAILOVER };
         let families: BTreeSet<String> = vain().map(|one| one.fault.fault.family().to_string()).collect();
         findings.left_out.push(format!(
             "{what}: no other node took over during {}, for up to {:.1} s; if the store needs longer, set --fault-time; if it has \
              none, write `failover = false` in its system file",
-            Vec::from_iter(families).join(", "),
+            families.into_iter().collect::<Vec<_>>().join(", "),
             longest.as_secs_f64()
         ));
     }

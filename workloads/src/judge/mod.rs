@@ -208,7 +208,9 @@ impl<'a> Judge<'a> {
             results.availability = bench.availability;
             possible = bench.possible;
         }
-        findings.checks.extend(observed.checks.iter().filter(|_| !observed.has_lost_host()).cloned());
+        if !observed.has_lost_host() {
+            findings.checks.extend_from_slice(&observed.checks);
+        }
         let Results { faults, availability, .. } = &results.results;
         let case = Case { observed, workloads: &workloads, faults, availability: *availability, possible };
         RUN_RULES.iter().for_each(|rule| rule(&case, &mut findings));

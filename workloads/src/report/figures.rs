@@ -72,6 +72,9 @@ mod tests {
         assert_eq!(Vec::from_iter(uncompared(&check)), ["answers to put not compared: 12"]);
         let counts = [("writes not read back".to_owned(), 12), (Gap::ALL_WRITES.to_owned(), 400)].into();
         let check = Check { counts, ..Check::default() };
-        assert_eq!(Vec::from_iter(uncompared(&check)), ["not tested: 12 of 400 writes were not read back"]);
+        assert_eq!(
+            uncompared(&check).collect::<Vec<_>>(),
+            ["not tested: 12 of 400 writes were not read back"]
+        );
     }
 }

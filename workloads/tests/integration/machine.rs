@@ -55,7 +55,7 @@ fn first_line(run: &Finished) -> &str {
 }
 
 fn without_virtual_time() -> bool {
-    let is_missing = !cluster::virtual_time::is_available();
+    let is_missing = !cluster::netns::allows_virtual_time();
     if is_missing {
         crate::skip("this test needs x86-64 and namespaces");
     }

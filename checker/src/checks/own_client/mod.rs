@@ -59,7 +59,10 @@ fn lagging_node(history: &History, answered: &[&Operation]) -> Option<String> {
         for (key, is_read) in keys(spec, operation) {
             if !is_read && (spec == Spec::Append || operation.f == "add") {
                 additions.entry(key).or_default().push(operation);
-            } else if let Some(node) = operation.node.as_ref().filter(|_| is_read && has_elements) {
+            } else if is_read
+                && has_elements
+                && let Some(node) = &operation.node
+            {
                 last_reads.insert((node, key), operation);
             }
         }

@@ -58,7 +58,7 @@ fn outages(history: &History) -> Vec<Outage<'_>> {
     for fault in history.faults() {
         let start = fault.start.i;
         let end = fault.end.unwrap_or(fault.start).i;
-        let nodes = fault.value["nodes"].as_array().filter(|_| RESTARTS.contains(&fault.f.as_str()));
+        let nodes = if RESTARTS.contains(&fault.f.as_str()) { fault.value["nodes"].as_array() } else { None };
         let restarted = nodes.into_iter().flatten().filter_map(|node| node.as_str());
         match all.last_mut().filter(|last| start < last.end) {
             Some(last) => {

@@ -109,7 +109,8 @@ impl<'a> Receipts<'a> {
         for (key, object) in &objects {
             let changing = || object.writes.iter().copied().filter(|write| changes(spec, write));
             let overwrite = changing().rfind(|write| replaces(spec, write));
-            let lagging = object.reads.ordinary.filter(|_| may_lag && object.reads.answered_final.is_none());
+            let lagging =
+                if may_lag && object.reads.answered_final.is_none() { object.reads.ordinary } else { None };
             let shown = lagging.map(|read| FxHashSet::from_iter(values(history, read, key, true)));
             let shows = |write, shown: &FxHashSet<i64>| {
                 !spec.is_counter()
@@ -149,7 +150,8 @@ impl<'a> Receipts<'a> {
     }
 
     fn note(&mut self, write: &Operation, doubt: Option<Doubt>) {
-        if let Some(doubt) = doubt.filter(|_| self.doubt.as_ref().is_none_or(|(first, _)| write.id < *first))
+        if let Some(doubt) = doubt
+            && self.doubt.as_ref().is_none_or(|(first, _)| write.id < *first)
         {
             self.doubt = Some((write.id, doubt));
         }

@@ -120,9 +120,11 @@ pub(crate) fn values(history: &History, operation: &Operation, key: &str, are_re
     let mut found = Vec::new();
     for [name, of, value] in steps.and_then(|steps| steps.triples()).unwrap_or_default() {
         if (name == "\"r\"") == are_read && text::plain(of) == key {
-            match text::parts(value).filter(|_| are_read) {
-                Some(elements) => found.extend(elements.map(|element| codes.number_of_text(element))),
-                None => found.push(codes.number_of_text(value)),
+            match text::parts(value) {
+                Some(elements) if are_read => {
+                    found.extend(elements.map(|element| codes.number_of_text(element)))
+                }
+                _ => found.push(codes.number_of_text(value)),
             }
         }
     }

@@ -99,11 +99,10 @@ pub async fn run_beside_clients<F: Future<Output = bool>>(
         last: plan.faults.last().map(|planned| planned.number),
         active: Arc::default(),
         last_end: Mutex::default(),
-        failovers: plan
-            .failover
-            .clone()
-            .filter(|_| testbed.members() > 1)
-            .map(|test| Failovers::new(test, written)),
+        failovers: match &plan.failover {
+            Some(test) if testbed.members() > 1 => Some(Failovers::new(test.clone(), written)),
+            _ => None,
+        },
     });
     let crashes_before = testbed.crashes().await;
     let lanes = Arc::new(Semaphore::new(plan.overlap));
@@ -298,8 +297,10 @@ impl Shared {
             let is_whole = last.fault.family() != Family::File
                 && matches!(result, FaultResult::Proved { .. } | FaultResult::Skipped);
             let pause = async {
-                let has_recovered = is_whole && recovery(last.fault).await;
-                let next = next.next().filter(|_| has_recovered)?;
+                if !is_whole || !recovery(last.fault).await {
+                    return None;
+                }
+                let next = next.next()?;
                 sleep(BESIDE_MIN).await;
                 Some(next)
             };
@@ -311,7 +312,9 @@ impl Shared {
             let Some((fault, node)) = next else { break };
             let limit_ms = failovers.limit().as_millis() as u64;
             let mut planned = Planned::new(fault, self.ledger.now_ms(), limit_ms, last.choice);
-            (planned.number, planned.nodes, planned.is_added) = (last.number + 1, Vec::from_iter(node), true);
+            planned.number = last.number + 1;
+            planned.nodes.extend(node);
+            planned.is_added = true;
             if planned.end_ms() > plan.time_limit_ms {
                 break;
             }

@@ -72,7 +72,7 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io
         let would_accuse = outlook.pending.is_some() || doubt.is_some() && load.guarantee().may_lag();
         if !wait.goes_on(&lack, would_accuse).await {
             let is_open = note_if_cut_short(clients, &wait)? || outlook.pending.is_some();
-            return Ok(doubt.filter(|_| !is_open).map(|doubt| format!("{doubt}; {IF_IT_LAGS}")));
+            return Ok(if is_open { None } else { doubt.map(|doubt| format!("{doubt}; {IF_IT_LAGS}")) });
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::{ProtocolWorkload, Request, Sender};
 use crate::protocol::error_code::refuses_release;
 use checker::history::event::OpError;
+use harness::NOT_SENT;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,6 +83,8 @@ impl Sender for Locks {
     fn on_fail(&mut self, request: &Request, error: &OpError) {
         let is_due = match request.f {
             "release" => !refuses_release(&error.kind),
+            // The history does not know this holder.
+            _ if error.kind == NOT_SENT => false,
             _ => request.value.as_u64().is_some_and(|holder| holder.is_multiple_of(WRONG_RELEASE_EVERY)),
         };
         if is_due {

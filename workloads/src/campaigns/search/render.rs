@@ -118,7 +118,7 @@ impl Outcome {
     pub(super) fn missing_families(&self) -> String {
         let mut missing = report::impossible_faults(self.coverage.left_out.keys());
         missing.extend(self.named.missing_families(&self.coverage.faults));
-        let missing = Vec::from_iter(BTreeSet::from_iter(missing));
+        let missing: Vec<_> = BTreeSet::from_iter(missing).into_iter().collect();
         if missing.is_empty() || self.coverage.rounds == 0 {
             String::new()
         } else {

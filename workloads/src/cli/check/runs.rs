@@ -117,7 +117,10 @@ fn judge_again(folder: &Path, observed: &Observations, checked: &mut [&mut Workl
         }
     });
     // A run that was stopped has not checked its histories, which may still show an anomaly.
-    for result in checked.iter_mut().filter(|_| !observed.is_stopped()) {
+    if observed.is_stopped() {
+        return run.results;
+    }
+    for result in checked {
         if let Some(judged) =
             run.workloads.iter().find(|judged| folder.join(&judged.history) == result.history)
         {

@@ -41,7 +41,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     let rows = |name: &str, op: &OpSummary| {
         [quantiles(&format!("{name} response"), &op.response)].into_iter().chain(successes(name, op))
     };
-    let of_kinds = figures.ops.iter().flat_map(|(name, op)| rows(&visible(name).to_string(), op));
+    let of_kinds = figures.ops.iter().flat_map(|(name, op)| rows(&visible(name), op));
     screen.add(if has_several { Priority::Low } else { Priority::High }, of_kinds);
     screen.add(Priority::High, rows("all", &figures.all).filter(|_| has_several));
     let mut errors: Vec<String> =

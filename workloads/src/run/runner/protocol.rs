@@ -7,7 +7,7 @@ use super::store::{Api, Running, Store, Workload, weight};
 use super::{assertions, identity};
 use crate::cluster::NodeIndex;
 use crate::cluster::faults::{Fault, Plan, Planned};
-use crate::cluster::testbed::Testbed;
+use crate::cluster::testbed::{Need, Testbed};
 use crate::judge::{Answers, Breach, Ended, StoreTerms};
 use crate::report::{Fact, NodeResult, Progress, figures};
 use crate::words::counted;
@@ -58,7 +58,8 @@ impl Store for ProtocolStore {
     /// A program does not tell its leader, and a search tests its failovers in situations.
     fn failover_limit(&self) -> Option<Duration> {
         let recovery = self.subject.system_file().and_then(|(file, _)| file.recovery_limit());
-        (!self.subject.is_program()).then(|| recovery.unwrap_or_default().max(super::store::FAILOVER_LIMIT))
+        let is_routed = self.subject.lack(Need::Messages).is_none();
+        (!is_routed).then(|| recovery.unwrap_or_default().max(super::store::FAILOVER_LIMIT))
     }
 
     fn plan(

@@ -220,8 +220,10 @@ pub(crate) fn plans(store: &dyn Store, spec: &RunSpec) -> Result<Vec<Plan>, Stri
 
 /// The first phase adds what its faults lack to test the failover, unless the user has said when each fault comes.
 fn failover_test(store: &dyn Store, spec: &RunSpec, phase: usize) -> Option<FailoverTest> {
-    let is_plain = !spec.is_round && !spec.is_rough() && spec.scenario.is_none() && spec.fault_at.is_none();
-    let limit = store.failover_limit().filter(|_| is_plain)?;
+    if spec.is_round || spec.is_rough() || spec.scenario.is_some() || spec.fault_at.is_some() {
+        return None;
+    }
+    let limit = store.failover_limit()?;
     let promised = store.faults_of(spec, phase);
     Some(match spec.fault_time {
         _ if phase > 1 || spec.replay.is_some() => FailoverTest::default(),

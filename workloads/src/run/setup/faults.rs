@@ -100,7 +100,7 @@ pub(crate) fn faults_of(
         return Err(if is_of_machine { Failure::Unknown(text) } else { Failure::Usage(text) });
     }
     let gaps = Gaps::of(request, tested, &given).faults;
-    let others = Vec::from_iter(left_out.into_iter().filter(|(fault, _)| !gaps.contains(*fault)));
+    let others: Vec<_> = left_out.into_iter().filter(|(fault, _)| !gaps.contains(*fault)).collect();
     let others = by_reason(request, tested, &others, |fault| fault.to_string());
     notes.extend(others.iter().map(|why| format!("{UNTESTED}{why}")));
     let required = single.iter().filter(|fault| possible.contains(*fault)).collect();

@@ -6,7 +6,7 @@ use super::rounds::{Workload, calm};
 use super::store::StoreUnderTest;
 use crate::cluster::faults::Fault;
 use crate::cluster::testbed::Need;
-use crate::cluster::{Ability, Lack, virtual_time};
+use crate::cluster::{Ability, Lack, netns, virtual_time};
 use crate::failure::Failure;
 use crate::generator::Rate;
 use crate::report::{Conclusion, cut, inert_line};
@@ -78,7 +78,7 @@ fn would_help(request: &Request, tested: &dyn StoreUnderTest, fault: Fault, lack
         && fault.needs().contains(&Need::Hosts(Ability::Disks))
         && tested.properties().runs_side_by_side
         && !request.clock.virtual_time
-        && virtual_time::is_available()
+        && netns::allows_virtual_time()
         && is_accepted()
 }
 

@@ -1,5 +1,6 @@
 //! The workloads of programs and adapters, with their settings, levels and models.
 
+use crate::cluster::testbed::Need;
 use crate::failure::Failure;
 use crate::request::Request;
 use checker::isolation::levels::{STRONGEST, implies};
@@ -78,7 +79,7 @@ pub(crate) fn protocol_workloads(request: &Request, subject: &Subject) -> Result
 /// Whether a set gets some elements twice by default. Adapters and models may rely on distinct elements, and Maelstrom repeats none.
 fn takes_repeats(request: &Request, subject: &Subject, chosen: &Chosen) -> bool {
     chosen.built_in() == Some(WorkloadName::GSet)
-        && subject.is_program()
+        && subject.lack(Need::Messages).is_none()
         && !request.maelstrom.is_strict
         && chosen.model.is_none()
         && !chosen.mix.is_set("adds-per-element")

@@ -181,7 +181,8 @@ fn add_faults(
         let always = parse(promise::ALWAYS);
         let families =
             expected.filter(|(fault, _)| !always.contains(*fault)).map(|(fault, _)| fault.family());
-        let names = Vec::from_iter(BTreeSet::from_iter(families).iter().map(|family| format!("{family}-*")));
+        let names: Vec<_> =
+            BTreeSet::from_iter(families).iter().map(|family| format!("{family}-*")).collect();
         Gaps::of(request, tested, &names.join(","))
     };
     space.gaps_of_promise = gaps.sentences;

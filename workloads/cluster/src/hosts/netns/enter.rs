@@ -81,6 +81,12 @@ pub fn available() -> Result<(), Why> {
     FOUND.get_or_init(try_namespaces).clone()
 }
 
+/// Whether the supervisor of virtual time can run here.
+#[doc(hidden)]
+pub fn allows_virtual_time() -> bool {
+    cfg!(target_arch = "x86_64") && available().is_ok()
+}
+
 fn try_namespaces() -> Result<(), Why> {
     const TRIAL: &str = "mount --make-rprivate / && mount -t proc proc /proc && echo in && \
         mount -t tmpfs tmpfs /run && ip link set lo up && \

@@ -19,8 +19,10 @@ mod shaper;
 
 pub(crate) use crate::linux::subnet::address;
 pub use crate::netns_error::Why;
-pub(crate) use enter::entered;
 #[doc(hidden)]
+pub use enter::allows_virtual_time;
+#[doc(hidden)]
+pub(crate) use enter::entered;
 pub use enter::outer_pid;
 #[doc(hidden)]
 pub use enter::set_apart;
