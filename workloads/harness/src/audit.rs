@@ -143,8 +143,15 @@ impl<L: Load> Clients<L> {
                 // A replica may serve only reads, and a conditional write may need what they find.
                 self.call(&mut process, &self.load.next()).await?;
             }
-            self.send_due_functions(&mut process, &mut audit).await?;
-            let Some((lack, error)) = self.lack(node, &audit, is_written) else { return Ok(audit) };
+            let has_changed = self.send_due_functions(&mut process, &mut audit).await?;
+            let Some((lack, error)) = self.lack(node, &audit, is_written) else {
+                // The node's write must be left for the final reads, but a `dequeue` may have taken it.
+                needs_write = has_changed && audit.failed_write.is_none();
+                if needs_write {
+                    continue;
+                }
+                return Ok(audit);
+            };
             needs_write = !matches!(lack, Lack::Function(..));
             let wait = wait.get_or_insert_with(|| waits.service(limit, stop));
             if std::mem::replace(&mut served_late, self.load.served_late()) < served_late {
@@ -174,20 +181,22 @@ impl<L: Load> Clients<L> {
         })
     }
 
-    /// A node that serves nothing gets none of them, since each unanswered request could excuse a loss.
-    async fn send_due_functions(&self, process: &mut Process<L>, audit: &mut Audit) -> io::Result<()> {
+    /// A node that serves nothing gets none of them, since each unanswered request could excuse a loss. Returns whether one of them
+    /// has changed the store.
+    async fn send_due_functions(&self, process: &mut Process<L>, audit: &mut Audit) -> io::Result<bool> {
         let due = {
             let coverage = self.coverage.lock();
             if coverage.has_served_in_audit(process.node) { coverage.due(process.node) } else { Vec::new() }
         };
+        let mut has_changed = false;
         for function in due.into_iter().take_while(|_| !self.settings.stop.is_cancelled()) {
-            if let Some(op) = self.draw(function)
-                && let Completion::Fail(error) | Completion::Info(error) = self.call(process, &op).await?
-            {
-                audit.errors.insert(function, error);
+            let Some(op) = self.draw(function) else { continue };
+            match self.call(process, &op).await? {
+                Completion::Ok(..) => has_changed |= function.is_write,
+                Completion::Fail(error) | Completion::Info(error) => _ = audit.errors.insert(function, error),
             }
         }
-        Ok(())
+        Ok(has_changed)
     }
 
     fn lack<'a>(
@@ -299,7 +308,11 @@ mod tests {
         ];
         for (number, (before, after, wanted)) in cases.into_iter().enumerate() {
             let store = Changing { before, after, is_healed: false.into(), drawn: 0.into() };
-            let gaps = run_load(3, store).await.0.gaps;
+            let (crate::PhaseResult { gaps, .. }, history) = run_load(3, store).await;
+            let at_n1 = history.operations().iter().filter(|one| one.node.as_deref() == Some("n1"));
+            assert!(
+                number > 0 || at_n1.rev().find(|one| one.f != "read").is_some_and(|last| last.f == "write")
+            );
             let first = gaps.first().map_or("", |gap| &gap.sentence);
             assert!(
                 first.starts_with(wanted) && first.is_empty() == wanted.is_empty(),

@@ -21,8 +21,8 @@ pub(crate) use crate::linux::subnet::address;
 pub use crate::netns_error::Why;
 #[doc(hidden)]
 pub use enter::allows_virtual_time;
-#[doc(hidden)]
 pub(crate) use enter::entered;
+#[doc(hidden)]
 pub use enter::outer_pid;
 #[doc(hidden)]
 pub use enter::set_apart;
