@@ -251,7 +251,8 @@ impl Store {
         settings.waits.for_service &= !has_own_limit;
         let write = self.new_workload(at).last_write();
         let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
-        if guarantee.decides {
+        // With the final reads of a lagging node, the checks may report that lag in place of an earlier anomaly.
+        if guarantee.decides && !guarantee.may_lag() {
             settings.waits.watch(&settings.recorder);
         }
         let connections = Arc::clone(&self.connections);
