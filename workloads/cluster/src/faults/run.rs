@@ -10,6 +10,7 @@ use crate::task::erased;
 use crate::testbed::{Need, Testbed, lock};
 use crate::{Link, Probe, ProcessState};
 use checker::sort::SharedSort;
+use futures_util::FutureExt;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -59,11 +60,8 @@ pub async fn run_with_recovery<F: Future<Output = ()>>(
     recovery: impl Fn(Fault) -> F,
     stop: impl Future<Output = ()>,
 ) -> Summary {
-    let recovery = async |fault| {
-        recovery(fault).await;
-        true
-    };
-    run_beside_clients(plan, testbed, sink, Arc::new(|_, _| None), ready, |fault| recovery(fault), stop).await
+    let recovery = |fault| recovery(fault).map(|()| true);
+    run_beside_clients(plan, testbed, sink, Arc::new(|_, _| None), ready, recovery, stop).await
 }
 
 /// Like [`run_with_recovery`], with what the clients have seen. `recovery` tells whether the store has recovered. As long as it
