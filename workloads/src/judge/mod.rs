@@ -5,6 +5,7 @@
 
 mod audits;
 mod blind_spots;
+mod case;
 mod cause;
 mod crashes;
 mod dead_keys;
@@ -33,9 +34,8 @@ pub(crate) use observations::{
 pub(crate) use reach::faults as faults_of;
 pub(crate) use steps::{CHECK as STEPS, SITUATIONS, with_misses};
 
-use crate::report::{
-    self, Availability, Check, Conclusion, FaultResult, Results, RunResults, Service, WorkloadResult,
-};
+use crate::report::{self, Check, Conclusion, FaultResult, Results, RunResults, Service, WorkloadResult};
+use case::{Case, Checked};
 use checker::History;
 use findings::Findings;
 
@@ -70,26 +70,6 @@ const RUN_RULES: [fn(&Case<'_>, &mut Findings); 16] = [
     blind_spots::of_faults,
     blind_spots::of_bench,
 ];
-
-/// One history with the results of its checks.
-struct Checked<'a> {
-    observed: &'a Observations,
-    part: &'a Part,
-    history: &'a History,
-    /// Those of its phase.
-    faults: &'a [FaultResult],
-    workload: &'a mut WorkloadResult,
-}
-
-/// A whole run.
-struct Case<'a> {
-    observed: &'a Observations,
-    workloads: &'a [WorkloadResult],
-    faults: &'a [FaultResult],
-    availability: Availability,
-    /// Number of due operations within the store's throughput.
-    possible: u64,
-}
 
 /// What the histories of one phase have in common.
 #[derive(Default)]

@@ -80,7 +80,10 @@ fn too_little(case: &Case<'_>, duty: Duty) -> Vec<String> {
     if duty == Duty::Sometimes {
         let low = share(case.availability).filter(|share| *share < ROUGH_LOAD_MIN);
         let remedy = "leave more time between faults, with --rough";
-        return Vec::from_iter(low.map(|share| doubt("in the whole run", share, ROUGH_LOAD_MIN, remedy)));
+        return low
+            .map(|share| doubt("in the whole run", share, ROUGH_LOAD_MIN, remedy))
+            .into_iter()
+            .collect();
     }
     let mut doubts = Vec::new();
     let members = case.observed.nodes.len();

@@ -3,7 +3,7 @@
 use super::*;
 use crate::cluster::Crash;
 use crate::cluster::faults::{Fault, Reach, Takeover};
-use crate::report::Anomaly;
+use crate::report::{Anomaly, Availability};
 use ::harness::scenario::Played;
 use ::harness::{Gap, GapKind};
 use checker::history::event::{Event, Header, OpError, What};

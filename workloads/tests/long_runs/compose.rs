@@ -219,7 +219,9 @@ fn system_file_with_an_image_runs_in_containers() {
     assert!(matches!(run.wait().unwrap().code(), Some(0 | 3)));
     let history = checker::History::load(&dir.path().join("out/lock/history.jsonl")).unwrap();
     assert!(history.operations().iter().any(|operation| operation.is_ok()));
-    assert!(matches!(history.faults(), [kill] if kill.end.is_some()), "{:?}", history.faults());
+    let (planned, added) = history.faults().split_first().expect("a kill");
+    assert!(planned.end.is_some(), "{planned:?}");
+    assert!(added.iter().all(|kill| kill.value["added"] == true && kill.end.is_some()), "{added:?}");
     let left = docker(&["ps", "--all", "--quiet", "--filter", &format!("name=assay-{}-", run.id())]);
     assert!(left.stdout.is_empty(), "containers are left");
 }

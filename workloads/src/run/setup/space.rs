@@ -192,7 +192,7 @@ fn add_faults(
     };
     let lacking = lacking.iter().filter(|(fault, _)| !is_foreign(fault) && !is_told(fault));
     let lacking =
-        Vec::from_iter(lacking.map(|(fault, lack)| (*fault, explain(request, tested, *fault, lack))));
+        lacking.map(|(fault, lack)| (*fault, explain(request, tested, *fault, lack))).collect::<Vec<_>>();
     let lacking = lacking.iter().map(|(fault, why)| (*fault, why.as_str()));
     let unpromised = possible.iter().filter(|fault| !promised.contains(*fault));
     let left_out: Vec<(Fault, &str)> = unpromised.map(|fault| (fault, beyond)).chain(lacking).collect();

@@ -1,0 +1,25 @@
+//! What a rule gets to see.
+
+use super::observations::{Observations, Part};
+use crate::report::{Availability, FaultResult, WorkloadResult};
+use checker::History;
+
+/// One history with the results of its checks.
+pub(super) struct Checked<'a> {
+    pub observed: &'a Observations,
+    pub part: &'a Part,
+    pub history: &'a History,
+    /// Those of its phase.
+    pub faults: &'a [FaultResult],
+    pub workload: &'a mut WorkloadResult,
+}
+
+/// A whole run.
+pub(super) struct Case<'a> {
+    pub observed: &'a Observations,
+    pub workloads: &'a [WorkloadResult],
+    pub faults: &'a [FaultResult],
+    pub availability: Availability,
+    /// Number of due operations within the store's throughput.
+    pub possible: u64,
+}
