@@ -130,9 +130,11 @@ mod audit;
 mod clients;
 mod completion;
 mod coverage;
+mod driver;
 pub mod duration;
 mod ending;
 mod evidence;
+mod job;
 mod load;
 #[doc(hidden)]
 pub mod memory;
@@ -150,10 +152,12 @@ pub use clients::{Clients, Process, Settings, Show};
 pub use completion::Completion;
 #[doc(hidden)]
 pub use completion::NOT_SENT;
+pub use driver::Driver;
 pub use evidence::{Gap, GapKind, is_answer};
+pub use job::Job;
 pub use load::{Invocation, Load};
 pub use open_loop::Sent;
-pub use phase::{Driver, Job, Phase, PhaseResult};
+pub use phase::{Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;
 #[doc(hidden)]
 pub use wait::{ShowWaiting, Wait, Waiting, Waits};

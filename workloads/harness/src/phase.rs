@@ -2,13 +2,11 @@
 
 use crate::coverage::Coverage;
 use crate::open_loop::finished;
-use crate::ordered::{Ordered, Orders};
 use crate::scenario::{Played, Scenario, Stage};
-use crate::{Clients, Flag, Gap, GapKind, Load, Sent, Show, Waits, duration};
-use async_trait::async_trait;
+use crate::{Driver, Flag, Gap, GapKind, Job, Sent, Show, duration};
 use checker::history::event::What;
 use checker::history::recorder::{Record, Recorder};
-use cluster::faults::{self, Fault, Plan, Summary};
+use cluster::faults::{self, Plan, Summary};
 use cluster::testbed::Testbed;
 use cluster::{Crash, ProcessState};
 use futures_util::future::join_all;
@@ -20,9 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// Time limit for the first audit, after which the first fault begins anyway.
 const FIRST_AUDIT_LIMIT: Duration = Duration::from_secs(10);
-/// Maximum time for which the load goes on after a plan that has ended late...
-const RECOVERY_MAX: Duration = Duration::from_secs(10);
-/// ...and after a rough one, whose verdict relies on the final reads.
+/// Maximum time for which the load goes on after a rough plan, whose verdict relies on the final reads.
 const ROUGH_RECOVERY_MAX: Duration = Duration::from_millis(300);
 /// Time limit for answers after healing if a server has crashed, since it never answers...
 const CRASHED_LIMIT: Duration = Duration::from_secs(2);
@@ -31,153 +27,6 @@ const UNSETTLED_LIMIT: Duration = Duration::from_secs(5);
 /// Interval between checks whether the store has recovered from a fault.
 const RECOVERY_POLL: Duration = Duration::from_millis(100);
 const CRASH_POLL: Duration = Duration::from_millis(250);
-
-/// The store of a run, as the loop sees it.
-#[async_trait]
-pub trait Driver: Send + Sync {
-    /// `None` for a store that the run has not started.
-    fn testbed(&self) -> Option<&Arc<Testbed>>;
-
-    /// Time limit for the store to answer after healing.
-    fn final_limit(&self, had_faults: bool) -> Duration;
-
-    /// Time for which the next fault waits until every node serves again and [`Driver::recovered`] succeeds; `None` if
-    /// it does not wait.
-    fn recovery_limit(&self) -> Option<Duration> {
-        None
-    }
-
-    /// Succeeds if the store could survive another fault. The error tells what it lacks.
-    async fn recovered(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Whether the first crash of a server ends the load. Otherwise it goes on while any server runs.
-    #[doc(hidden)]
-    fn ends_at_crash(&self) -> bool {
-        false
-    }
-
-    /// The name of a fault's events in the history.
-    fn event_name(&self, fault: Fault) -> String {
-        fault.family().to_string()
-    }
-
-    /// Does whatever belongs beside the load, and returns when `until` is set.
-    async fn beside_load(&self, _recorders: &[Arc<Recorder>], _until: &Flag) {}
-
-    /// Waits until the nodes agree, and returns what it observed.
-    async fn settle(&self, _limit: Duration) -> Result<Vec<What>, String> {
-        Ok(Vec::new())
-    }
-}
-
-/// The [`Clients`] of any workload.
-#[async_trait]
-pub trait Job: Send + Sync {
-    fn recorder(&self) -> &Arc<Recorder>;
-
-    /// Each node, and whether it has served.
-    fn served(&self) -> Vec<(&str, bool)>;
-
-    /// The number of operations that each node has served; empty if they are not counted.
-    fn served_counts(&self) -> Vec<u64> {
-        Vec::new()
-    }
-
-    /// Whether the load goes on until the plan has ended. Otherwise faults that would outlast it are left out.
-    #[doc(hidden)]
-    fn waits_for_plan(&self) -> bool {
-        true
-    }
-
-    /// Maximum time for which the load goes on after a plan that has ended late.
-    #[doc(hidden)]
-    fn rest_max(&self) -> Duration {
-        RECOVERY_MAX
-    }
-
-    /// Whether a node has acknowledged a write that was sent after an instant; `None` if the job cannot tell.
-    #[doc(hidden)]
-    fn has_written(&self, _node: usize, _since: Instant) -> Option<bool> {
-        None
-    }
-
-    #[doc(hidden)]
-    fn waits(&self) -> Waits {
-        Waits::default()
-    }
-
-    /// `None` if the job takes no part in the first audit.
-    #[doc(hidden)]
-    fn coverage(&self) -> Option<&parking_lot::Mutex<Coverage>> {
-        None
-    }
-
-    /// Returns when the time of the plan may begin.
-    #[doc(hidden)]
-    async fn warm_up(&self) {}
-
-    async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent>;
-
-    /// Does the second audit, before the history marks the final reads. [`Job::finish`] reports on it.
-    #[doc(hidden)]
-    async fn audit_after_healing(self: Arc<Self>, _limit: Duration) -> io::Result<()> {
-        Ok(())
-    }
-
-    async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>>;
-
-    /// Clients for the steps of a scenario; `None` if this job has none.
-    #[doc(hidden)]
-    fn orders(self: Arc<Self>) -> Option<Arc<dyn Orders>> {
-        None
-    }
-}
-
-#[async_trait]
-impl<L: Load> Job for Clients<L> {
-    fn recorder(&self) -> &Arc<Recorder> {
-        &self.settings.recorder
-    }
-
-    fn waits(&self) -> Waits {
-        self.settings.waits.clone()
-    }
-
-    fn has_written(&self, node: usize, since: Instant) -> Option<bool> {
-        self.coverage.lock().has_written(node, since)
-    }
-
-    fn coverage(&self) -> Option<&parking_lot::Mutex<Coverage>> {
-        L::IS_AUDITED.then_some(&self.coverage)
-    }
-
-    fn served(&self) -> Vec<(&str, bool)> {
-        let nodes = self.settings.nodes.iter().zip(self.served_counts());
-        nodes.map(|(name, count)| (&**name, self.settings.rate_per_s == 0 || count > 0)).collect()
-    }
-
-    fn served_counts(&self) -> Vec<u64> {
-        self.coverage.lock().served_counts()
-    }
-
-    async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent> {
-        self.run(duration, &may_end).await
-    }
-
-    async fn audit_after_healing(self: Arc<Self>, limit: Duration) -> io::Result<()> {
-        self.audit(limit).await.map(drop)
-    }
-
-    async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>> {
-        self.end(limit).await
-    }
-
-    fn orders(self: Arc<Self>) -> Option<Arc<dyn Orders>> {
-        Some(Arc::new(Ordered::new(self)))
-    }
-}
 
 /// The parts of a phase.
 pub struct Phase<'a> {
