@@ -25,7 +25,7 @@ const NOTICEABLE: Duration = Duration::from_secs(1);
 /// The state of a wait, for the display.
 #[derive(Clone, Copy, Debug)]
 pub struct Waiting<'a> {
-    /// What the store has not shown yet.
+    /// The evidence that is still missing.
     pub lack: &'a str,
     /// The time until the wait ends, unless the store makes progress.
     pub left: Duration,

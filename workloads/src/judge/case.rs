@@ -1,4 +1,4 @@
-//! What a rule gets to see.
+//! The inputs of the judge's rules.
 
 use super::observations::{Observations, Part};
 use crate::report::{Availability, FaultResult, WorkloadResult};
@@ -9,7 +9,7 @@ pub(super) struct Checked<'a> {
     pub observed: &'a Observations,
     pub part: &'a Part,
     pub history: &'a History,
-    /// Those of its phase.
+    /// The faults of the history's phase.
     pub faults: &'a [FaultResult],
     pub workload: &'a mut WorkloadResult,
 }

@@ -37,7 +37,7 @@ pub(crate) struct Observations {
     pub unconfirmed: Option<String>,
 }
 
-/// What the user has asked for, and the store promises. `RunSpec` describes the fields of the same name.
+/// The user's settings and the store's promise. `RunSpec` describes the fields of the same name.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Terms {
@@ -66,7 +66,7 @@ pub(crate) struct Terms {
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct StepTerms {
-    /// Whether a test sends them, and not a file.
+    /// Whether the steps come from a test, and not from a scenario file.
     pub is_test: bool,
     pub is_optional: bool,
     pub has_load_after: bool,
@@ -79,7 +79,7 @@ pub(crate) struct StoreTerms {
     pub has_etcd_api: bool,
     pub is_crash_an_anomaly: bool,
     pub has_adapters: bool,
-    /// The ending of the logs of the processes that answer.
+    /// The file name suffix of the logs of the answering processes, such as `adapter.log`.
     pub log: String,
     /// Whether only requests show that a server serves, and no script of a system file.
     pub lacks_ready_script: bool,
@@ -98,7 +98,7 @@ pub(crate) struct StoreTerms {
 pub(crate) enum Incident {
     /// The store did not start, or a phase did not begin.
     NoStore(String),
-    /// With its server and its data. No plan had that, so nothing is judged.
+    /// A host was lost with its server and its data. That was no planned fault, so nothing is judged.
     LostHost(String),
     HarnessFailed(String),
     Interrupted,
@@ -115,7 +115,7 @@ pub(crate) struct Phase {
     pub takeovers: BTreeMap<u64, Takeover>,
     /// The faults that the test of failovers still lacks.
     pub spared: Vec<Fault>,
-    /// What the audits and the nemesis have not seen.
+    /// The evidence that the audits and the nemesis lack.
     pub gaps: Vec<Gap>,
     pub has_sole_server: bool,
     pub slow_recoveries: Vec<String>,
@@ -188,7 +188,7 @@ pub(crate) struct Sent {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub crash: Crash,
-    /// The same as a breach, for a store that has not promised to stay up.
+    /// The reason for `unknown`, if the store has not promised to stay up.
     pub sentence: String,
 }
 

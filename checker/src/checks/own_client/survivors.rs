@@ -17,7 +17,7 @@ struct Outage<'a> {
     restarted: Vec<&'a str>,
 }
 
-/// What became of the values from before some position.
+/// The fate of the values that were written before some position.
 #[derive(PartialEq)]
 enum Fate {
     OneRead,

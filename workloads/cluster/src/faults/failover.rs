@@ -29,7 +29,7 @@ const KINDS: [[Fault; 3]; 3] = [
 /// Whether a node has acknowledged a write that was sent after an instant; `None` if the clients cannot tell.
 pub type Written = Arc<dyn Fn(NodeIndex, Instant) -> Option<bool> + Send + Sync>;
 
-/// What a plan has to show about failovers.
+/// The families of faults that must each lead to a failover.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FailoverTest {
     families: BTreeSet<Family>,
@@ -54,7 +54,7 @@ fn may_depose(fault: Fault) -> bool {
     KINDS.as_flattened().contains(&fault)
 }
 
-/// What followed a fault that hit the leader, or any node of a store without a known leader.
+/// The outcome of a fault that hit the leader, or any node of a store without a known leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Takeover {
