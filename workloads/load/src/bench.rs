@@ -166,23 +166,15 @@ impl Bench {
         &self,
         part: Part,
         begin: impl FnOnce() -> Instant,
-        stop: &AtomicBool,
+        (end, stop): (&End, &AtomicBool),
         mut each: impl FnMut(Interval),
     ) -> Result<PartResults, BenchError> {
         let background = (part.index == 0).then(|| BackgroundTasks::start(&self.plan)).transpose()?;
         let mut collected = self.collector(self.names(None));
-        drive_part(
-            &self.plan,
-            part,
-            Box::new(begin),
-            &Arc::default(),
-            &self.plan.end(),
-            stop,
-            &mut |interval| {
-                collected.count(&interval);
-                each(interval);
-            },
-        );
+        drive_part(&self.plan, part, Box::new(begin), &Arc::default(), end, stop, &mut |interval| {
+            collected.count(&interval);
+            each(interval);
+        });
         let results = BenchResults { machine: Machine::here(), ..BenchResults::default() };
         Ok(PartResults {
             compactions: background.map(|background| background.stop(0).1).unwrap_or_default(),
@@ -198,14 +190,14 @@ impl Bench {
         parts: usize,
         dir: Option<&Path>,
         results: BenchResults,
-        stop: &AtomicBool,
+        until: (&End, &AtomicBool),
         each: impl FnMut(&Row),
         drive: impl FnOnce(&mut dyn FnMut(Interval)),
     ) -> Result<BenchResults, BenchError> {
         let mut all = self.clone();
         all.plan.workers *= parts;
         Arc::make_mut(&mut all.plan.workload).compact_every = None;
-        Ok(all.measure(None, dir, results, (&self.plan.end(), stop), each, |_, take| drive(take))?.0)
+        Ok(all.measure(None, dir, results, until, each, |_, take| drive(take))?.0)
     }
 
     /// The service during the measured rows. A closed loop is expected to go on at its median rate.

@@ -24,6 +24,11 @@ impl End {
         self.0.store(time.as_nanos().min(NEVER_NS.into()) as u64, Ordering::Relaxed);
     }
 
+    /// `None` as long as the load is open-ended.
+    pub fn time(&self) -> Option<Duration> {
+        Some(self.ns()).filter(|ns| *ns < NEVER_NS).map(Duration::from_nanos)
+    }
+
     pub(crate) fn ns(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }

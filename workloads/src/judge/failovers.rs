@@ -72,9 +72,13 @@ pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut F
     {
         let what = if is_leader_known && !times_ms.is_empty() { "some failovers" } else { NO_FAILOVER };
         let families: BTreeSet<String> = vain().map(|one| one.fault.fault.family().to_string()).collect();
+        let of_file = if observed.terms.store.has_system_file {
+            "; if it has none, write `failover = false` in its system file"
+        } else {
+            ""
+        };
         findings.left_out.push(format!(
-            "{what}: no other node took over during {}, for up to {:.1} s; if the store needs longer, set --fault-time; if it has \
-             none, write `failover = false` in its system file",
+            "{what}: no other node took over during {}, for up to {:.1} s; if the store needs longer, set --fault-time{of_file}",
             families.into_iter().collect::<Vec<_>>().join(", "),
             longest.as_secs_f64()
         ));

@@ -79,6 +79,7 @@ pub(crate) struct StoreTerms {
     pub has_etcd_api: bool,
     pub is_crash_an_anomaly: bool,
     pub has_adapters: bool,
+    pub has_system_file: bool,
     /// The file name suffix of the logs of the answering processes, such as `adapter.log`.
     pub log: String,
     /// Whether only requests show that a server serves, and no script of a system file.

@@ -1,6 +1,6 @@
 //! All of `results.json`. Users' programs may construct [`Results`], so that type can get no further field.
 
-use super::fact::{Fact, UNTESTED};
+use super::fact::{Fact, NO_FAILOVER, UNTESTED};
 use super::results::{self, Results};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -60,6 +60,11 @@ impl RunResults {
 }
 
 impl Results {
+    /// Whether faults should have led to a failover, and none did.
+    pub(crate) fn lacks_failover(&self) -> bool {
+        self.left_out.iter().any(|part| part.starts_with(NO_FAILOVER))
+    }
+
     /// Adds a note about something that a reader could take for tested, unless the results have it.
     pub(crate) fn note_untested(&mut self, what: &str) {
         let note = format!("{UNTESTED}{what}");

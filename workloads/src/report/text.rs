@@ -88,8 +88,7 @@ pub(super) fn verdict_line(results: &Results, colour: bool) -> String {
     let Run { system, cluster, duration_s, .. } = &results.run;
     let proved = results.faults.iter().filter(|fault| fault.is_proved()).count();
     let faults = counted(proved, "fault");
-    let lacks_failover = results.left_out.iter().any(|part| part.starts_with(super::NO_FAILOVER));
-    let failover = if lacks_failover { ", no failover" } else { "" };
+    let failover = if results.lacks_failover() { ", no failover" } else { "" };
     format!("{verdict}  {total}, {faults}{failover}, {system} on {cluster}, {duration_s:.1} s")
 }
 

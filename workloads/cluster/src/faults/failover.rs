@@ -100,8 +100,10 @@ impl Watched {
         }
         let mut after = self.since.elapsed();
         let mut successor = None;
-        // A client library may send the writes of the other nodes to the old leader.
-        while self.leader.is_some() && successor.is_none() {
+        // A client library may send the writes of the other nodes to the old leader. The leader of a program is only a guess from
+        // its traffic, which two remaining nodes do not reveal.
+        let can_ask = self.leader.is_some() && testbed.hosts().traffic().is_none();
+        while can_ask && successor.is_none() {
             after = self.since.elapsed();
             let leads = join_all(others.iter().map(|node| testbed.database().leads(*node))).await;
             successor = leads.iter().position(|leads| *leads).map(|at| others[at]);

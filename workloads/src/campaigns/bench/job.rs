@@ -86,11 +86,10 @@ impl Generator {
         self.generate_until(&End::at(self.bench.plan.duration), dir)
     }
 
-    /// Workers keep to the duration of the plan.
     fn generate_until(&self, end: &End, dir: Option<&Path>) -> Result<Measured, Failure> {
         let Generator { bench, route, base, stop, show, .. } = self;
         let (figures, flaws) = if let Route::Workers(team, _) = route {
-            team.blocking_lock().measure(bench, dir, base.clone(), stop, &**show)?
+            team.blocking_lock().measure(bench, dir, base.clone(), (end, stop), &**show)?
         } else {
             let outcome =
                 bench.run_until(end, self.adapters().map(Arc::as_ref), dir, base.clone(), stop, &**show);
@@ -153,6 +152,8 @@ pub(super) struct BenchJob {
     dir: PathBuf,
     nodes: Vec<String>,
     has_faults: bool,
+    /// Whether the load can go on beyond its planned duration.
+    moves_end: bool,
     /// Whether the final reads must wait for the nodes to converge.
     is_eventual: bool,
     /// The workload, if the history has all its operations.
@@ -207,6 +208,10 @@ impl BenchJob {
             Route::Adapters(_, store) if own_keys.is_some() => Some(Arc::clone(store)),
             Route::Adapters(..) | Route::Direct | Route::Workers(..) => None,
         };
+        let moves_end = match &generator.route {
+            Route::Workers(team, _) => team.blocking_lock().moves_end,
+            Route::Adapters(..) | Route::Direct => true,
+        };
         let stop = started.flag().child_token();
         Ok(BenchJob {
             generator,
@@ -216,6 +221,7 @@ impl BenchJob {
             dir,
             nodes,
             has_faults,
+            moves_end,
             is_eventual,
             recorded,
             traced,
@@ -291,7 +297,7 @@ impl Job for BenchJob {
     }
 
     fn waits_for_plan(&self) -> bool {
-        self.has_faults && !matches!(self.generator.route, Route::Workers(..))
+        self.has_faults && self.moves_end
     }
 
     /// An objective may need all the time that the plan has left for the recovery.
@@ -315,9 +321,9 @@ impl Job for BenchJob {
         let measured = tokio::select! {
             measured = &mut generating => measured,
             () = may_end.cancelled(), if self.waits_for_plan() => {
-                // The current interval is completed, so that it is measured.
+                // The current interval is completed, so that it is measured. Workers learn of the end with their next report.
                 let elapsed = plan.began.get().map(Instant::elapsed).unwrap_or_default();
-                let intervals = elapsed.div_duration_f64(plan.interval) as u32 + 1;
+                let intervals = elapsed.div_duration_f64(plan.interval) as u32 + 2;
                 end.set(plan.duration.max(plan.interval * intervals));
                 generating.await
             }

@@ -7,8 +7,8 @@ use crate::failure::Failure;
 use crate::load::{self, Checked, FlawKind, Judged, Outcome, Slo};
 use crate::output::tell_ci;
 use crate::report::{
-    self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, JudgedBench, Results,
-    WorkloadResult,
+    self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, Fact, JudgedBench, Results,
+    RunResults, WorkloadResult,
 };
 use crate::run::runner::{self, Evidence, Started};
 use checker::History;
@@ -109,7 +109,9 @@ impl Session<'_> {
         Ok(measured)
     }
 
-    fn join(&self, measured: &Measured, mut results: Results, objectives: Vec<Judged>) -> JudgedBench {
+    fn join(&self, measured: &Measured, run: RunResults, objectives: Vec<Judged>) -> JudgedBench {
+        let RunResults { mut results, facts } = run;
+        let failovers = facts.iter().find(|fact| matches!(fact, Fact::Failovers { .. })).map(Fact::to_string);
         let mut figures = measured.figures.clone();
         let lag =
             measured.flaws.iter().find(|flaw| flaw.kind == FlawKind::Lag).map(|flaw| flaw.sentence.clone());
@@ -131,8 +133,21 @@ impl Session<'_> {
             }
             Conclusion::Valid | Conclusion::Unknown | Conclusion::Anomaly => results.sentence(),
         };
+        let sentence = if results.lacks_failover() { format!("no failover; {sentence}") } else { sentence };
         let Results { verdict, reasons, checks, faults: proofs, notes, left_out, .. } = results;
-        JudgedBench { verdict, sentence, reasons, checks, objectives, proofs, notes, left_out, lag, figures }
+        JudgedBench {
+            verdict,
+            sentence,
+            reasons,
+            checks,
+            objectives,
+            proofs,
+            notes,
+            left_out,
+            lag,
+            failovers,
+            figures,
+        }
     }
 
     /// `results` are those of the run around the load.

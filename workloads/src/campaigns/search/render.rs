@@ -65,8 +65,8 @@ impl Outcome {
         screen.always(visible(&finding.headline()));
         screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
         let run = out.join(&finding.smallest);
-        screen
-            .add_story(&report::read(&run).map(|results| report::story(&results, &run)).unwrap_or_default());
+        let story = report::RunResults::read(&run).map(|results| report::story(&results, &run));
+        screen.add_story(&story.unwrap_or_default());
         screen.always("");
         screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));
         screen.always(page);

@@ -126,11 +126,14 @@ impl Crew {
         (0..self.len()).for_each(|worker| self.send(worker, &Order::Stop));
     }
 
+    /// Returns a function that gives all workers an order while they carry out another one.
+    pub(super) fn interjector(&self) -> impl Fn(&Order) + use<> {
+        let inputs: Vec<_> = self.workers.iter().map(|worker| worker.link.lines.clone()).collect();
+        move |order| inputs.iter().for_each(|input| send(input, order))
+    }
+
     fn send(&self, worker: usize, order: &Order) {
-        // Paths in orders were read from JSON, or are constants.
-        let line = serde_json::to_string(order).expect("orders hold only text and numbers");
-        // The reader notices a worker that takes no more orders.
-        let _ = self.workers[worker].link.lines.send(line);
+        send(&self.workers[worker].link.lines, order);
     }
 
     fn gather(
@@ -192,6 +195,13 @@ impl Drop for Crew {
             }
         });
     }
+}
+
+fn send(input: &mpsc::UnboundedSender<String>, order: &Order) {
+    // Paths in orders were read from JSON, or are constants.
+    let line = serde_json::to_string(order).expect("orders hold only text and numbers");
+    // The reader notices a worker that takes no more orders.
+    let _ = input.send(line);
 }
 
 /// The first failure, if there is one.

@@ -56,18 +56,28 @@ impl Job {
     }
 
     /// Reports when it is ready, takes [`Order::Start`] from `orders`, and then reports each interval.
-    pub(super) fn generate(&self, orders: &Receiver<Order>, stop: &AtomicBool) -> Result<Report, Failure> {
+    pub(super) fn generate(
+        &self,
+        orders: &Receiver<Order>,
+        stop: &AtomicBool,
+        end: &load::End,
+    ) -> Result<Report, Failure> {
         if let Some((trace, recorder)) = &self.recording {
             self.unless_stopped(trace.write_initial_values(&self.bench.plan), stop)?;
             recorder.append(What::Phase { f: "load".into() })?;
         }
         let mut late = Duration::ZERO;
         let begin = || {
+            // The order to end may arrive before this thread has taken the order to start.
+            end.set(Duration::MAX);
             Report::Done.send();
-            let Ok(Order::Start { at_ns }) = orders.recv() else {
+            let Ok(Order::Start { at_ns, is_open_ended }) = orders.recv() else {
                 stop.store(true, Relaxed);
                 return Instant::now();
             };
+            if !is_open_ended {
+                end.set(self.bench.plan.duration);
+            }
             let start = self.origin + Duration::from_nanos(at_ns);
             thread::sleep(start.saturating_duration_since(Instant::now()));
             late = start.elapsed();
@@ -75,7 +85,7 @@ impl Job {
         };
         let results = self
             .bench
-            .run_part(self.part, begin, stop, |interval| Report::Interval(Box::new(interval)).send());
+            .run_part(self.part, begin, (end, stop), |interval| Report::Interval(Box::new(interval)).send());
         let results = Box::new(results.map_err(|error| Failure::Unknown(error.to_string()))?);
         Ok(Report::Generated { results, late_ns: clock::ns(late) })
     }

@@ -36,9 +36,15 @@ pub(super) enum Order {
     Assign(Box<Assignment>),
     /// Begins the history and prepares the generator. The next order must be [`Order::Start`].
     Arm,
-    /// Generates the load from this time on the worker's clock.
+    /// Generates the load from this time on the worker's clock. An open-ended load goes on until [`Order::End`].
     Start {
         at_ns: u64,
+        #[serde(default)]
+        is_open_ended: bool,
+    },
+    /// Ends the current load at this time of its schedule. It does not wait for its turn, and gets no report.
+    End {
+        after: Duration,
     },
     /// Reads the checked keys, and ends the history.
     ReadFinal,
@@ -64,6 +70,9 @@ pub(super) enum Report {
     /// The worker's clock: monotonic time since its start.
     Clock {
         now_ns: u64,
+        /// Whether the worker knows [`Order::End`], which those of release 64fcb07b do not.
+        #[serde(default)]
+        moves_end: bool,
     },
     Interval(Box<Interval>),
     /// The load has ended. It began `late_ns` after its time.

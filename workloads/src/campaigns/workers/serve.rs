@@ -4,6 +4,7 @@ use super::generate::{self, Job};
 use super::protocol::{HEARTBEAT, Order, Report, SILENCE_MAX, greeting, send_line};
 use super::{clock, command, files};
 use crate::failure::Failure;
+use crate::load::End;
 use cluster::remote::Folder;
 use std::path::Path;
 use std::sync::Arc;
@@ -40,12 +41,13 @@ pub(crate) fn serve() -> Result<(), Failure> {
     })?;
     let (stop, (order_tx, orders), (ended_tx, ended)) =
         (Arc::new(AtomicBool::new(false)), mpsc::channel(), mpsc::channel::<()>());
-    let (path, stops) = (folder.path().to_owned(), Arc::clone(&stop));
+    let end = End::at(Duration::MAX);
+    let (path, stops, ends) = (folder.path().to_owned(), Arc::clone(&stop), end.clone());
     thread::Builder::new().spawn(move || {
         let _dropped_at_the_end = ended_tx;
-        work(&orders, &path, origin, &stops);
+        work(&orders, &path, origin, &stops, &ends);
     })?;
-    let outcome = listen(&lines, order_tx, &ended, &stop);
+    let outcome = listen(&lines, order_tx, &ended, &stop, &end);
     stop.store(true, Relaxed);
     let _ = ended.recv_timeout(command::GRACE + HEARTBEAT);
     outcome
@@ -57,6 +59,7 @@ fn listen(
     orders: Sender<Order>,
     ended: &Receiver<()>,
     stop: &AtomicBool,
+    end: &End,
 ) -> Result<(), Failure> {
     let fail = |text: String| Err(Failure::Unknown(text));
     while ended.try_recv() == Err(mpsc::TryRecvError::Empty) {
@@ -70,6 +73,7 @@ fn listen(
         };
         match serde_json::from_str(&line) {
             Ok(Order::Stop) => stop.store(true, Relaxed),
+            Ok(Order::End { after }) => end.set(after),
             Ok(order) => drop(orders.send(order)),
             Err(error) => {
                 return fail(format!("an order is unreadable: {error}; use the same build on all hosts"));
@@ -79,25 +83,30 @@ fn listen(
     fail("the worker has crashed".into())
 }
 
-fn work(orders: &Receiver<Order>, folder: &Path, origin: Instant, stop: &AtomicBool) {
+fn work(orders: &Receiver<Order>, folder: &Path, origin: Instant, stop: &AtomicBool, end: &End) {
     let mut job: Option<Job> = None;
     while let Ok(order) = orders.recv() {
         let report = match (order, &mut job) {
-            (Order::Clock, _) => Ok(Report::Clock { now_ns: clock::ns(origin.elapsed()) }),
+            (Order::Clock, _) => Ok(Report::Clock { now_ns: clock::ns(origin.elapsed()), moves_end: true }),
             (Order::Assign(assignment), job) => Job::new(*assignment, folder, origin, stop).map(|new| {
                 *job = Some(new);
                 Report::Done
             }),
-            (Order::Arm, Some(job)) => job.generate(orders, stop),
+            (Order::Arm, Some(job)) => job.generate(orders, stop, end),
             (Order::ReadFinal, Some(job)) => job.read_final(stop),
             (Order::RemoveKeys { store, prefix }, _) => generate::remove_keys(&store, &prefix, folder),
             (Order::Run { subcommand, out, words }, _) => {
                 command::run(&subcommand, &folder.join(out), &words, stop)
             }
             (Order::Fetch(paths), _) => files::send(folder, &paths),
-            (order @ (Order::Arm | Order::ReadFinal | Order::Start { .. } | Order::Stop), _) => {
-                Err(Failure::Unknown(format!("the order {order:?} came out of turn")))
-            }
+            (
+                order @ (Order::Arm
+                | Order::ReadFinal
+                | Order::Start { .. }
+                | Order::End { .. }
+                | Order::Stop),
+                _,
+            ) => Err(Failure::Unknown(format!("the order {order:?} came out of turn"))),
         };
         report.unwrap_or_else(Report::Failed).send();
     }

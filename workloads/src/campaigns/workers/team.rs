@@ -7,7 +7,7 @@ use super::merge::Merge;
 use super::protocol::{Assignment, Order, Report, StoreAccess};
 use super::site::Site;
 use crate::failure::Failure;
-use crate::load::{self, Bench, BenchResults, Interval, Part, PartResults, Row};
+use crate::load::{self, Bench, BenchResults, End, Interval, Part, PartResults, Row};
 use crate::usage::cpu_s;
 use checker::history::event::Header;
 use serde_json::json;
@@ -31,6 +31,8 @@ pub(crate) struct Team {
     crew: Crew,
     is_one_machine: bool,
     clocks: BTreeMap<usize, Reading>,
+    /// Whether all workers can go on beyond the planned duration of a load.
+    pub(crate) moves_end: bool,
     /// Number of checked keys of the current load.
     checked_keys: u64,
     /// The workers whose final reads have failed.
@@ -49,6 +51,7 @@ impl Team {
             crew,
             is_one_machine: site.is_local(),
             clocks: BTreeMap::new(),
+            moves_end: true,
             checked_keys: 0,
             unread: Failures::new(),
             may_have_written: false,
@@ -94,7 +97,8 @@ impl Team {
     /// Ends the wait of the workers that are ready to start.
     fn disarm(&mut self) {
         self.crew.stop();
-        self.crew.exchange(|_| Some(Order::Start { at_ns: 0 }), &AtomicBool::new(false), |_, _, _| {});
+        let start = |_| Some(Order::Start { at_ns: 0, is_open_ended: false });
+        self.crew.exchange(start, &AtomicBool::new(false), |_, _, _| {});
     }
 
     fn read_clocks(&mut self, stop: &AtomicBool) -> Result<(), Failure> {
@@ -105,7 +109,8 @@ impl Team {
                 |_| Some(Order::Clock),
                 stop,
                 |worker, arrived, report| {
-                    let Report::Clock { now_ns } = report else { return };
+                    let Report::Clock { now_ns, moves_end } = report else { return };
+                    self.moves_end &= moves_end;
                     let new = Reading {
                         asked,
                         round_trip: arrived.saturating_duration_since(asked),
@@ -131,7 +136,7 @@ impl Team {
         bench: &Bench,
         dir: Option<&Path>,
         results: BenchResults,
-        stop: &AtomicBool,
+        (end, stop): (&End, &AtomicBool),
         each: impl FnMut(&Row),
     ) -> Result<(BenchResults, Vec<load::Flaw>), Failure> {
         let all = 0..self.crew.len();
@@ -139,8 +144,8 @@ impl Team {
         let mut ended = BTreeMap::new();
         let mut failures = Failures::new();
         let cpu_before_s = cpu_s();
-        let outcome = bench.record_parts(all.len(), dir, results, stop, each, |take| {
-            (ended, failures) = self.drive(bench, stop, take)
+        let outcome = bench.record_parts(all.len(), dir, results, (end, stop), each, |take| {
+            (ended, failures) = self.drive(bench, end, stop, take)
         });
         let mut results =
             outcome.map_err(|error| Failure::Unknown(error.to_string())).inspect_err(|_| self.disarm())?;
@@ -176,6 +181,7 @@ impl Team {
     fn drive(
         &mut self,
         bench: &Bench,
+        end: &End,
         stop: &AtomicBool,
         take: &mut dyn FnMut(Interval),
     ) -> (BTreeMap<usize, (PartResults, Duration)>, Failures) {
@@ -183,7 +189,9 @@ impl Team {
         let start = Instant::now() + LEAD + 2 * slowest;
         let mut merge = Merge::new(self.crew.len(), bench.plan.workload.names().len());
         let mut ended = BTreeMap::new();
-        let order = |worker| Some(Order::Start { at_ns: self.clocks[&worker].at(start) });
+        let is_open_ended = end.time().is_none();
+        let order = |worker| Some(Order::Start { at_ns: self.clocks[&worker].at(start), is_open_ended });
+        let mut tell_end = is_open_ended.then(|| self.crew.interjector());
         let failures = thread::scope(|scope| {
             // The faults wait for it.
             scope.spawn(|| {
@@ -191,6 +199,11 @@ impl Team {
                 bench.plan.began.set(start)
             });
             self.crew.exchange(order, stop, |worker, _, report| {
+                if let Some(after) = end.time()
+                    && let Some(tell) = tell_end.take()
+                {
+                    tell(&Order::End { after });
+                }
                 if let Report::Interval(interval) = report {
                     merge.add(worker, interval);
                 }

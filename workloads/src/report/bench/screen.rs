@@ -62,10 +62,12 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
         ("last error", figures.error.clone()),
         ("shortfall", figures.shortfall()),
         ("faults", faults),
+        ("failovers", judged.failovers.as_ref().and_then(|note| Some(note.split_once(' ')?.1.to_owned()))),
         ("checked", check),
     ];
     screen.add(Priority::High, rows.into_iter().filter_map(|(label, text)| Some(row(label, &text?))));
-    screen.add(Priority::Low, judged.notes.iter().map(|note| row("note", note)));
+    let notes = judged.notes.iter().filter(|note| Some(*note) != judged.failovers.as_ref());
+    screen.add(Priority::Low, notes.map(|note| row("note", note)));
     screen.always("");
     screen.always(format!("report     {}", dir.join(PAGE).display()));
     screen.always(format!("again      {}", figures.command));
@@ -103,6 +105,7 @@ mod tests {
             notes: vec!["a note".into(); 20],
             left_out: Vec::new(),
             lag: None,
+            failovers: None,
             figures,
         };
         let text = judged_screen(&judged, Path::new("out"), false);

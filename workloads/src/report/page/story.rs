@@ -1,6 +1,7 @@
 //! The few events of a diagram that a terminal has room for.
 
 use super::super::results::Results;
+use super::super::{Fact, RunResults};
 use super::budget::without_middle;
 use super::cause::{Event, What, causes};
 use super::excerpt::reports_new_leader;
@@ -19,11 +20,21 @@ const EVENTS_MAX: usize = 6;
 const LINE_CHARS: usize = 200;
 
 /// Returns a line for each of the events before the last answer of the clearest anomaly; nothing if the run shows none.
-pub(crate) fn story(results: &Results, dir: &Path) -> Vec<String> {
-    tell(results, dir).unwrap_or_default()
+pub(crate) fn story(results: &RunResults, dir: &Path) -> Vec<String> {
+    let mut lines = tell(results, dir).unwrap_or_default();
+    for fact in &results.facts {
+        if let Fact::Rivals { nodes: [old, new], at_ms } = fact {
+            let at = *at_ms as f64 / 1e3;
+            let line = format!("at {at:.3} s, {old} and {new} both claim to lead; {old} is cut off");
+            lines.push((at, visible(&line).into_owned()));
+        }
+    }
+    lines.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
+    lines.into_iter().map(|(_, line)| line).collect()
 }
 
-fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
+/// Each line comes with its time in s.
+fn tell(results: &Results, dir: &Path) -> Option<Vec<(f64, String)>> {
     let (name, _, anomaly) =
         results.clearest_anomaly().filter(|(.., anomaly)| !anomaly.operations.is_empty())?;
     let workload = results.workloads.iter().find(|workload| workload.name == name)?;
@@ -77,7 +88,7 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<String>> {
         {
             line += &format!("; the last message before the answer to {}", focus.operation.id);
         }
-        line
+        (*at, line)
     };
     Some(chosen.iter().map(line).collect())
 }

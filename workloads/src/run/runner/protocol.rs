@@ -20,6 +20,9 @@ use serde_json::{Value, json};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
+/// Programs have timers of a few seconds, and no file in which to say that they lack a failover.
+const FAILOVER_LIMIT_OF_PROGRAMS: Duration = Duration::from_secs(15);
+
 /// Minimum time for an answer after dense faults, which may have driven up the backoff of retries and elections.
 const ROUGH_FINAL_LIMIT: Duration = Duration::from_secs(30);
 
@@ -55,11 +58,18 @@ impl Store for ProtocolStore {
         vec![self.workloads.iter().map(workload).collect()]
     }
 
-    /// A program does not tell its leader, and a search tests its failovers in situations.
+    /// With `--nemesis-interval`, the faults are those of Maelstrom.
     fn failover_limit(&self) -> Option<Duration> {
         let recovery = self.subject.system_file().and_then(|(file, _)| file.recovery_limit());
-        let is_routed = self.subject.lack(Need::Messages).is_none();
-        (!is_routed).then(|| recovery.unwrap_or_default().max(super::store::FAILOVER_LIMIT))
+        let limit = match self.subject.lack(Need::Messages) {
+            None => FAILOVER_LIMIT_OF_PROGRAMS,
+            Some(_) => recovery.unwrap_or_default().max(super::store::FAILOVER_LIMIT),
+        };
+        (self.subject.members() > 1 && self.fault_interval.is_none()).then_some(limit)
+    }
+
+    fn own_fault_time(&self) -> Option<Duration> {
+        self.subject.default_fault_time()
     }
 
     fn plan(
@@ -144,6 +154,7 @@ impl Store for ProtocolStore {
             is_crash_an_anomaly: file.is_some_and(|file| file.is_crash_an_anomaly()),
             has_adapters: self.subject.channel().has_adapters,
             log: self.subject.channel().log.to_owned(),
+            has_system_file: file.is_some(),
             lacks_ready_script: file.is_some_and(|file| !file.asks_servers()),
             lacks_data_files: file.is_some_and(|file| !file.names_files()),
             kills_some: spec.faults.iter().any(|fault| self.fault_name(fault) == "kill"),

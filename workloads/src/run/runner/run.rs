@@ -225,7 +225,8 @@ fn failover_test(store: &dyn Store, spec: &RunSpec, phase: usize) -> Option<Fail
     }
     let limit = store.failover_limit()?;
     let promised = store.faults_of(spec, phase);
-    Some(match spec.fault_time {
+    // The time in a store's file is a guess at its failover, and must not cut the real one short.
+    Some(match spec.fault_time.filter(|time| Some(*time) != store.own_fault_time()) {
         _ if phase > 1 || spec.replay.is_some() => FailoverTest::default(),
         Some(time) => FailoverTest::adding(&promised, time),
         None if spec.has_failover => FailoverTest::adding(&promised, limit),

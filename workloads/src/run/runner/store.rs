@@ -71,6 +71,11 @@ pub(crate) trait Store: Send + Sync {
         Some(FAILOVER_LIMIT)
     }
 
+    /// The duration of planned faults that the store's own files state.
+    fn own_fault_time(&self) -> Option<Duration> {
+        None
+    }
+
     /// Starts the store, or connects to it. If it is not there, nothing is left running, and `collected` has the reason.
     async fn start(
         &self,
