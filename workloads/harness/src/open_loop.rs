@@ -59,7 +59,7 @@ impl<L: Load> Clients<L> {
         let mut free: VecDeque<Slot<L>> = (0..settings.processes).map(slot).collect();
         let mut running = Running::<L>::new();
         let mut over = std::pin::pin!(settings.stop.run_until_cancelled(async {
-            sleep_until(start + duration).await;
+            settings.waits.wind_up.run_until_cancelled(sleep_until(start + duration)).await;
             may_end.cancelled().await;
         }));
         let rate = u128::from(settings.rate_per_s);

@@ -98,6 +98,7 @@ impl Phase<'_> {
     async fn steps(&self, scenario: Option<&Scenario>, outcome: &mut PhaseResult) -> io::Result<()> {
         self.step("load")?;
         let errors = self.load_beside_faults(scenario, outcome).await;
+        self.wind_up().cancel();
         let marked = self.step("heal");
         if let Some(testbed) = self.driver.testbed()
             && let Err(error) = testbed.heal().await
@@ -134,6 +135,10 @@ impl Phase<'_> {
             self.describe_outages(testbed, outcome);
         }
         Ok(())
+    }
+
+    fn wind_up(&self) -> Flag {
+        self.jobs[0].waits().wind_up
     }
 
     async fn patience(&self, limit: Duration) -> Duration {
@@ -237,7 +242,7 @@ impl Phase<'_> {
             if scenario.is_some() {
                 rest = rest.max(self.duration.saturating_sub(begun.elapsed()));
             }
-            loaded.run_until_cancelled(sleep(rest)).await;
+            self.wind_up().run_until_cancelled(loaded.run_until_cancelled(sleep(rest))).await;
             may_end.cancel();
             summary
         };
@@ -278,6 +283,8 @@ impl Phase<'_> {
         else {
             return (Played::doubted("steps need a store that the run has started"), Summary::default());
         };
+        let wind_up = self.wind_up();
+        let stop = self.stop.child_token();
         let stage = Stage {
             recovery: &|| Box::pin(async { self.driver.recovered().await.err() }),
             testbed,
@@ -285,11 +292,17 @@ impl Phase<'_> {
             recorder: Arc::clone(self.jobs[0].recorder()),
             sink,
             first_fault: self.plan.faults.iter().map(|planned| planned.number + 1).max().unwrap_or(0),
-            stop: self.stop,
+            stop: &stop,
+            wind_up: &wind_up,
             interrupt: self.interrupt,
         };
         let unserved = unserved.insert(Vec::new());
-        scenario.play(stage, || *unserved = self.end_first_audit()).await
+        let mut play = std::pin::pin!(scenario.play(stage, || *unserved = self.end_first_audit()));
+        if let Some(played) = wind_up.run_until_cancelled(&mut play).await {
+            return played;
+        }
+        stop.cancel();
+        play.await
     }
 
     /// Injects every fault of the plan, unless the load is stopped. Notes the nodes that had not served before the first.
@@ -312,7 +325,8 @@ impl Phase<'_> {
             let _ = timeout(FIRST_AUDIT_LIMIT, self.first_audit()).await;
             unserved.get_or_insert_with(|| self.end_first_audit());
         };
-        let stop = self.stop.run_until_cancelled(loaded.cancelled());
+        let wind_up = self.wind_up();
+        let stop = self.stop.run_until_cancelled(loaded.run_until_cancelled(wind_up.cancelled()));
         let recovery = |fault| async move {
             let Err(why) = self.recover().await else { return self.crashed().await.is_empty() };
             slow_recoveries.lock().await.push(format!("after {fault}, {why}"));
@@ -323,7 +337,7 @@ impl Phase<'_> {
             jobs.iter().map(|job| job.has_written(node.0, since)).max().flatten()
         });
         faults::run_beside_clients(&plan, Arc::clone(testbed), sink, written, first_audit, recovery, async {
-            stop.await.unwrap_or_default()
+            stop.await;
         })
         .await
     }

@@ -29,8 +29,6 @@ pub struct Waiting<'a> {
     pub lack: &'a str,
     /// The time until the wait ends, unless the store makes progress.
     pub left: Duration,
-    /// Whether it has passed its usual limit, to outlast the store's timers.
-    pub outwaits: bool,
 }
 
 pub type ShowWaiting = Arc<dyn Fn(Waiting<'_>) + Send + Sync>;
@@ -43,6 +41,8 @@ pub struct Waits {
     /// The same for a node that does not serve.
     pub for_service: bool,
     pub show: Option<ShowWaiting>,
+    /// Ends the steps, the faults and the load before their time. The waits after healing keep theirs.
+    pub wind_up: Flag,
     shared: Arc<Shared>,
 }
 
@@ -94,24 +94,32 @@ impl Waits {
     /// Ends a check of the histories that is still running.
     pub(crate) fn close(&self) {
         self.shared.cancel.cancel();
+        self.wind_up.cancel();
+    }
+
+    /// Checks the watched histories while the load goes on. Operations are still open then, so this proves nothing.
+    pub async fn sees_anomaly(&self) -> bool {
+        let waits = self.clone();
+        spawn_blocking(move || waits.anomaly().is_some()).await.unwrap_or(false)
+    }
+
+    fn anomaly(&self) -> Option<String> {
+        let histories = self.shared.histories.lock().clone();
+        let outlook =
+            |recorder| checker::outlook::of_recorded(recorder, None, Vec::new(), &self.shared.cancel);
+        histories.iter().find_map(|recorder| outlook(recorder).proved)
     }
 
     /// Checks the histories beside a wait of this age. The intervals grow, since a check may take seconds.
     fn check_histories(&self, age: Duration) {
-        let histories = self.shared.histories.lock().clone();
         let mut check = self.shared.check.lock();
         let is_due = check.as_ref().is_none_or(|(task, due)| task.is_finished() && *due <= Instant::now());
-        if histories.is_empty() || !is_due {
+        if self.shared.histories.lock().is_empty() || !is_due {
             return;
         }
         let waits = self.clone();
-        let task = spawn_blocking(move || {
-            for recorder in histories {
-                let outlook =
-                    checker::outlook::of_recorded(&recorder, None, Vec::new(), &waits.shared.cancel);
-                outlook.proved.into_iter().for_each(|anomaly| waits.prove(anomaly));
-            }
-        });
+        let task =
+            spawn_blocking(move || waits.anomaly().into_iter().for_each(|anomaly| waits.prove(anomaly)));
         *check = Some((task, Instant::now() + age * 3));
     }
 }
@@ -154,7 +162,7 @@ impl Wait {
         if let Some(show) = &self.waits.show
             && self.begun.elapsed() >= NOTICEABLE
         {
-            show(Waiting { lack, left, outwaits: self.left(self.limit).is_zero() });
+            show(Waiting { lack, left });
         }
     }
 

@@ -1,6 +1,7 @@
 //! Commands that consist of many runs.
 
 pub(crate) mod bench;
+mod course;
 pub(crate) mod events;
 pub(crate) mod gallery;
 #[cfg(feature = "plant")]

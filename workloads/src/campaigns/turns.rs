@@ -1,11 +1,10 @@
 //! The scenarios that a search draws. They consist of turns, each of which makes sense without the others.
 
 use crate::request::{Faults, Request, ScenarioName};
-use crate::run::setup::scenario_draft::ScenarioDraft;
+use crate::run::setup::scenario_draft::{DRAWN, ScenarioDraft};
 use crate::run::setup::scenario_file::ScenarioFile;
 use harness::scenario::Step;
-
-const NAME: &str = "drawn-steps";
+use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Turn(Vec<Step>);
@@ -13,6 +12,10 @@ pub(crate) struct Turn(Vec<Step>);
 impl Turn {
     pub(crate) fn of(step: impl Into<Step>) -> Turn {
         Turn(vec![step.into()])
+    }
+
+    pub(crate) fn of_all(steps: Vec<Step>) -> Turn {
+        Turn(steps)
     }
 
     pub(crate) fn step(&mut self, step: impl Into<Step>) {
@@ -30,7 +33,7 @@ pub(crate) fn set_turns(request: &mut Request, turns: &[Turn]) {
     let mut draft = ScenarioDraft::default();
     draft.set("optional", true);
     draft.set("rate", request.load.rate.map_or(0, |rate| rate.per_s()));
-    set_steps(request, NAME, draft.text(turns.iter().map(Turn::steps)));
+    set_steps(request, DRAWN, draft.text(turns.iter().map(Turn::steps)));
 }
 
 /// Replaces the faults and the time of the load by the scenario of a file with this text.
@@ -53,11 +56,18 @@ pub(crate) fn turns_of(request: &Request) -> Vec<Turn> {
     drawn_file(request).iter().flat_map(ScenarioFile::paragraphs).map(Turn).collect()
 }
 
+/// The turn of each line of the drawn steps, by the number of the line.
+pub(crate) fn turns_of_lines(request: &Request) -> BTreeMap<usize, usize> {
+    let lines = drawn_file(request).map(|file| file.lines).unwrap_or_default();
+    let turns = lines.chunk_by(|line, next| next.number <= line.number + 1).enumerate();
+    turns.flat_map(|(turn, lines)| lines.iter().map(move |line| (line.number, turn))).collect()
+}
+
 fn drawn_file(request: &Request) -> Option<ScenarioFile> {
-    if request.load.scenario != Some(ScenarioName::File(NAME.into())) {
+    if request.load.scenario != Some(ScenarioName::File(DRAWN.into())) {
         return None;
     }
-    ScenarioFile::parse(NAME, request.load.scenario_text.as_ref()?).ok()
+    ScenarioFile::parse(DRAWN, request.load.scenario_text.as_ref()?).ok()
 }
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 //! Holds a server at a call to its disk, at a send, or at a connection to a peer.
 
 use super::Kinds;
+use super::names::patterns;
 use crate::linux::subnet::address;
 use crate::testbed::{CREATIONS, RENAMES, SENDS, SYNCS, TRUNCATIONS, Testbed, UNLINKS, WRITES};
 use crate::{Armed, ClusterError, NodeIndex};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use supervisor::{Action, Failpoint};
@@ -124,15 +126,17 @@ impl Tracers {
 
     /// Detaches all tracers, and returns the calls that they have let pass.
     pub(super) async fn detach(self, testbed: &Testbed) -> Kinds {
-        let mut kinds = Kinds::default();
+        let mut calls = BTreeSet::new();
         for (node, mut armed) in self.0 {
             // A tracer that does not end is killed when it is dropped.
             let _ = armed.detach().await;
             for line in armed.effects() {
                 let report = line.strip_prefix(Failpoint::UNAFFECTED).unwrap_or(&line);
-                kinds.add(&without_numbers(&describe(testbed, node, report).0), 0);
+                calls.insert(describe(testbed, node, report).0);
             }
         }
+        let mut kinds = Kinds::default();
+        patterns(&calls).iter().for_each(|pattern| kinds.add(pattern, 0));
         kinds
     }
 }
@@ -153,17 +157,4 @@ pub(super) fn describe(testbed: &Testbed, node: NodeIndex, report: &str) -> (Str
     }
     let is_peer = |peer: &NodeIndex| report == format!("{CONNECT}({})", address_of(testbed, *peer).display());
     (CONNECT.to_owned(), testbed.indexes().find(is_peer))
-}
-
-/// Replaces each number by `*`, so that the name of a file is a pattern for its successors.
-pub fn without_numbers(text: &str) -> String {
-    let mut pattern = String::new();
-    for letter in text.chars() {
-        if !letter.is_ascii_digit() {
-            pattern.push(letter);
-        } else if !pattern.ends_with('*') {
-            pattern.push('*');
-        }
-    }
-    pattern
 }

@@ -5,9 +5,11 @@
 mod calls;
 mod kinds;
 mod logs;
+mod names;
 mod watch;
 
-pub use calls::{DiskCall, without_numbers};
+pub use calls::DiskCall;
 pub use kinds::Kinds;
 pub use logs::Logs;
+pub use names::without_numbers;
 pub use watch::{Awaited, Event, Sighting, Watch, message_of};

@@ -141,6 +141,8 @@ struct Seen {
     takeovers: BTreeMap<u64, Takeover>,
     /// The families, and the nodes, whose faults have lasted long enough.
     tested: BTreeSet<(Family, NodeIndex)>,
+    /// Those of the families that have hit a known leader. The leader of a program may show only after some faults.
+    on_leader: BTreeSet<Family>,
     has_waited_in_vain: bool,
 }
 
@@ -163,6 +165,7 @@ impl Failovers {
         let mut seen = self.seen.lock();
         if is_at_limit || takeover.after.is_some_and(|after| lasted >= after + BESIDE_MIN) {
             seen.tested.extend(hit.into_iter().map(|node| (family, node)));
+            seen.on_leader.extend(takeover.is_leader_known.then_some(family));
         }
         seen.has_waited_in_vain |= is_at_limit && takeover.after.is_none();
         seen.takeovers.insert(number, takeover);
@@ -171,7 +174,7 @@ impl Failovers {
     /// The faults that the test still lacks, each with the node that it names: one on the leader for each family, or else one on each
     /// spared member.
     pub(super) fn lacking(&self, is_leader_known: bool, members: usize) -> Vec<(Fault, Option<NodeIndex>)> {
-        let tested = &self.seen.lock().tested;
+        let Seen { tested, on_leader: deposing, .. } = &*self.seen.lock();
         let mut lacking = Vec::new();
         for [on_leader, on_one, _] in KINDS {
             let family = on_leader.family();
@@ -181,7 +184,7 @@ impl Failovers {
             if !is_leader_known {
                 let spared = (0..members).map(NodeIndex).filter(|node| !tested.contains(&(family, *node)));
                 lacking.extend(spared.map(|node| (on_one, Some(node))));
-            } else if tested.iter().all(|(other, _)| *other != family) {
+            } else if !deposing.contains(&family) {
                 lacking.push((on_leader, None));
             }
         }

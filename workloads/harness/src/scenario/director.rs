@@ -46,6 +46,8 @@ pub(super) struct Director<'a> {
     pub(super) launching: BTreeSet<NodeIndex>,
 
     pub(super) orders: Arc<dyn Orders>,
+    /// See [`Scenario::is_drawn`](super::Scenario::is_drawn).
+    pub(super) is_drawn: bool,
     /// The timeout of a request that names none.
     pub(super) deadline: Duration,
     pub(super) open: JoinSet<(NodeIndex, io::Result<Completion>)>,

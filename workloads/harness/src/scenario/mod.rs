@@ -18,6 +18,7 @@ mod operations;
 mod outcome;
 mod own_client;
 mod parse;
+mod patience;
 mod play;
 mod print;
 mod requests;

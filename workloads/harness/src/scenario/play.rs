@@ -9,6 +9,7 @@ use super::operations::{check_operation, record, record_at_once};
 use super::outcome::{Miss, Necessity, Played, SOME_SKIPPED};
 use super::own_client::{OwnClient, Promise};
 use super::parse::WITHIN;
+use super::patience::Patience;
 use super::requests::Recovery;
 use super::step::{Invocation, Step};
 use super::trail::{self, Executed, Reach, SKIPPED};
@@ -47,6 +48,8 @@ pub struct Scenario {
     pub has_load: bool,
     /// Whether the steps go on after one that is not reached.
     pub is_optional: bool,
+    /// Whether a search has drawn the steps, without knowing what the store and the workload can do.
+    pub is_drawn: bool,
     /// The timeout of a request that names none.
     pub deadline: Duration,
     pub seed: u64,
@@ -79,6 +82,8 @@ pub(crate) struct Stage<'a> {
     /// The numbers before belong to the faults of the plan.
     pub(crate) first_fault: u64,
     pub(crate) stop: &'a Flag,
+    /// If it is set together with `stop`, the remaining steps are not missed.
+    pub(crate) wind_up: &'a Flag,
     pub(crate) interrupt: &'a Flag,
 }
 
@@ -92,6 +97,8 @@ struct Play<'a> {
     /// Shared with the thread that reads the lines of a test.
     own_client: Arc<Mutex<OwnClient>>,
     played: Played,
+    wind_up: &'a Flag,
+    patience: Patience,
     /// Whether a step was skipped or not reached, so that the store may not be in the situation that later demands assume.
     has_strayed: bool,
     /// Whether a required step of the current situation was skipped.
@@ -102,7 +109,8 @@ struct Play<'a> {
 impl Scenario {
     /// `on_served` is called before the first step, when each member has had its time to serve a request.
     pub(crate) async fn play<'a>(&'a self, stage: Stage<'a>, on_served: impl FnOnce()) -> (Played, Summary) {
-        let Stage { recovery, testbed, orders, recorder, sink, first_fault, stop, interrupt } = stage;
+        let Stage { recovery, testbed, orders, recorder, sink, first_fault, stop, wind_up, interrupt } =
+            stage;
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         rng.set_stream(STREAM);
         let director = Director {
@@ -124,6 +132,7 @@ impl Scenario {
             starts: JoinSet::new(),
             launching: Default::default(),
             orders,
+            is_drawn: self.is_drawn,
             deadline: self.deadline,
             open: JoinSet::new(),
             unsent: Default::default(),
@@ -142,14 +151,21 @@ impl Scenario {
                 &testbed.nodes()[0].name,
             ))),
             played: Played::default(),
+            wind_up,
+            patience: Patience::default(),
             has_strayed: false,
             has_skipped: false,
             recorder,
         };
         if !self.vocabulary.has_own_client {
             let limit = WITHIN.max(testbed.database().limits().start);
-            if let Err(miss) = play.director.open_with_requests(limit).await {
-                play.played.add_miss("the first step", miss);
+            match play.director.open_with_requests(limit).await {
+                Ok(false) if self.is_drawn => {
+                    let why = format!("no node served a request within {}", duration::format(limit));
+                    play.played.add_miss("the first step", Miss::Unreached(why));
+                }
+                Ok(_) => {}
+                Err(miss) => play.played.add_miss("the first step", miss),
             }
             on_served();
         }
@@ -183,7 +199,7 @@ impl Play<'_> {
             }
             for (at, Line { number, text, step }) in lines.iter().enumerate() {
                 self.director.look_ahead(lines[at..].iter().map(|line| &line.step));
-                if !self.played.is_complete() {
+                if !self.played.is_complete() || self.wind_up.is_cancelled() {
                     return;
                 }
                 self.perform(&format!("line {number}, {},", shortened(text)), Some(*number), step).await;
@@ -285,7 +301,11 @@ impl Play<'_> {
         if may_change_servers {
             self.set_all_down(false);
         }
-        let result = self.dispatch(step).await;
+        let result = self.dispatch(&self.patience.for_step(step)).await;
+        // The waits of a program's steps are short, and miss by chance.
+        if self.scenario.is_drawn && self.director.testbed.hosts().traffic().is_none() {
+            self.patience.note(step, result.as_ref().is_ok_and(|answer| answer.get(SKIPPED).is_none()));
+        }
         if may_change_servers && self.director.keeps_all_down().await {
             self.set_all_down(true);
         }
@@ -315,6 +335,10 @@ impl Play<'_> {
                 answer
             }
             Ok(answer) => answer,
+            Err(Miss::Unreached(why) | Miss::Unexpected(why)) if self.wind_up.is_cancelled() => {
+                self.has_skipped = true;
+                json!({"ok": false, "error": why})
+            }
             Err(Miss::Unreached(why) | Miss::Unexpected(why)) if may_skip => {
                 self.has_skipped = true;
                 self.played.skipped.insert(SOME_SKIPPED.to_owned());

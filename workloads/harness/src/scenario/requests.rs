@@ -85,11 +85,16 @@ fn last_answers(mut answers: Vec<Value>) -> Value {
 
 impl Director<'_> {
     fn calls(&self, wanted: &Wanted, node: NodeIndex, deadline: Duration) -> Result<Vec<Call>, Miss> {
-        Ok(Arc::clone(&self.orders).calls(wanted, node.0, deadline, &self.aborts[node.0])?)
+        let calls = |wanted| Arc::clone(&self.orders).calls(wanted, node.0, deadline, &self.aborts[node.0]);
+        match calls(wanted) {
+            Err(_) if self.is_drawn && wanted.kind == "write" => Ok(calls(&Wanted::of_kind("any"))?),
+            calls => Ok(calls?),
+        }
     }
 
-    /// Sends requests to each member until it has served one, so that the store has data, and is known to work.
-    pub(super) async fn open_with_requests(&self, limit: Duration) -> Result<(), Miss> {
+    /// Sends requests to each member until it has served one, so that the store has data, and is known to work. Returns whether any
+    /// member has served.
+    pub(super) async fn open_with_requests(&self, limit: Duration) -> Result<bool, Miss> {
         let end = Instant::now() + limit;
         let has_served = &AtomicBool::new(false);
         let serve = |node| async move {
@@ -107,9 +112,10 @@ impl Director<'_> {
                 }
                 limited(self.stop, Duration::MAX, sleep(REFUSED_PAUSE)).await?;
             }
-            Ok(())
+            Ok::<_, Miss>(())
         };
-        try_join_all((0..self.testbed.members()).map(NodeIndex).map(serve)).await.map(drop)
+        try_join_all((0..self.testbed.members()).map(NodeIndex).map(serve)).await?;
+        Ok(has_served.load(Relaxed))
     }
 
     pub(super) async fn await_recovery(

@@ -76,7 +76,7 @@ impl Case {
         let mut misses = 0;
         while row.found < effort.finds && misses < effort.tries {
             misses += 1;
-            let (Trial { results, took }, folder) = match variant.run(&mut row, effort.seed, out) {
+            let (Trial { results, took, .. }, folder) = match variant.run(&mut row, effort.seed, out) {
                 Ok(trial) => trial,
                 Err(error) => {
                     row.said = error.to_string();

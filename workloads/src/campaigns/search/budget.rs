@@ -13,8 +13,15 @@ const LENGTHENED: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(
 /// The most situations in a round, and the first guess of the real time of each in s: on real time, and on virtual time.
 const SITUATIONS: [(usize, f64); 2] = [(8, 4.0), (20, 0.7)];
 
+/// Where starts are dear, a round lasts as long as so many of them, up to these limits of its load and its situations.
+const STARTS: u32 = 3;
+const LOAD_MAX: Duration = Duration::from_secs(180);
+const SITUATIONS_MAX: usize = 40;
+
 pub(super) struct Budget {
     end: Instant,
+    /// The time of a start of servers.
+    start_up: Duration,
     pace: Pace,
     /// The real time of a situation in s, with its share of the start and the checks of its round.
     situation_s: Option<f64>,
@@ -43,7 +50,14 @@ impl Pace {
 
 impl Budget {
     pub(super) fn new(end: Instant, pace: Pace) -> Budget {
-        Budget { end, pace, situation_s: None, needs: BTreeMap::new() }
+        Budget { end, start_up: Duration::ZERO, pace, situation_s: None, needs: BTreeMap::new() }
+    }
+
+    pub(super) fn note_start_up(&mut self, start_up: Duration) {
+        self.start_up = start_up;
+        if let Pace::Plus(extra_s) = &mut self.pace {
+            *extra_s = extra_s.max(start_up.as_secs_f64());
+        }
     }
 
     pub(super) fn left(&self) -> Duration {
@@ -70,8 +84,10 @@ impl Budget {
             Pace::Plus(extra_s) => extra_s,
             Pace::Times(_) => 0.0,
         };
-        let fitting = ((self.left().as_secs_f64() - start_s) / self.situation_s.unwrap_or(guess_s)) as usize;
-        (fitting > 0).then_some(fitting.min(most))
+        let each_s = self.situation_s.unwrap_or(guess_s);
+        let fitting = ((self.left().as_secs_f64() - start_s) / each_s) as usize;
+        let worth_the_start = ((self.start_up * STARTS).as_secs_f64() / each_s) as usize;
+        (fitting > 0).then_some(fitting.min(worth_the_start.clamp(most, SITUATIONS_MAX)))
     }
 
     pub(super) fn note_situations(&mut self, took: Duration, count: usize) {
@@ -81,11 +97,12 @@ impl Budget {
     }
 
     /// Gives a round the time that its workload needs, as far as `longest` allows. Random faults also last as long as the rest of the round,
-    /// so that a store with a slow start spends half of its time under them.
+    /// and longer than a few starts, so that a slow store spends most of its time under them.
     pub(super) fn lengthen(&self, round: &mut Request, longest: Duration) {
         let overhead = match self.pace {
             Pace::Plus(extra_s) if !round.has_steps() => {
-                Duration::from_secs(extra_s as u64).min(LENGTHENED[1])
+                let of_starts = Duration::from_secs((self.start_up * STARTS).as_secs()).min(LOAD_MAX);
+                Duration::from_secs(extra_s as u64).min(LENGTHENED[1]).max(of_starts)
             }
             Pace::Plus(_) | Pace::Times(_) => Duration::ZERO,
         };
@@ -129,6 +146,16 @@ mod tests {
         {
             let longer = round(workload).with(|round| budget.lengthen(round, Duration::from_secs(longest_s)));
             assert_eq!(longer.time_limit().as_secs(), expected_s, "{workload}");
+        }
+    }
+
+    #[test]
+    fn dear_start_is_shared_by_a_longer_load_and_more_situations() {
+        let mut budget = Budget::new(Instant::now() + Duration::from_secs(3600), Pace::Plus(0.0));
+        for (start_s, load_s, situations) in [(1, 3, 8), (40, 120, 30), (100, 180, 40)] {
+            budget.note_start_up(Duration::from_secs(start_s));
+            let round = Request::default().with(|round| budget.lengthen(round, Duration::MAX));
+            assert_eq!((round.time_limit().as_secs(), budget.situations(false)), (load_s, Some(situations)));
         }
     }
 

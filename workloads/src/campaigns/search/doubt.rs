@@ -1,5 +1,6 @@
 //! Why a round has no verdict, and whether another run may give it one.
 
+use crate::failure::Failure;
 use crate::report::{Conclusion, DoubtKind, Fact, Results, RunResults};
 use crate::request::Request;
 use crate::run::runner::ASSERTIONS;
@@ -16,6 +17,10 @@ pub(super) struct NoVerdict {
 }
 
 impl NoVerdict {
+    pub(super) fn of_failure(failure: &Failure) -> NoVerdict {
+        NoVerdict { kind: DoubtKind::NoStore.name(), sentence: failure.to_string(), may_repeat: true }
+    }
+
     pub(super) fn of(request: &Request, results: &RunResults, is_overloaded: bool) -> Option<NoVerdict> {
         let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
         let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery")
@@ -30,6 +35,11 @@ impl NoVerdict {
                 "overloaded-store"
             }
             Conclusion::Anomaly => return None,
+            // The search itself has ended the run, since one that the user interrupts does not count.
+            Conclusion::Unknown if find(DoubtKind::Interrupted).is_some() => {
+                let sentence = "the round had not ended some minutes after its time".to_owned();
+                return Some(NoVerdict { kind: "too-slow", sentence, may_repeat: true });
+            }
             Conclusion::Unknown => {
                 let unread = find(DoubtKind::NotSettled).filter(|_| find(DoubtKind::NotHealed).is_none());
                 if let Some((kind, sentence)) =

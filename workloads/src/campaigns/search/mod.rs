@@ -1,10 +1,11 @@
 //! A search for bugs: many short and rough runs, each drawn from its seed.
 //!
 //! ```text
-//! calm run -> probes and rounds side by side, until a finding or the time limit -> shrink each finding to a scenario
+//! calm run or first round of the tour -> probes and rounds side by side, until a finding or the time limit -> shrink each finding to a scenario
 //! ```
 
 mod budget;
+mod capacity;
 mod doubt;
 mod election;
 mod growth;
@@ -18,7 +19,9 @@ mod point;
 mod render;
 mod schedule;
 mod situations;
+mod spent;
 mod survey;
+mod tour;
 mod untested;
 mod variants;
 mod work_out;
@@ -29,14 +32,20 @@ use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::Space;
 use crate::run::trial::Width;
-use kinds::{Kind, Planner};
+use kinds::{Habits, Kind};
 use named::Named;
 pub(crate) use outcome::Outcome;
-use schedule::{Schedule, Setting};
+use schedule::{Schedule, Setting, Surveyed};
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use survey::Survey;
+use tour::Tour;
+
+/// In a shorter search, the tour would leave no time for the faults that the verdict needs.
+const TOUR_TIME_MIN: Duration = Duration::from_secs(45);
+/// A guess at the number of clusters side by side, for the time that a tour needs.
+const LANES: u32 = 3;
 
 pub(crate) struct Search {
     /// The user's settings, which hold for every round.
@@ -58,54 +67,77 @@ impl Search {
     /// If the flags or the store's files need a change. Other failures are in the outcome.
     pub(crate) fn run(mut self, outcome: &mut Outcome) -> Result<(), Failure> {
         let start = Instant::now();
-        say("trying the store without faults");
-        let surveyed = Survey {
-            request: &self.request,
-            space: &mut self.space,
-            outcome,
-            out: &self.out,
-            width: self.width,
-            stop: &self.stop,
-            end: start + self.time_limit,
-        }
-        .run();
-        self.space.demand_restart();
-        outcome.named = Named::of(&self.space);
-        let mut habits = surveyed.as_ref().map(|(_, habits)| habits.clone()).unwrap_or_default();
-        match surveyed {
-            Ok((calm, _)) if outcome.new_findings() == 0 || self.keeps_going => {
-                let Search { time_limit, keeps_going, tries_virtual_time, .. } = self;
-                let user = &self.request;
-                let setting = Setting {
-                    user,
-                    out: &self.out,
-                    stop: &self.stop,
-                    start,
-                    time_limit,
-                    keeps_going,
-                    tries_virtual_time,
-                };
-                habits = Schedule::new(setting, &mut self.space, outcome, Planner::new(user, habits), calm)
-                    .run(self.width);
-                // A probe may have shown that the store cannot get a family.
-                outcome.named = Named::of(&self.space);
+        let mut tour = Tour::new(&self.space, &self.request);
+        let habits = match self.find(outcome, &mut tour, start) {
+            Ok(habits) => habits,
+            Err(Failure::Unknown(why)) => {
+                outcome.doubt(why);
+                Habits::default()
             }
-            Ok(_) => {}
-            Err(Failure::Unknown(why)) => outcome.doubt(why),
             Err(usage @ Failure::Usage(_)) => return Err(usage),
-        }
+        };
+        // A probe may have shown that the store cannot get a family.
+        outcome.named = Named::of(&self.space);
+        outcome.tour =
+            tour.checklist(&self.space, start.elapsed(), if self.width.runs == Some(1) { 1 } else { LANES });
+        let has_ended_early = outcome.new_findings() > 0 && !self.keeps_going || self.stop.is_stopped();
+        outcome.tour.needs_s.take_if(|_| has_ended_early || outcome.coverage.rounds == 0);
         self.tries_virtual_time &= !outcome.needs_real_time;
         let budget = self.shrink_time / outcome.new_findings().max(1) as u32;
         for finding in outcome.findings.iter_mut().filter(|finding| finding.is_new() && !budget.is_zero()) {
             self.work_out(finding, &habits, budget);
         }
-        self.note_gaps(outcome);
+        self.note_gaps(outcome, &tour);
         outcome.left_out = self.space.left_out;
         Ok(())
     }
 
+    /// Makes the calm runs and the rounds.
+    fn find(&mut self, outcome: &mut Outcome, tour: &mut Tour, start: Instant) -> Result<Habits, Failure> {
+        let Search {
+            request: user,
+            time_limit,
+            keeps_going,
+            tries_virtual_time,
+            width,
+            out,
+            stop,
+            space,
+            ..
+        } = self;
+        let tour = (tour.is_open() && *time_limit >= TOUR_TIME_MIN).then_some(tour);
+        let mut surveyed = Surveyed::default();
+        // On virtual time, only a calm run tells how long a round will take.
+        if tour.is_none() || user.clock.virtual_time {
+            say("trying the store without faults");
+            let capacity = &mut surveyed.capacity;
+            let end = start + *time_limit;
+            let (calm, habits) =
+                Survey { request: user, space, outcome, capacity, out, width: *width, stop, end }.run()?;
+            surveyed.calm = Some(calm);
+            surveyed.habits = habits;
+        } else {
+            say("starting the store for the tour");
+        }
+        space.demand_restart();
+        outcome.named = Named::of(space);
+        if outcome.new_findings() > 0 && !*keeps_going {
+            return Ok(surveyed.habits);
+        }
+        let setting = Setting {
+            user,
+            out,
+            stop,
+            start,
+            time_limit: *time_limit,
+            keeps_going: *keeps_going,
+            tries_virtual_time: *tries_virtual_time,
+        };
+        Schedule::new(setting, space, outcome, tour, surveyed).run(*width)
+    }
+
     /// Names the faults and workloads that the store could have got, and did not.
-    fn note_gaps(&mut self, outcome: &mut Outcome) {
+    fn note_gaps(&mut self, outcome: &mut Outcome, tour: &Tour) {
         let mut missed: Vec<String> = self.space.workload_names().chain(self.space.faults.names()).collect();
         missed.retain(|name| !outcome.coverage.has(name));
 
@@ -122,6 +154,7 @@ impl Search {
         let has_own_length = self.request.faults.fault_time.or(self.request.faults.rough).is_some();
         if !has_own_length
             && !self.space.faults.is_empty()
+            && !tour.has_outlasted_timers()
             && !outcome.coverage.kinds.contains_key(Kind::Long.name())
         {
             self.space.leave_out(

@@ -3,6 +3,8 @@
 use super::growth::{Growth, Step};
 use super::named::{Counts, Named};
 use super::situations;
+use super::spent::Account;
+use super::tour::Checklist;
 use crate::campaigns::shrink::scenario::Reliability;
 use crate::report::{self, Conclusion, Fact, Results, RunResults, figures};
 use crate::run::runner::ASSERTIONS;
@@ -18,7 +20,8 @@ const VERSION: u32 = 1;
 /// Maximum number of names in each table of the coverage.
 const NAMES_MAX: usize = 10_000;
 /// The faults that a search adds to a promise, and that Maelstrom never injects.
-const UNUSUAL_FAULTS: [(&str, &str); 2] = [
+const UNUSUAL_FAULTS: [(&str, &str); 3] = [
+    ("disk-full", "a node with a full disk may crash or refuse, but gives no wrong answer"),
     ("message-repeat", "a message may come twice, unlike in Maelstrom"),
     ("client-cut", "the adapter repeats no request after a reset, and reports its outcome as unknown"),
 ];
@@ -45,6 +48,11 @@ pub(crate) struct Outcome {
     pub(crate) coverage: Coverage,
     #[serde(default)]
     pub(super) named: Named,
+    #[serde(default)]
+    pub(super) tour: Checklist,
+    /// The time of the calm runs and the rounds, without that of shrinking.
+    #[serde(default)]
+    pub(super) time: Account,
     /// Whether no node was at the centre of the calm run's messages. The leaders that faults record are then only the busiest nodes.
     #[serde(skip)]
     pub(super) lacks_leader: bool,
@@ -267,6 +275,8 @@ impl Outcome {
         }
         self.coverage.add(other.coverage);
         self.named.add(other.named);
+        self.tour.add(other.tour);
+        self.time.adopt(other.time, below);
         self.left_out.extend(other.left_out);
         self.left_out.retain(|_, parts| {
             parts.retain(|name| !self.coverage.has(name));

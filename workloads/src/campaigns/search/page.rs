@@ -3,6 +3,7 @@
 use super::growth::{FirstTimes, Step};
 use super::named::Counts;
 use super::outcome::{Finding, Outcome, add};
+use super::spent::Account;
 use super::untested::{self, Untested};
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};
 use crate::run::runner::SCENARIO;
@@ -15,6 +16,8 @@ use std::path::Path;
 
 /// `results.json` has the rest.
 const ROWS_MAX: usize = 300;
+/// A longer table of runs is folded.
+const OPEN_RUNS_MAX: usize = 40;
 const WITNESS_CHARS: usize = 8_000;
 
 impl Outcome {
@@ -22,7 +25,7 @@ impl Outcome {
     pub(super) fn page(&self, out: &Path, program: &str) -> String {
         let covered = &self.coverage;
         let mut sections = Vec::from_iter((!self.findings.is_empty()).then_some(("findings", "Findings")));
-        sections.push(("not-tested", "Not tested"));
+        sections.extend([("tested", "Tested"), ("not-tested", "Not tested")]);
         if covered.rounds > 0 {
             sections.extend([("coverage", "Coverage"), ("assertions", "Assertions")]);
         }
@@ -51,6 +54,7 @@ impl Outcome {
         };
         head.page(&html! {
             div #findings { @for finding in &self.findings { (finding.section(out, program)) } }
+            (self.tested(out))
             (self.not_tested(out))
             @if covered.rounds > 0 { (self.covered()) (self.assertions()) }
             footer { p.note {
@@ -66,8 +70,9 @@ impl Outcome {
         match (self.verdict, self.reasons.first()) {
             (Conclusion::Valid, _) | (_, None) => {
                 format!(
-                    "every check passed in {}{}",
+                    "every check passed in {}{}{}",
                     counted(self.coverage.rounds, "round"),
+                    self.tour.shortcomings(),
                     self.missing_families()
                 )
             }
@@ -76,6 +81,37 @@ impl Outcome {
             }
             (Conclusion::Anomaly | Conclusion::Unknown, Some(first)) => in_one_line(first),
         }
+    }
+
+    fn tested(&self, out: &Path) -> Markup {
+        let Account { sum, runs } = &self.time;
+        html! { section #tested {
+            h2 { "Tested" }
+            (self.tour.table())
+            @if !runs.is_empty() {
+                h3 { "The runs" }
+                p { "Time: " (sum.shares()) ". The table has the first " (counted(runs.len(), "run")) ", in the order of their ends." }
+                details open[runs.len() <= OPEN_RUNS_MAX] {
+                    summary { "Runs" }
+                    div.wide { table {
+                        tr {
+                            th { "run" } th { "kind" } th { "workload" } th { "verdict" } th.n { "proved faults" }
+                            @for (part, _) in sum.parts() { th.n { (part) } }
+                            th { "settings" }
+                        }
+                        @for run in runs { tr {
+                            td { (link(out, &run.folder)) }
+                            td { (visible(&run.kind)) }
+                            td { (visible(&run.workload)) }
+                            td { span.badge.(run.verdict.to_string()) { (run.verdict) } }
+                            td.n { (run.faults) }
+                            @for (_, part_s) in run.spent.parts() { td.n { (time(part_s)) } }
+                            td.why { (visible(&run.settings.join(" "))) }
+                        } }
+                    } }
+                }
+            }
+        } }
     }
 
     fn not_tested(&self, out: &Path) -> Markup {
@@ -89,9 +125,6 @@ impl Outcome {
                 @if never_held > 0 {
                     li { a href="#assertions" { (counted(never_held, "assertion")) } " never held, so no round reached that state." }
                 }
-                @for Untested { parts, why } in untested::in_order(&self.left_out).into_iter().filter(|_| covered.rounds > 0) {
-                    li { @for part in parts { code { (visible(part)) } " " } p.note { (in_one_line(why)) } }
-                }
                 @for (kind, unknown) in &self.unknown {
                     li {
                         (counted(unknown.runs, "run")) " got no verdict (" (visible(kind)) "), and the search repeated "
@@ -101,6 +134,12 @@ impl Outcome {
                 }
                 li { "A search draws its rounds at random. It says nothing about the orders of events that it did not draw." }
             }
+            @if covered.rounds > 0 && !self.left_out.is_empty() { details {
+                summary { (counted(self.left_out.values().map(Vec::len).sum::<usize>(), "further part")) ": faults, workloads and settings that no round had" }
+                ul.gaps { @for Untested { parts, why } in untested::in_order(&self.left_out) {
+                    li { @for part in parts { code { (visible(part)) } " " } p.note { (in_one_line(why)) } }
+                } }
+            } }
         } }
     }
 

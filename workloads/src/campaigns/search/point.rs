@@ -2,7 +2,10 @@
 
 use crate::cluster::events::DiskCall;
 use crate::cluster::testbed::gate;
+use crate::run::runner::DISK_CALLS;
 use harness::scenario::Await;
+use std::path::Path;
+use std::{fmt, fs};
 
 /// A moment between two steps of a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,7 +16,31 @@ pub(super) enum Point {
     Send(Option<String>),
 }
 
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Point::Disk { call, file } => write!(f, "{} {file}", call.name),
+            Point::Send(name) => write!(f, "send {}", name.as_deref().unwrap_or("*")),
+        }
+    }
+}
+
 impl Point {
+    /// The calls to the disk that the steps of a run have watched.
+    pub(super) fn of_calls(run: &Path) -> Vec<Point> {
+        let point = |line: &str| {
+            let (call, file) = line.split_once(' ')?;
+            let call = DiskCall::ALL.into_iter().find(|known| known.name == call)?;
+            let is_pattern = !file.starts_with('(') && !file.contains(['[', ']']) && !file.contains("**");
+            is_pattern.then(|| Point::Disk { call, file: file.to_owned() })
+        };
+        fs::read_to_string(run.join(DISK_CALLS)).unwrap_or_default().lines().filter_map(point).collect()
+    }
+
+    pub(super) fn is_call(&self, name: &str) -> bool {
+        matches!(self, Point::Disk { call, .. } if call.name == name)
+    }
+
     pub(super) fn is_of_disk(&self) -> bool {
         matches!(self, Point::Disk { .. })
     }

@@ -70,6 +70,7 @@ impl Outcome {
         screen.always("");
         screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));
         screen.always(page);
+        screen.add(Priority::Detail, [row(("time", self.time.sum.shares()))]);
         for (label, text) in finding.rows(out, program) {
             let priority = if DETAILS.contains(&label) { Priority::Detail } else { Priority::Always };
             screen.add(priority, [row((label, text))]);
@@ -109,8 +110,8 @@ impl Outcome {
     pub(super) fn headline(&self) -> String {
         match self.findings.first() {
             Some(Finding { found_s: None, .. }) => format!("{}; a calm run has found it", self.totals()),
-            Some(_) => self.totals(),
-            None => self.totals() + &self.missing_families(),
+            Some(_) => self.totals() + &self.tour.shortcomings(),
+            None => self.totals() + &self.tour.shortcomings() + &self.missing_families(),
         }
     }
 
@@ -150,6 +151,8 @@ impl Outcome {
         );
         let mut rows = vec![
             ("rounds", list(&covered.kinds)),
+            ("tour", self.tour.summary()),
+            ("time", self.time.sum.shares()),
             ("workloads", list(&covered.workloads)),
             ("faults", list(&families)),
             ("messages", list(&covered.message_types)),
@@ -213,7 +216,7 @@ impl Outcome {
                 ..Check::default()
             });
         }
-        results.left_out.extend(self.coverage.left_out.keys().cloned());
+        results.left_out.extend(self.tour.left_out().chain(self.coverage.left_out.keys().cloned()));
         if self.findings.is_empty() && self.coverage.rounds > 0 {
             let explain = |family| format!("{family}: no such fault took effect; raise --time-limit");
             results

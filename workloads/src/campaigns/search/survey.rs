@@ -2,6 +2,7 @@
 //! failure there would be a false alarm.
 
 use super::budget::Pace;
+use super::capacity::Capacity;
 use super::doubt::{has_doubt, malformed, shows_wrong_answer};
 use super::election::{Election, Reign, has_centre, traffic};
 use super::kinds::Habits;
@@ -25,6 +26,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+/// The kind of a run without faults, in the table of runs.
+pub(super) const CALM: &str = "calm";
 /// Times of the load. A store that served too little gets the next one, since its first election may take long.
 const LENGTHS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(6), Duration::from_secs(25)];
 /// Time limit for a run of a guessed workload, as a multiple of its time under load.
@@ -41,6 +44,7 @@ pub(super) struct Survey<'a> {
     pub(super) request: &'a Request,
     pub(super) space: &'a mut Space,
     pub(super) outcome: &'a mut Outcome,
+    pub(super) capacity: &'a mut Capacity,
     pub(super) out: &'a Path,
     pub(super) width: Width,
     pub(super) stop: &'a Stop,
@@ -55,6 +59,13 @@ pub(super) struct Calm {
     pub(super) length: Duration,
     pub(super) took: Duration,
     pub(super) pace: Pace,
+}
+
+impl Calm {
+    /// A guess for servers that have had no calm run, and start in this time.
+    pub(super) fn after(start_up: Duration) -> Calm {
+        Calm { length: LENGTHS[1], took: start_up + LENGTHS[1], pace: Pace::Plus(start_up.as_secs_f64()) }
+    }
 }
 
 /// A run without faults under the workload of this index, with the first value of each varied variable.
@@ -110,8 +121,7 @@ impl Survey<'_> {
     fn provoke_election(&mut self, reign: &Reign, habits: &mut Habits) {
         let patience = self.end.saturating_duration_since(Instant::now()).mul_f64(SUCCESSION_SHARE);
         let patience = Duration::from_secs(patience.as_secs()).min(SUCCESSION_TIME[1]);
-        let may_cut = self.space.members.len() >= 3
-            && self.space.faults.contains("partition-one".parse().expect("it is in the catalogue"));
+        let may_cut = self.space.members.len() >= 3 && self.space.allows("partition-one");
         if !may_cut
             || patience < SUCCESSION_TIME[0]
             || self.request.has_steps()
@@ -178,7 +188,9 @@ impl Survey<'_> {
                     )
                 })
             }) {
-                let Trial { results, took } = trial?;
+                let trial = trial?;
+                self.outcome.time.add_run(CALM, &order.request, &trial, &order.out);
+                let Trial { results, took, .. } = trial;
                 if is_served(&results, guesses) {
                     longest = longest.max(took);
                     served.push((order, results));
@@ -270,6 +282,7 @@ impl Survey<'_> {
             space.faults = space.faults.iter().filter(|fault| !on_links.contains(&fault.family())).collect();
         }
         for (order, results) in served {
+            self.capacity.learn(&results);
             if !self.outcome.add_finding(&results, &order.out) {
                 trial::remove(&order.out);
             }

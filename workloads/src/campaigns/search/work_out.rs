@@ -5,7 +5,7 @@ use super::outcome::Finding;
 use super::{Search, handover, say};
 use crate::campaigns::shrink::exact::{Shrunk, Task};
 use crate::campaigns::shrink::run::{Effort, Shrinker};
-use crate::campaigns::shrink::scenario;
+use crate::campaigns::shrink::{real_time, scenario};
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
 use crate::report::{self, StatusLine};
@@ -15,6 +15,7 @@ use crate::run::virtual_time::plan_folder;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+const INTERRUPTED: &str = "the search was interrupted";
 const REPLAYS: u32 = 8;
 /// The number of situations in each round that looks for a shorter way to a finding.
 const SITUATIONS: usize = 8;
@@ -24,38 +25,69 @@ impl Search {
         let end = Instant::now() + budget;
         let first = self.out.join(&finding.first);
         say(&format!("found {} in {}; shrinking it, which Ctrl-C cuts short", finding.kind, first.display()));
-        if self.tries_virtual_time || self.request.clock.virtual_time {
-            let mut planner = Planner::new(&self.request, habits.clone());
-            let mut seeds = 1..;
-            let task = Task {
-                folder: &first,
-                end,
-                stop: &self.stop,
-                runs_on_three_nodes: self.space.sizes.contains(&3),
-            };
-            let situations = &mut |found: &Request| {
-                let mut round = found.clone();
-                round.seed = found.seed.zip(seeds.next()).map(|(seed, offset)| seed.wrapping_add(offset));
-                round.series.is_of_search = true;
-                planner.set_situations(&self.space, &mut round, SITUATIONS).map(|_| round)
-            };
-            match task.run(situations) {
-                Ok(Shrunk { folder, results, reliability, .. }) => {
-                    finding.shrink_to(&results, self.name_of(&folder));
-                    finding.scenario = Some(reliability);
-                    finding.exact = results
-                        .exactness()
-                        .filter(|(is_exact, _)| *is_exact)
-                        .map(|_| finding.smallest.clone());
-                    return;
-                }
+        let may_be_exact = self.tries_virtual_time || self.request.clock.virtual_time;
+        // Most servers are slow on virtual time, or do not run on it.
+        let is_dear =
+            !self.space.shows_messages && finding.exactness.is_none() && !self.request.clock.virtual_time;
+        let is_tried = is_dear && self.work_out_on_real_time(finding, end);
+        if may_be_exact
+            && end.saturating_duration_since(Instant::now()) > budget / 4
+            && !self.stop.is_stopped()
+        {
+            match self.work_out_exactly(finding, habits, end) {
+                Ok(()) => return,
+                Err(_) if is_tried => {}
                 Err(why) => say(&format!(
                     "{}; replaying the whole run",
                     why.to_string().lines().next().unwrap_or_default()
                 )),
             }
         }
-        self.work_out_by_replays(finding, end);
+        if !is_tried {
+            self.work_out_by_replays(finding, end);
+        }
+    }
+
+    /// Returns false if steps cannot stand for the run of the finding.
+    fn work_out_on_real_time(&self, finding: &mut Finding, end: Instant) -> bool {
+        let folder = &self.out.join(&finding.first);
+        let task = real_time::Task {
+            folder,
+            end,
+            stop: &self.stop,
+            width: self.width,
+            start_up: self.space.start_up,
+        };
+        match task.run() {
+            Ok(Some(real_time::Shrunk { folder, results, reliability })) => {
+                finding.shrink_to(&results, self.name_of(&folder));
+                finding.scenario = Some(reliability);
+            }
+            Ok(None) => return false,
+            Err(_) if self.stop.is_stopped() => finding.no_scenario = Some(INTERRUPTED.to_owned()),
+            Err(why) => finding.no_scenario = Some(why.to_string()),
+        }
+        true
+    }
+
+    fn work_out_exactly(&self, finding: &mut Finding, habits: &Habits, end: Instant) -> Result<(), Failure> {
+        let mut planner = Planner::new(&self.request, habits.clone());
+        let mut seeds = 1..;
+        let folder = &self.out.join(&finding.first);
+        let task = Task { folder, end, stop: &self.stop, runs_on_three_nodes: self.space.sizes.contains(&3) };
+        let situations = &mut |found: &Request| {
+            let mut round = found.clone();
+            round.seed = found.seed.zip(seeds.next()).map(|(seed, offset)| seed.wrapping_add(offset));
+            round.series.is_of_search = true;
+            planner.set_situations(&self.space, &mut round, SITUATIONS).map(|_| round)
+        };
+        let Shrunk { folder, results, reliability, .. } = task.run(situations)?;
+        finding.shrink_to(&results, self.name_of(&folder));
+        finding.scenario = Some(reliability);
+        finding.no_scenario = None;
+        finding.exact =
+            results.exactness().filter(|(is_exact, _)| *is_exact).map(|_| finding.smallest.clone());
+        Ok(())
     }
 
     fn name_of(&self, run: &Path) -> PathBuf {
@@ -70,7 +102,7 @@ impl Search {
         }
         let hands_over = self.tries_virtual_time && finding.exactness.is_none();
         if self.stop.is_stopped() {
-            finding.no_scenario = Some("the search was interrupted".to_owned());
+            finding.no_scenario = Some(INTERRUPTED.to_owned());
         } else if finding.came_again == 0 {
             finding.no_scenario =
                 Some("no replay showed the finding again in time; raise --shrink-time".to_owned());

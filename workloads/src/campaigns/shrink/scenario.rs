@@ -8,14 +8,14 @@ use super::steps;
 use crate::campaigns::turns::{Turn, forget_unused_rate, turns_of};
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
-use crate::report::{self, DoubtKind, Results};
+use crate::report::{self, DoubtKind, Results, RunResults};
 use crate::request::Request;
 use crate::run::runner::SCENARIO;
 use crate::run::trial::{self, Order, Pool};
 use harness::scenario::Step;
 use serde::{Deserialize, Serialize};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const SEEDS: u32 = 3;
@@ -79,24 +79,10 @@ pub(crate) fn write(
         REPEATS.iter().flat_map(|repeat| variants.iter().map(move |steps| (*repeat, steps))).enumerate()
     {
         let draft = Draft { repeat, ..Draft::new(&request, steps.clone()) };
-        let order = |seed: u32| Order {
-            request: draft.run(about, seed.into()),
-            out: folder.join(format!("shrink/scenario-{number}-{seed}")),
-            limit: budget,
-            tag: (),
-        };
         fs::create_dir_all(folder.join("shrink"))?;
-        let mut orders = (1..=SEEDS).map(order);
-        let mut reliability = Reliability::default();
-        while let Some((order, trial)) = pool.next(|| orders.next()) {
-            if let Ok(trial) = trial
-                && trial.results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::Interrupted)
-            {
-                reliability.runs += 1;
-                reliability.failures += u32::from(trial.results.shares_anomaly(&results));
-            }
-            trial::remove(&order.out);
-        }
+        let (reliability, failing) =
+            try_out(&draft, &results, &folder.join(format!("shrink/scenario-{number}")), &mut pool, budget);
+        failing.iter().for_each(|(run, _)| trial::remove(run));
         if reliability.failures > best.0.failures {
             best = (reliability, draft.text(about));
         }
@@ -109,4 +95,35 @@ pub(crate) fn write(
     }
     fs::write(folder.join(SCENARIO), best.1)?;
     Ok(best.0)
+}
+
+/// Runs a draft under new seeds, into folders whose names begin with `stem`. Keeps only the first run that shows the finding.
+pub(super) fn try_out(
+    draft: &Draft,
+    finding: &Results,
+    stem: &Path,
+    pool: &mut Pool<()>,
+    limit: Duration,
+) -> (Reliability, Option<(PathBuf, RunResults)>) {
+    let order = |seed: u32| {
+        let mut out = stem.as_os_str().to_owned();
+        out.push(format!("-{seed}"));
+        Order { request: draft.run("", seed.into()), out: out.into(), limit, tag: () }
+    };
+    let mut orders = (1..=SEEDS).map(order);
+    let mut reliability = Reliability::default();
+    let mut failing = None;
+    while let Some((Order { out, .. }, trial)) = pool.next(|| orders.next()) {
+        let results = trial.ok().map(|trial| trial.results);
+        let results =
+            results.filter(|run| run.doubts.iter().all(|doubt| doubt.kind != DoubtKind::Interrupted));
+        reliability.runs += u32::from(results.is_some());
+        let results = results.filter(|run| run.shares_anomaly(finding));
+        reliability.failures += u32::from(results.is_some());
+        match results {
+            Some(results) if failing.is_none() => failing = Some((out, results)),
+            Some(_) | None => trial::remove(&out),
+        }
+    }
+    (reliability, failing)
 }

@@ -3,6 +3,7 @@
 use super::online::Online;
 use super::spec::RunSpec;
 use super::store::{Running, Workload};
+use super::wind_up;
 use crate::cluster::faults::{Plan, PlanFile};
 use crate::judge::{self, Part, Sent};
 use crate::recorder::Recorder;
@@ -11,7 +12,7 @@ use checker::history::event::{Header, VERSION, What};
 use harness::scenario::{Promise, Scenario};
 use harness::{Flag, Phase, Settings, Show, Waiting};
 use std::path::PathBuf;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -32,9 +33,6 @@ pub(super) struct Phases<'a> {
     /// The faults of all phases so far.
     pub plan_file: PlanFile,
 }
-
-/// An empty file in the folder of a run that outwaits the store's timers before it accuses the store.
-pub(crate) const OUTWAITING: &str = ".outwaiting";
 
 pub(super) fn header(seed: u64, faults: Vec<String>, system: String, nodes: usize) -> Header {
     Header { v: VERSION, seed, scenario: String::new(), faults, system, nodes, clock: "monotonic_ns".into() }
@@ -113,8 +111,16 @@ impl Phases<'_> {
         let show = self.show(number, &parts, tallies.clone());
         let duration = self.duration;
         let interrupt = self.interrupt;
-        let outcome =
-            Phase { driver: store, jobs, plan, duration, show, interrupt, stop }.run_after(steps).await;
+        let phase = Phase { driver: store, jobs, plan, duration, show, interrupt, stop };
+        // On virtual time, a file that the search creates would be an input that no replay has.
+        let watch = async {
+            if spec.is_round && spec.schedule.is_none() {
+                let has_servers = store.testbed().is_some_and(|testbed| testbed.hosts().traffic().is_none());
+                wind_up::watch(&spec.out, &waits, &tallies, has_servers).await;
+            }
+        };
+        let (outcome, ()) = tokio::join!(phase.run_after(steps), watch);
+        drop(phase);
         if let Some((scenario, played)) = spec.scenario.as_ref().zip(outcome.played.as_ref())
             && let Err(error) = scenario.write(played, &spec.out)
         {
@@ -143,24 +149,15 @@ impl Phases<'_> {
 
     fn waits(&self) -> harness::Waits {
         let progress = Arc::clone(self.progress);
-        let marker = self.spec.out.join(OUTWAITING);
         let mut waits = harness::Waits::default();
         waits.for_data = true;
         waits.for_service = self.spec.must_recover && self.spec.final_reads.is_none();
-        let marked = Once::new();
-        waits.show = Some(Arc::new(move |Waiting { lack, left, outwaits }| {
+        waits.show = Some(Arc::new(move |Waiting { lack, left }| {
             progress.update(format!(
                 "waiting up to {} s more, unless the store makes progress: {}",
                 left.as_secs(),
                 inert_line(lack)
             ));
-            if outwaits {
-                marked.call_once(|| {
-                    if let Err(error) = fs::write(&marker, "") {
-                        tracing::warn!(%error, "a search may cut this wait short");
-                    }
-                });
-            }
         }));
         waits
     }

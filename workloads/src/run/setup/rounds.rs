@@ -53,7 +53,11 @@ pub(crate) struct Space {
     pub(crate) sizes: Vec<usize>,
     /// The names of the nodes that serve clients, in a round that draws no number of nodes.
     pub(crate) members: Vec<String>,
+    /// One node of each further group, such as a router.
+    pub(crate) groups: Vec<String>,
     pub(crate) overlap_max: usize,
+    /// Whether a node's disk may fill up, which the store need not survive.
+    pub(crate) may_fill_disk: bool,
     /// Whether steps can wait for a server that leads, and for its calls to the disk.
     pub(crate) tells_leader: bool,
     pub(crate) shows_calls: bool,
@@ -63,6 +67,10 @@ pub(crate) struct Space {
     pub(crate) shows_messages: bool,
     /// Mean times between faults.
     pub(crate) gaps: Vec<Duration>,
+    /// What the runs so far have shown: the time of a start of servers, their slowest failover, and the rate that they serve.
+    pub(crate) start_up: Duration,
+    pub(crate) failover: Option<Duration>,
+    pub(crate) rate_max: Option<u64>,
     /// The parts of a search that the store does not get, by the reason.
     pub(crate) left_out: BTreeMap<String, Vec<String>>,
     /// A sentence for each cause that keeps a part of the promise from these hosts.
@@ -156,6 +164,23 @@ pub(crate) fn set_load(run: &mut Request, name: &str, value: u32) {
 }
 
 impl Space {
+    pub(crate) fn allows(&self, fault: &str) -> bool {
+        self.faults.contains(fault.parse().expect("it is in the catalogue"))
+    }
+
+    /// At most the rate that the store has been seen to serve.
+    pub(crate) fn fitting(&self, rate: u64) -> u64 {
+        rate.min(self.rate_max.unwrap_or(u64::MAX))
+    }
+
+    /// Lets some of the later faults outlast a failover of this duration.
+    pub(crate) fn note_failover(&mut self, took: Duration) {
+        self.failover = self.failover.max(Some(took));
+        if self.gaps.iter().all(|gap| *gap < took) {
+            self.gaps.push(Duration::from_secs(took.mul_f64(1.5).as_secs() + 1));
+        }
+    }
+
     /// Workloads that run side by side count one by one.
     pub(crate) fn workload_names(&self) -> impl Iterator<Item = String> {
         self.workloads.iter().flat_map(|workload| workload.name.split([',', '+'])).map(str::to_owned)
@@ -243,7 +268,7 @@ impl Space {
         if ease > 0 {
             Choice::Deadline(EASED_DEADLINE).apply(user, &mut round);
         }
-        draw_load(&mut round, workload, ease, rng);
+        self.draw_load(&mut round, workload, ease, rng);
         round.hosts.nodes = size.map(Nodes::Count).or(round.hosts.nodes);
         round.checks.must_recover = true;
         round.load.scenario.clone_from(&user.load.scenario);
@@ -256,6 +281,21 @@ impl Space {
             round.faults.fault_at.clone_from(&user.faults.fault_at);
         }
         round
+    }
+
+    fn draw_load(&self, round: &mut Request, workload: &Workload, ease: u32, rng: &mut ChaCha8Rng) {
+        if workload.open.contains(&"rate") {
+            round.load.rate = Rate::new(self.fitting(if ease > 0 {
+                RATES[0]
+            } else {
+                RATES[rng.random_range(0..RATES.len())]
+            }));
+        }
+        for (name, values) in LOAD.iter().filter(|(name, _)| ease == 0 && workload.open.contains(name)) {
+            if let Some(&value @ 1..) = values.choose(rng) {
+                set_load(round, name, value);
+            }
+        }
     }
 
     /// One of the faults that a name stands for, if the workload can have any.
@@ -307,18 +347,6 @@ impl Space {
         // The drawn faults may never find their moment in this store. Kills and pauses come first, and always do.
         let sure = all.iter().find(|fault| fault.needs().is_empty()).or(all.iter().next());
         chosen.into_iter().chain(sure.filter(|_| ease > 0)).collect()
-    }
-}
-
-fn draw_load(round: &mut Request, workload: &Workload, ease: u32, rng: &mut ChaCha8Rng) {
-    if workload.open.contains(&"rate") {
-        round.load.rate =
-            Rate::new(if ease > 0 { RATES[0] } else { RATES[rng.random_range(0..RATES.len())] });
-    }
-    for (name, values) in LOAD.iter().filter(|(name, _)| ease == 0 && workload.open.contains(name)) {
-        if let Some(&value @ 1..) = values.choose(rng) {
-            set_load(round, name, value);
-        }
     }
 }
 

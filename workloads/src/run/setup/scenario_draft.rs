@@ -3,6 +3,9 @@
 use harness::scenario::{Step, Version, toml_text};
 use serde_json::Value;
 
+/// The name of a scenario that a search has drawn.
+pub(crate) const DRAWN: &str = "drawn-steps";
+
 /// The keys of a file between its version and its steps.
 #[derive(Default)]
 pub(crate) struct ScenarioDraft(Vec<(String, Value)>);

@@ -4,7 +4,7 @@ use super::faults::{Gaps, faults_of, gaps_of, has_similar, named_faults_of, trig
 use super::power_loss::explain;
 use super::store::{Properties, StoreUnderTest};
 use crate::cluster::Ability;
-use crate::cluster::faults::{Effect, Family, Fault, FaultSet};
+use crate::cluster::faults::{DiskTrouble, Effect, Family, Fault, FaultSet};
 use crate::cluster::testbed::Need;
 use crate::failure::Failure;
 use crate::request::Request;
@@ -20,6 +20,7 @@ const GAPS_OF_SERVERS: [u64; 3] = [600, 1200, 2500];
 const DEADLINES_MS: [u64; 3] = [500, 1000, 3000];
 const NO_VARIABLES: &str = "--vary is for the variables of a --program, a --system-file or a ready store";
 const OVERLAP_MAX: usize = 3;
+const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
 /// Memory of a node that does not state its need, and of the harness.
 const PROCESS_BYTES: u64 = 100 << 20;
 
@@ -45,6 +46,7 @@ pub(crate) fn space(
     let Properties { is_routed, runs_side_by_side, file, .. } = tested.properties();
     let mut space = Space {
         members: tested.node_names().into_iter().take(tested.members()).collect(),
+        groups: groups(tested),
         tells_leader: !is_routed && tested.lack(Need::Leader).is_none(),
         // Steps wait for calls with the supervisor's tracer.
         shows_calls: cfg!(target_arch = "x86_64")
@@ -82,6 +84,17 @@ pub(crate) fn space(
     }
     trigger_of(request, tested)?;
     Ok(space)
+}
+
+/// The nodes of a group differ only in the numbers at the end of their names.
+fn groups(tested: &dyn StoreUnderTest) -> Vec<String> {
+    let mut stems = BTreeSet::new();
+    let mut firsts = Vec::new();
+    for (at, name) in tested.node_names().into_iter().enumerate() {
+        let is_first = stems.insert(name.trim_end_matches(char::is_numeric).to_owned());
+        firsts.extend((is_first && at >= tested.members()).then_some(name));
+    }
+    firsts
 }
 
 fn add_variables(
@@ -150,6 +163,10 @@ fn add_faults(
     let all: FaultSet = parse("*").iter().filter(fits).collect();
     let (possible, lacking) = tested.possible(all.clone());
     space.faults = possible.iter().filter(|fault| promised.contains(*fault)).collect();
+    // A node with a full disk may crash, so the store must survive a kill. The flag --faults says exactly what the user wants.
+    space.may_fill_disk = possible.contains(FULL_DISK)
+        && space.allows("kill-one")
+        && (request.faults.names.is_none() || promised.contains(FULL_DISK));
     if space.overlap_max == 1 && space.faults.families().len() > 1 {
         space.leave_out(
             "simultaneous faults",
@@ -220,8 +237,9 @@ fn remove_faults(names: &str, tested: &dyn StoreUnderTest, space: &mut Space) ->
     // In --faults, the name of a family may stand for only one of its faults.
     let is_of_named_family =
         |fault: &Fault| names.split(',').any(|name| name.trim() == fault.family().to_string());
-    unwanted.extend(space.faults.iter().filter(is_of_named_family));
+    unwanted.extend(space.faults.iter().chain([FULL_DISK]).filter(is_of_named_family));
     space.remove_faults(|fault| unwanted.contains(&fault), "left out by --without");
+    space.may_fill_disk &= !unwanted.contains(&FULL_DISK) && space.allows("kill-one");
     space.named_faults.retain(|_, named| !named.iter().all(|fault| unwanted.contains(&fault)));
     Ok(())
 }
@@ -232,7 +250,7 @@ pub(crate) fn width(
     tested: &dyn StoreUnderTest,
     jobs: Option<usize>,
 ) -> Result<Width, Failure> {
-    let Properties { file, runs_side_by_side, .. } = tested.properties();
+    let Properties { file, runs_side_by_side, is_routed, .. } = tested.properties();
     let node_bytes = file.and_then(|file| file.node_memory_bytes());
     if jobs > Some(1)
         && (request.pods.statefulset.is_some()
@@ -242,6 +260,7 @@ pub(crate) fn width(
         return Err(Failure::Usage("--jobs: the rounds would share their hosts; leave it out".to_owned()));
     }
     let bytes_each = PROCESS_BYTES + node_bytes.unwrap_or(PROCESS_BYTES) * tested.members() as u64;
-    let width = Width { runs: jobs.or((!runs_side_by_side).then_some(1)), bytes_each };
+    let width =
+        Width { runs: jobs.or((!runs_side_by_side).then_some(1)), bytes_each, has_servers: !is_routed };
     Ok(if request.clock.virtual_time { width.on_virtual_time() } else { width })
 }

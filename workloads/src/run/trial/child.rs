@@ -1,10 +1,12 @@
 //! A run as a child process, which reads its request from standard input.
 
 use super::interruption::Interruption;
+use crate::cluster::faults::PlanFile;
 use crate::cluster::netns;
 use crate::failure::Failure;
 use crate::report::RunResults;
 use crate::request::Request;
+use crate::run::runner::WIND_UP;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
 use std::fs::{self, File};
@@ -23,6 +25,9 @@ pub(super) struct Child {
     process: process::Child,
     out: PathBuf,
     started: Instant,
+    /// The time until its cluster was up; `None` while it starts.
+    start_up: Option<Duration>,
+    is_wound_up: bool,
     interruption: Interruption,
 }
 
@@ -56,12 +61,30 @@ impl Child {
             process: command.spawn()?,
             out: out.to_owned(),
             started: Instant::now(),
+            // A start on virtual time is a part of the run's work, and does not show from outside.
+            start_up: request.clock.virtual_time.then_some(Duration::ZERO),
+            is_wound_up: false,
             interruption: Interruption::default(),
         })
     }
 
     pub(super) fn age(&self) -> Duration {
         self.started.elapsed()
+    }
+
+    /// See [`Trial::start_up`](super::Trial::start_up); `None` while the cluster starts. Must be called often, since it also measures.
+    pub(super) fn start_up(&mut self) -> Option<Duration> {
+        if self.start_up.is_none() && has_started(&self.out) {
+            self.start_up = Some(self.age());
+        }
+        self.start_up
+    }
+
+    /// Asks a run of a search to end its faults and its load, and to give its verdict.
+    pub(super) fn wind_up(&mut self) {
+        if !std::mem::replace(&mut self.is_wound_up, true) && fs::write(self.out.join(WIND_UP), "").is_err() {
+            self.interrupt();
+        }
     }
 
     pub(super) fn interrupt(&mut self) {
@@ -75,6 +98,9 @@ impl Child {
     /// The error is the run's own message, if it has one.
     pub(super) fn results(&mut self) -> Result<RunResults, Failure> {
         let status = self.process.wait()?;
+        if self.is_wound_up {
+            let _ = fs::remove_file(self.out.join(WIND_UP));
+        }
         RunResults::read(&self.out).map_err(|error| {
             let log = fs::read_to_string(log_path(&self.out)).unwrap_or_default();
             Failure::of_child(status, &log, || {
@@ -86,6 +112,11 @@ impl Child {
     pub(super) fn remove_files(&self) {
         remove(&self.out);
     }
+}
+
+/// Whether the cluster of a run on real time is up. The run writes its plan then.
+pub(crate) fn has_started(out: &Path) -> bool {
+    out.join(PlanFile::NAME).exists()
 }
 
 /// `with_extension` would cut names with dots, such as versions.

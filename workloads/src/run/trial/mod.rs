@@ -10,7 +10,7 @@ use crate::report::{Results, RunResults};
 use crate::request::Request;
 use crate::run::runner::Stop;
 use child::{Child, THIS_PROGRAM};
-pub(crate) use child::{SUBCOMMAND, end_with_this_thread, remove};
+pub(crate) use child::{SUBCOMMAND, end_with_this_thread, has_started, remove};
 pub(crate) use interruption::{GRACE, Interruption};
 use machine::Machine;
 pub(crate) use machine::Width;
@@ -20,6 +20,8 @@ use std::time::{Duration, Instant};
 
 /// Additional time for a run beyond its load: to start, to heal and settle, and to check.
 pub(crate) const OVERHEAD: Duration = Duration::from_secs(240);
+/// A run whose start has used up its time limit still gets so much time for its faults.
+const SERVING_MIN: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(20);
 
 /// A run to execute.
@@ -27,7 +29,7 @@ const POLL: Duration = Duration::from_millis(20);
 pub(crate) struct Order<T> {
     pub(crate) request: Request,
     pub(crate) out: PathBuf,
-    /// The run is interrupted after this time.
+    /// The run is interrupted after this time, or [wound up](Pool::wind_up_late).
     pub(crate) limit: Duration,
     /// The caller's own description of the run.
     pub(crate) tag: T,
@@ -39,6 +41,8 @@ pub(crate) struct Trial {
     pub(crate) results: RunResults,
     /// Total duration of the run, including its start and its checks.
     pub(crate) took: Duration,
+    /// The part of it until the cluster was up; zero on virtual time.
+    pub(crate) start_up: Duration,
 }
 
 /// The runs in progress. When it is dropped, they are interrupted and their folders removed.
@@ -49,7 +53,8 @@ pub(crate) struct Pool<T> {
     stop: Stop,
     shows_progress: bool,
     end: Option<Instant>,
-    awaits_accusations: bool,
+    wind_up: Option<Instant>,
+    may_wind_up: fn(&T) -> bool,
 }
 
 impl<T> Pool<T> {
@@ -61,7 +66,8 @@ impl<T> Pool<T> {
             stop: stop.clone(),
             shows_progress: false,
             end: None,
-            awaits_accusations: false,
+            wind_up: None,
+            may_wind_up: |_| false,
         }
     }
 
@@ -77,12 +83,22 @@ impl<T> Pool<T> {
         self.end = Some(end);
     }
 
-    /// Lets a run that is about to accuse the store go on beyond the pool's end, and gives it more time of its own.
-    pub(crate) fn await_accusations(&mut self) {
-        self.awaits_accusations = true;
+    /// Lets some runs of a search reach a verdict after their time limit: they end their faults and their load, and go on to their final
+    /// reads. Runs on virtual time cannot do that.
+    pub(crate) fn wind_up_late(&mut self, is_chosen: fn(&T) -> bool) {
+        self.may_wind_up = is_chosen;
+    }
+
+    /// From this time on no run starts, and all runs are late. Those that are still starting are interrupted.
+    pub(crate) fn wind_up_at(&mut self, end: Instant) {
+        self.wind_up = Some(end);
     }
 
     pub(crate) fn is_stopped(&self) -> bool {
+        self.must_interrupt() || self.wind_up.is_some_and(|end| Instant::now() >= end)
+    }
+
+    fn must_interrupt(&self) -> bool {
         self.stop.is_stopped() || self.end.is_some_and(|end| Instant::now() >= end)
     }
 
@@ -97,7 +113,9 @@ impl<T> Pool<T> {
             if let Some(ended) = self.reap(is_stopped) {
                 return Some(ended);
             }
-            let has_room = self.machine.has_room(self.running.iter().map(|(child, _)| child.age()));
+            let starting =
+                self.running.iter_mut().map(|(child, _)| child.start_up()).filter(Option::is_none).count();
+            let has_room = self.machine.has_room(self.running.iter().map(|(child, _)| child.age()), starting);
             match (has_room && !is_stopped).then(&mut source).flatten() {
                 Some(order) => match Child::start(
                     Path::new(THIS_PROGRAM),
@@ -118,18 +136,25 @@ impl<T> Pool<T> {
     }
 
     fn reap(&mut self, is_stopped: bool) -> Option<(Order<T>, Result<Trial, Failure>)> {
+        let must_interrupt = self.must_interrupt();
         for (child, order) in &mut self.running {
-            let is_awaited = |order: &Order<T>| {
-                self.awaits_accusations
-                    && !self.stop.is_stopped()
-                    && child.age() <= order.limit + OVERHEAD
-                    && order.out.join(super::runner::OUTWAITING).exists()
-            };
-            if order
-                .as_ref()
-                .is_none_or(|order| (is_stopped || child.age() > order.limit) && !is_awaited(order))
-            {
+            let Some(Order { request, limit, tag, .. }) = order.as_ref().filter(|_| !must_interrupt) else {
                 child.interrupt();
+                continue;
+            };
+            let age = child.age();
+            if !is_stopped && age <= *limit {
+                continue;
+            }
+            let may_go_on =
+                (self.may_wind_up)(tag) && !request.clock.virtual_time && age <= *limit + OVERHEAD;
+            match child.start_up() {
+                Some(start_up) if may_go_on && (is_stopped || age >= start_up + SERVING_MIN) => {
+                    child.wind_up()
+                }
+                Some(_) if may_go_on => {}
+                None if may_go_on && !is_stopped => {}
+                Some(_) | None => child.interrupt(),
             }
         }
         let at = self.running.iter_mut().position(|(child, _)| child.has_ended())?;
@@ -137,7 +162,9 @@ impl<T> Pool<T> {
         if order.is_none() {
             child.remove_files();
         }
-        Some((order?, child.results().map(|results| Trial { results, took: child.age() })))
+        let took = child.age();
+        let start_up = child.start_up().unwrap_or(took);
+        Some((order?, child.results().map(|results| Trial { results, took, start_up })))
     }
 
     /// Discards the runs in progress, without waiting for them.

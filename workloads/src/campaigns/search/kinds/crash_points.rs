@@ -4,14 +4,11 @@ use super::dice::Dice;
 use crate::campaigns::events;
 use crate::campaigns::search::point::Point;
 use crate::campaigns::turns::Turn;
-use crate::cluster::events::DiskCall;
 use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss};
 use crate::report::{Results, figures};
 use crate::request::Request;
-use crate::run::runner::DISK_CALLS;
 use harness::scenario::{self, Break, Step};
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -37,13 +34,7 @@ impl CrashPoints {
     }
 
     pub(super) fn learn_calls(&mut self, round: &Request, folder: &Path) {
-        let text = fs::read_to_string(folder.join(DISK_CALLS)).unwrap_or_default();
-        for (call, file) in text.lines().filter_map(|line| line.split_once(' ')) {
-            let is_pattern = !file.starts_with('(') && !file.contains(['[', ']']) && !file.contains("**");
-            if is_pattern && let Some(call) = DiskCall::ALL.into_iter().find(|known| known.name == call) {
-                self.add(Point::Disk { call, file: file.to_owned() }, round, 1);
-            }
-        }
+        Point::of_calls(folder).into_iter().for_each(|point| self.add(point, round, 1));
     }
 
     pub(super) fn learn_sends(&mut self, round: &Request, results: &Results) {
@@ -114,7 +105,7 @@ pub(super) fn turns(dice: &mut Dice<'_>, point: &Point) -> Vec<Turn> {
     let crash = dice.choose(&crashes);
     let cut_share = if matches!(point, Point::Send(_)) { 0.4 } else { 0.1 };
     let mut turns = vec![Turn::of(Step::sleep_ms(300))];
-    for _ in 0..TURNS {
+    for _ in 0..dice.turns(TURNS) {
         let mut turn = Turn::default();
         let event = point.event(dice.chance(0.5)).within(WITHIN);
         if dice.chance(0.3) {

@@ -5,6 +5,9 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
+/// More would not fit into a scenario file.
+const TURNS_MAX: usize = 60;
+
 pub(super) struct Dice<'a> {
     pub(super) rng: ChaCha8Rng,
     pub(super) space: &'a Space,
@@ -13,7 +16,12 @@ pub(super) struct Dice<'a> {
 
 impl Dice<'_> {
     pub(super) fn allows(&self, fault: &str) -> bool {
-        self.space.faults.contains(fault.parse().expect("it is in the catalogue"))
+        self.space.allows(fault)
+    }
+
+    /// At least the usual number. A turn takes a few seconds, so one for each second of the start outweighs that.
+    pub(super) fn turns(&self, usual: usize) -> usize {
+        (self.space.start_up.as_secs() as usize).clamp(usual, TURNS_MAX)
     }
 
     pub(super) fn chance(&mut self, probability: f64) -> bool {

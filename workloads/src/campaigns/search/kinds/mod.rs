@@ -29,7 +29,7 @@ const STEPS_TIME: Duration = Duration::from_secs(20);
 /// Number of mixed or rapid rounds that come early, since most bugs need no special order of events.
 const EARLY_ROUNDS: u64 = 3;
 /// One round of crash points in so many looks for further calls, under other settings.
-const TOUR_EVERY: u64 = 3;
+const WATCH_EVERY: u64 = 3;
 /// Most workloads of servers need a light load beside the steps for their verdict.
 const RATE_OF_SITUATIONS: u64 = 5;
 /// A textbook for more types of messages would take the whole search.
@@ -47,6 +47,8 @@ const RATE_OF_LONG: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
+    /// Some stops of the tour.
+    Tour,
     /// A few families of faults at random times.
     Mixed,
     /// Many short situations, one after the other.
@@ -64,6 +66,7 @@ pub(super) enum Kind {
 impl Kind {
     pub(super) fn name(self) -> &'static str {
         match self {
+            Kind::Tour => "tour",
             Kind::Mixed => "mixed",
             Kind::Situations => "situation",
             Kind::CrashPoints => "crash-point",
@@ -107,7 +110,7 @@ pub(super) struct Planner<'a> {
     alone: BTreeMap<Fault, u64>,
 }
 
-fn has_own_pace(user: &Request) -> bool {
+pub(super) fn has_own_pace(user: &Request) -> bool {
     let faults = &user.faults;
     faults.rough.is_some() || faults.fault_time.is_some() || faults.fault_at.is_some() || user.has_steps()
 }
@@ -246,7 +249,7 @@ impl<'a> Planner<'a> {
             .choose_weighted(&mut dice.rng, |kind| self.weight(*kind, space))
             .expect("a round can be mixed");
         match kind {
-            Kind::Mixed | Kind::Situations => {}
+            Kind::Tour | Kind::Mixed | Kind::Situations => {}
             Kind::CrashPoints => self.crash_points(round, &mut dice),
             Kind::Rapid => self.rapid(round, &mut dice),
             Kind::Long => self.long(round, &mut dice, left),
@@ -263,7 +266,7 @@ impl<'a> Planner<'a> {
         let needs_many_faults = !space.has_failover || !knows_leader;
         let is_early = self.rounds.get(&kind).is_none_or(|rounds| *rounds < EARLY_ROUNDS);
         match kind {
-            Kind::Situations => 0,
+            Kind::Tour | Kind::Situations => 0,
             Kind::Rapid if needs_many_faults && is_early => 50,
             Kind::Rapid if needs_many_faults => 24,
             Kind::Mixed if !needs_many_faults && is_early => 50,
@@ -279,7 +282,7 @@ impl<'a> Planner<'a> {
 
     fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
         match kind {
-            Kind::Mixed | Kind::Situations => true,
+            Kind::Tour | Kind::Mixed | Kind::Situations => true,
             _ if has_own_pace(self.user) => false,
             Kind::CrashPoints => {
                 left >= STEPS_TIME && dice.space.shows_calls && crash_points::are_possible(dice)
@@ -291,13 +294,13 @@ impl<'a> Planner<'a> {
     }
 
     fn crash_points(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
-        let is_tour = self.rounds.get(&Kind::CrashPoints).unwrap_or(&0).is_multiple_of(TOUR_EVERY);
-        let point = if is_tour { None } else { self.crash_points.next() };
+        let only_watches = self.rounds.get(&Kind::CrashPoints).unwrap_or(&0).is_multiple_of(WATCH_EVERY);
+        let point = if only_watches { None } else { self.crash_points.next() };
         if let Some((_, earlier)) = &point {
             *round = earlier.with(|again| again.seed = round.seed);
             dice.nodes = dice.space.members_of(round).len();
         }
-        round.load.rate = round.load.rate.or(Rate::new(RATE_OF_CRASH_POINTS));
+        round.load.rate = round.load.rate.or(Rate::new(dice.space.fitting(RATE_OF_CRASH_POINTS)));
         one_workload(round, dice);
         set_turns(
             round,
@@ -319,7 +322,7 @@ impl<'a> Planner<'a> {
         let impatient = Duration::from_millis(dice.choose(&[5, 30, 200]));
         round.load.impatient = self.user.load.impatient.or(Some(impatient));
         Choice::Deadline(Duration::from_secs(3)).apply(self.user, round);
-        round.load.rate = self.user.load.rate.or(Rate::new(RATE_OF_RUDE));
+        round.load.rate = self.user.load.rate.or(Rate::new(dice.space.fitting(RATE_OF_RUDE)));
         one_workload(round, dice);
         set_turns(round, &rude::turns(dice));
     }

@@ -17,7 +17,7 @@ pub(super) fn faults(dice: &Dice<'_>) -> impl Iterator<Item = &'static str> {
 pub(super) fn turns(dice: &mut Dice<'_>) -> Vec<Turn> {
     let faults: Vec<&str> = faults(dice).collect();
     let mut turns = vec![Turn::of(Step::sleep_ms(500))];
-    for _ in 0..TURNS {
+    for _ in 0..dice.turns(TURNS) {
         let fault = dice.choose(&faults).parse().expect("it is in the catalogue");
         let mut turn = Turn::of(Break::fault(fault, None, None).named("victim"));
         if dice.chance(0.5) {

@@ -24,7 +24,7 @@ pub(in crate::campaigns::search) struct Stage<'a> {
 
 impl Stage<'_> {
     pub(super) fn allows(&self, fault: &str) -> bool {
-        self.space.faults.contains(fault.parse().expect("it is in the catalogue"))
+        self.space.allows(fault)
     }
 
     pub(super) fn has_leader(&self) -> bool {
@@ -92,7 +92,8 @@ impl Stage<'_> {
             None if self.space.shows_messages => PATIENCE[0],
             None => PATIENCE_OF_SERVERS,
         };
-        Duration::from_secs(patience.clamp(PATIENCE[0], PATIENCE[1]).as_secs())
+        let of_failover = self.space.failover.unwrap_or_default() * 2;
+        Duration::from_secs(patience.clamp(PATIENCE[0], PATIENCE[1]).max(of_failover).as_secs())
     }
 
     /// The time of a few messages and syncs.

@@ -6,11 +6,11 @@
 
 mod contrast;
 mod reduce;
-mod starts;
 mod trials;
 
 use super::draft::{Draft, REPEATS};
 use super::scenario::{Reliability, obstacle};
+use super::starts;
 use crate::campaigns::turns::forget_unused_rate;
 use crate::failure::Failure;
 use crate::report::{CONTRAST, Conclusion, RunResults, StatusLine};
@@ -80,7 +80,7 @@ impl Task<'_> {
         }
         let pool = Pool::new(Width::ONE, self.stop);
         let trials = &mut Trials::new(&finding.results, &request, self.folder.join("shrink/steps"), pool)?;
-        let [without_load, with_load] = starts::of(&finding, &request, &plan);
+        let [without_load, with_load] = starts::of(&finding.results, &finding.trail, &request, &plan);
         trials.end_at(self.after(if with_load.is_empty() { 0.4 } else { 0.15 }));
         let mut start = first_failing(trials, &without_load)?;
         trials.end_at(self.after(0.4));
@@ -89,7 +89,8 @@ impl Task<'_> {
             && let Some(round) = situations(&request)
         {
             if let Some(run) = trials.run_once(round.clone()).filter(|run| trials.shows_finding(run)) {
-                let [drafts, _] = starts::of(&run, &round.with(forget_unused_rate), &plan);
+                let [drafts, _] =
+                    starts::of(&run.results, &run.trail, &round.with(forget_unused_rate), &plan);
                 start = first_failing(trials, &drafts)?;
             }
         }

@@ -1,14 +1,13 @@
 //! The parts of a failing run that may show its anomaly alone, the most likely first.
 
-use super::trials::Run;
-use crate::campaigns::shrink::draft::Draft;
-use crate::campaigns::shrink::steps;
+use super::draft::Draft;
+use super::steps;
 use crate::campaigns::turns::{Turn, turns_of};
 use crate::cluster::faults::PlanFile;
 use crate::judge::SITUATIONS;
 use crate::report::{FaultResult, Results};
 use crate::request::Request;
-use harness::scenario::{Step, shrink};
+use harness::scenario::{Executed, Step, shrink};
 
 /// The most turns, and the most faults, that a draft begins with.
 const TURNS_MAX: usize = 4;
@@ -19,14 +18,19 @@ const SINGLE_FAULTS: usize = 3;
 const AFTERMATH_S: f64 = 1.0;
 
 /// Returns the drafts without a background load, and those that keep it.
-pub(super) fn of(run: &Run, request: &Request, plan: &PlanFile) -> [Vec<Draft>; 2] {
-    let span_s = run.results.clearest_anomaly().and_then(|(.., anomaly)| anomaly.span_s);
+pub(super) fn of(
+    results: &Results,
+    trail: &[Executed],
+    request: &Request,
+    plan: &PlanFile,
+) -> [Vec<Draft>; 2] {
+    let span_s = results.clearest_anomaly().and_then(|(.., anomaly)| anomaly.span_s);
     let span_s = span_s.unwrap_or([f64::INFINITY; 2]);
     let parts =
-        if request.has_steps() { turns(run, request, span_s) } else { faults(&run.results, plan, span_s) };
+        if request.has_steps() { turns(trail, request, span_s) } else { faults(results, plan, span_s) };
     let draft = |request: &Request, steps| Draft { is_optional: true, ..Draft::new(request, steps) };
     let as_found: Vec<Draft> = parts.into_iter().map(|steps| draft(request, steps)).collect();
-    let has_own_requests = run.results.checks.iter().any(|check| check.counts.contains_key(SITUATIONS[0]));
+    let has_own_requests = results.checks.iter().any(|check| check.counts.contains_key(SITUATIONS[0]));
     if has_own_requests || request.load.rate.is_none() {
         return [as_found, Vec::new()];
     }
@@ -40,10 +44,18 @@ pub(super) fn of(run: &Run, request: &Request, plan: &PlanFile) -> [Vec<Draft>; 
     [as_found.iter().map(with_requests).collect(), as_found]
 }
 
+/// The load of a run whose wrong answer came before any fault, up to that answer; `None` for any other run.
+pub(super) fn without_faults(results: &Results, request: &Request) -> Option<Draft> {
+    let [_, end_s] = results.clearest_anomaly()?.2.span_s?;
+    let is_calm = request.load.rate.is_some() && results.faults.iter().all(|fault| fault.start_s > end_s);
+    let load = Step::sleep_ms((end_s + AFTERMATH_S).ceil() as u64 * 1000);
+    is_calm.then(|| Draft::new(request, vec![load]))
+}
+
 /// The turns in which the witness begins and ends, alone and with their neighbours.
-fn turns(run: &Run, request: &Request, span_s: [f64; 2]) -> Vec<Vec<Step>> {
+fn turns(trail: &[Executed], request: &Request, span_s: [f64; 2]) -> Vec<Vec<Step>> {
     let turns = turns_of(request);
-    let ends_s: Vec<f64> = run.trail.iter().filter_map(|step| step.ended_s).collect();
+    let ends_s: Vec<f64> = trail.iter().filter_map(|step| step.ended_s).collect();
     let turn_of_step: Vec<usize> =
         turns.iter().enumerate().flat_map(|(at, turn)| turn.steps().iter().map(move |_| at)).collect();
     let [first, last] = span_s.map(|time_s| {

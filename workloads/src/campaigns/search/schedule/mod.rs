@@ -1,20 +1,25 @@
 //! Starts the probes and rounds of a search side by side, and adds their results to its outcome.
 
+mod probes;
+mod touring;
+
 use super::budget::Budget;
+use super::capacity::Capacity;
 use super::doubt::{NoVerdict, has_doubt, lacks_evidence};
 use super::kinds::{Habits, Kind, Planner};
 use super::novelty::Tried;
 use super::outcome::Outcome;
-use super::survey::{Calm, calm_run};
+use super::survey::{CALM, Calm};
+use super::tour::Tour;
 use super::variants::{self, Variant};
 use crate::failure::Failure;
-use crate::report::{Conclusion, DoubtKind, StatusLine};
+use crate::report::{Conclusion, DoubtKind, RunResults, StatusLine};
 use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::{Draw, Space};
 use crate::run::trial::{self, Order, Pool, Trial, Width};
 use std::collections::VecDeque;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -24,10 +29,6 @@ const EASE_MAX: u32 = 3;
 const UNKNOWN_MAX: u32 = 5;
 /// The share of the time limit by which rounds may exceed it.
 const OVERTIME: f64 = 0.05;
-/// A probe gets three times as long as the first calm run, and this.
-const PROBE_EXTRA: Duration = Duration::from_secs(20);
-/// The number of rounds before each probe of a rare variant.
-const ROUNDS_PER_RARE_PROBE: u64 = 12;
 /// A shorter search would not win back the time of the probe: for a program, and for a server.
 const VIRTUAL_TIME_MIN: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(100)];
 /// A round under load begins at least so often, however slow the store is on virtual time.
@@ -44,14 +45,25 @@ pub(super) struct Schedule<'a> {
     planner: Planner<'a>,
     budget: Budget,
     tried: Tried,
+    capacity: Capacity,
+    /// `None` if the search is too short for it.
+    tour: Option<&'a mut Tour>,
     calm: Calm,
+    /// Whether any run has had answers. Until then, the folder of the run whose cluster is starting.
+    has_served: bool,
+    first_start: Option<PathBuf>,
+    /// Why the store cannot be searched.
+    failure: Option<Failure>,
     unprobed: VecDeque<Variant>,
+    probes: u64,
     rare_probes: u64,
     running: Vec<Job>,
     /// The numbers of rounds that have begun, without their retries.
+    toured: u64,
     of_situations: u64,
     under_load: u64,
     last_under_load: Instant,
+    has_drawn_verdict: bool,
     again: Vec<Round>,
     unknown_in_a_row: u32,
 }
@@ -66,6 +78,15 @@ pub(super) struct Setting<'a> {
     pub(super) time_limit: Duration,
     pub(super) keeps_going: bool,
     pub(super) tries_virtual_time: bool,
+}
+
+/// What the runs before the rounds have shown.
+#[derive(Default)]
+pub(super) struct Surveyed {
+    /// `None` if there were none.
+    pub(super) calm: Option<Calm>,
+    pub(super) habits: Habits,
+    pub(super) capacity: Capacity,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -96,9 +117,12 @@ impl<'a> Schedule<'a> {
         setting: Setting<'a>,
         space: &'a mut Space,
         outcome: &'a mut Outcome,
-        planner: Planner<'a>,
-        calm: Calm,
+        tour: Option<&'a mut Tour>,
+        Surveyed { calm, habits, capacity }: Surveyed,
     ) -> Schedule<'a> {
+        let has_served = calm.is_some();
+        let calm = calm.unwrap_or(Calm::after(Duration::ZERO));
+        space.rate_max = capacity.rate_max();
         let budget = Budget::new(setting.start + setting.time_limit, calm.pace);
         let mut unprobed = variants::withhold(space);
         if setting.tries_virtual_time && budget.left() >= VIRTUAL_TIME_MIN[usize::from(!space.shows_messages)]
@@ -109,32 +133,46 @@ impl<'a> Schedule<'a> {
             setting,
             space,
             outcome,
-            planner,
+            planner: Planner::new(setting.user, habits),
             budget,
             tried: Tried::default(),
+            capacity,
+            tour,
             calm,
+            has_served,
+            first_start: None,
+            failure: None,
             unprobed,
+            probes: 0,
             rare_probes: 0,
             running: Vec::new(),
+            toured: 0,
             of_situations: 0,
             under_load: 0,
             last_under_load: Instant::now(),
+            has_drawn_verdict: false,
             again: Vec::new(),
             unknown_in_a_row: 0,
         }
     }
 
     /// Returns at the time limit, or at the first new finding, with all that the rounds have shown of the messages.
-    pub(super) fn run(mut self, width: Width) -> Habits {
+    ///
+    /// # Errors
+    /// If the store has had no calm run, and does not serve.
+    pub(super) fn run(mut self, width: Width) -> Result<Habits, Failure> {
         let Setting { stop, start, time_limit, keeps_going, .. } = self.setting;
         let mut pool = Pool::new(width, stop);
-        pool.await_accusations();
+        pool.wind_up_late(|job| matches!(job, Job::Round(_)));
         let mut has_unchecked_round = false;
         let mut lacks_textbook = false;
         let mut status = StatusLine::default();
         while let Some((Order { request, out, tag: job, .. }, trial)) = pool.next(|| self.next_order()) {
             self.running.retain(|other| *other != job);
             self.outcome.duration_s = start.elapsed().as_secs_f64();
+            if let Ok(trial) = &trial {
+                self.account(job, &request, trial, &out);
+            }
             let is_cut_off = pool.is_stopped()
                 && trial.as_ref().ok().is_none_or(|Trial { results, .. }| {
                     results.verdict != Conclusion::Anomaly && has_doubt(results, DoubtKind::Interrupted)
@@ -146,22 +184,27 @@ impl<'a> Schedule<'a> {
                 }
                 Job::Round(round) if is_cut_off => {
                     lacks_textbook |= round.is_textbook;
-                    has_unchecked_round = true;
+                    has_unchecked_round |= trial.is_ok_and(|trial| !trial.results.faults.is_empty());
+                    self.tour.iter_mut().for_each(|tour| tour.take_back(round.number));
                     false
                 }
                 Job::Probe(variant) => self.add_probe(variant, trial, &out),
+                Job::Round(round) if round.kind == Kind::Tour => {
+                    self.add_tour_round(round, &request, trial, &out, pool.is_overloaded())
+                }
                 Job::Round(round) => self.add_round(round, &request, trial, &out, pool.is_overloaded()),
             };
             if !is_kept {
                 trial::remove(&out);
             }
-            if self.outcome.coverage.rounds > 0
-                && !self.running.iter().any(|job| matches!(job, Job::Probe(_)))
-            {
-                pool.end_at(start + time_limit.mul_f64(1.0 + OVERTIME));
+            if !self.owes_round() && !self.running.iter().any(|job| matches!(job, Job::Probe(_))) {
+                pool.wind_up_at(start + time_limit.mul_f64(1.0 + OVERTIME));
             }
             status.show(&format!("{}; findings: {}", self.outcome.totals(), self.outcome.findings.len()));
-            if self.unknown_in_a_row == UNKNOWN_MAX || !keeps_going && self.outcome.new_findings() > 0 {
+            if self.failure.is_some()
+                || self.unknown_in_a_row == UNKNOWN_MAX
+                || !keeps_going && self.outcome.new_findings() > 0
+            {
                 break;
             }
         }
@@ -174,78 +217,73 @@ impl<'a> Schedule<'a> {
         if has_unchecked_round {
             self.space.leave_out("the answers of the last rounds", "time ran out before their checks");
         }
-        self.planner.into_habits()
+        self.failure.map_or(Ok(self.planner.into_habits()), Err)
+    }
+
+    /// Takes note of the time and the speed of any run.
+    fn account(&mut self, job: Job, request: &Request, trial: &Trial, out: &Path) {
+        let kind = match job {
+            Job::Probe(_) => CALM,
+            Job::Round(round) => round.kind.name(),
+        };
+        self.outcome.time.add_run(kind, request, trial, out);
+        self.capacity.learn(&trial.results);
+        self.space.rate_max = self.capacity.rate_max();
+        if !self.space.shows_messages && !request.clock.virtual_time && trial.results.total().ok > 0 {
+            let is_first = self.outcome.time.runs.len() == 1 || self.space.start_up.is_zero();
+            self.note_start_up(if is_first {
+                trial.start_up
+            } else {
+                (self.space.start_up + trial.start_up) / 2
+            });
+        }
+    }
+
+    fn note_start_up(&mut self, start_up: Duration) {
+        self.space.start_up = start_up;
+        self.budget.note_start_up(start_up);
+        self.calm.took = self.calm.took.max(Calm::after(start_up).took);
+    }
+
+    /// Whether a fault or a workload that the user has named has had no round.
+    fn lacks_named(&self) -> bool {
+        let covered = &self.outcome.coverage;
+        !self.outcome.named.doubts(&covered.faults, &covered.workloads).is_empty()
+    }
+
+    /// Whether the verdict needs a drawn round, however late that is.
+    fn owes_round(&self) -> bool {
+        !self.has_drawn_verdict && (self.outcome.coverage.rounds == 0 || self.lacks_named())
     }
 
     fn next_order(&mut self) -> Option<Order<Job>> {
-        let order = self.probe().or_else(|| self.round())?;
+        if self.awaits_first_start() {
+            return None;
+        }
+        let is_touring = self.tour.as_ref().is_some_and(|tour| tour.is_open());
+        let mut order = if self.is_tour_due() { self.round_of_tour() } else { None };
+        if order.is_none() && (!is_touring || self.under_load > 0 && self.probes < self.under_load) {
+            order = self.probe();
+        }
+        let order = order.or_else(|| self.round(is_touring)).or_else(|| self.round_of_tour())?;
         self.running.push(order.tag);
         Some(order)
     }
 
-    fn probe(&mut self) -> Option<Order<Job>> {
-        let limit = self.calm.took * 3 + PROBE_EXTRA;
-        if self.unprobed.front()?.is_rare() {
-            if self.outcome.coverage.rounds < (self.rare_probes + 1) * ROUNDS_PER_RARE_PROBE
-                || self.budget.left() < limit
-            {
-                return None;
-            }
-            self.rare_probes += 1;
-        }
-        let variant = self.unprobed.pop_front()?;
-        let mut request =
-            calm_run(self.setting.user, self.space, variant.workload(), self.calm.length, self.outcome.seed);
-        let name = variant.probe(self.space, &mut request);
-        Some(Order {
-            request,
-            out: self.setting.out.join(format!("calm-{name}")),
-            limit,
-            tag: Job::Probe(variant),
-        })
-    }
-
-    /// Returns whether the folder of the run is needed.
-    fn add_probe(&mut self, variant: Variant, trial: Result<Trial, Failure>, out: &Path) -> bool {
-        match trial {
-            Ok(Trial { results, took }) if results.verdict == Conclusion::Valid => {
-                if variant == Variant::VirtualTime {
-                    // The supervisor costs a server more than its waits, unless even this run was faster.
-                    self.planner.allow_virtual_time(self.space.shows_messages || took < self.calm.took);
-                }
-                variant.allow(self.space);
-                return false;
-            }
-            Ok(Trial { results, .. }) if variant.is_finding(self.space, &results) => {
-                variant.allow(self.space);
-                return self.outcome.add_finding(&results, out);
-            }
-            Ok(Trial { results, .. }) => {
-                let why = format!(
-                    "a calm run with that was {}: {}; see {}",
-                    results.verdict,
-                    results.sentence(),
-                    out.display()
-                );
-                variant.leave_out(self.space, &why, Some(&results));
-            }
-            Err(failure) => variant.leave_out(self.space, &failure.to_string(), None),
-        }
-        self.outcome.needs_real_time |= variant == Variant::VirtualTime;
-        variant != Variant::VirtualTime
-    }
-
-    fn round(&mut self) -> Option<Order<Job>> {
+    fn round(&mut self, is_touring: bool) -> Option<Order<Job>> {
         // Until a round has a verdict, the time limit holds back no retry.
-        let is_needed = self.outcome.coverage.rounds == 0 && !self.again.is_empty();
-        let longest =
-            if is_needed { Some(Duration::MAX) } else { self.budget.longest_round(self.under_load == 0) };
+        let is_needed = self.owes_round() && !self.again.is_empty();
+        let longest = if is_needed {
+            Some(Duration::MAX)
+        } else {
+            self.budget.longest_round(self.under_load == 0 && self.owes_round())
+        };
         if let Some(longest) = longest
             && let Some(retry) = self.again.pop()
         {
             return Some(self.round_under_load(retry, longest));
         }
-        if longest.is_none() || self.are_situations_due() {
+        if longest.is_none() || !is_touring && self.are_situations_due() {
             if self.must_situations_wait() {
                 return None;
             }
@@ -285,7 +323,7 @@ impl<'a> Schedule<'a> {
 
     fn new_round(&self, seed_offset: u64) -> Round {
         Round {
-            number: self.of_situations + self.under_load + 1,
+            number: self.toured + self.of_situations + self.under_load + 1,
             seed: self.outcome.seed.wrapping_add(seed_offset),
             candidate: 0,
             ease: 0,
@@ -300,7 +338,11 @@ impl<'a> Schedule<'a> {
     fn round_of_situations(&mut self) -> Option<Order<Job>> {
         let most = self.budget.situations(self.planner.has_virtual_situations())?;
         let round = self.new_round(SEEDS_OF_SITUATIONS + self.of_situations);
-        let mut request = self.space.draw(self.setting.user, Draw::of(round.seed));
+        let draw = |candidate| self.space.draw(self.setting.user, Draw { candidate, ..Draw::of(round.seed) });
+        // The steps take the place of the drawn faults.
+        let mut request = draw(
+            self.tried.avoid_findings(|candidate| draw(candidate).with(|round| round.faults.names = None)),
+        );
         let is_textbook = self.planner.is_textbook_open(self.space);
         let situations = self.planner.set_situations(self.space, &mut request, most)?;
         self.of_situations += 1;
@@ -328,7 +370,7 @@ impl<'a> Schedule<'a> {
         }
         let mut request = draw(round.candidate);
         // The first round gives the search a result, however little time it has.
-        if round.number > 1 && ease == 0 && due.is_empty() {
+        if ordinal > 1 && ease == 0 && due.is_empty() {
             round.kind = self.planner.specialise(self.space, &mut request, self.budget.left());
         }
         self.budget.lengthen(&mut request, longest);
@@ -351,17 +393,11 @@ impl<'a> Schedule<'a> {
         out: &Path,
         is_overloaded: bool,
     ) -> bool {
-        let Trial { results, took } = match trial {
+        let Trial { results, took, .. } = match trial {
             Ok(trial) => trial,
-            Err(failure) => {
-                let why = NoVerdict {
-                    kind: DoubtKind::NoStore.name(),
-                    sentence: failure.to_string(),
-                    may_repeat: true,
-                };
-                return self.add_unknown(round, why, out);
-            }
+            Err(failure) => return self.add_unknown(round, NoVerdict::of_failure(&failure), out),
         };
+        self.has_served |= results.total().ok > 0;
         if round.kind == Kind::Mixed {
             self.budget.note(took, request.time_limit());
         } else if round.kind == Kind::Situations {
@@ -381,11 +417,17 @@ impl<'a> Schedule<'a> {
                 out,
             );
         }
+        self.has_drawn_verdict = true;
+        self.add_verdict(round, request, &results, out)
+    }
+
+    fn add_verdict(&mut self, round: Round, request: &Request, results: &RunResults, out: &Path) -> bool {
         self.unknown_in_a_row = 0;
-        if round.kind == Kind::Situations {
-            self.outcome.coverage.add_situations(&results);
+        self.tried.add_verdict(request, results.verdict == Conclusion::Anomaly);
+        if matches!(round.kind, Kind::Situations | Kind::Tour) {
+            self.outcome.coverage.add_situations(results);
         }
-        self.outcome.add_round(&results, out, round.kind.name())
+        self.outcome.add_round(results, out, round.kind.name())
     }
 
     fn add_unknown(
@@ -400,7 +442,7 @@ impl<'a> Schedule<'a> {
         let is_last = !may_repeat || round.ease == EASE_MAX;
         if is_last {
             self.unknown_in_a_row += 1;
-        } else {
+        } else if round.kind != Kind::Tour {
             self.again.push(Round { ease: round.ease + 1, kind: Kind::Mixed, situations: 0, ..round });
         }
         self.outcome.add_unknown(kind, sentence, out, is_last)

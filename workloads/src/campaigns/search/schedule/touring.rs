@@ -1,0 +1,107 @@
+//! The rounds of the tour. The first of them takes the place of a calm run, so that the first faults need only one start.
+
+use super::{Job, Round, Schedule};
+use crate::campaigns::search::doubt::{NoVerdict, malformed, shows_wrong_answer};
+use crate::campaigns::search::kinds::Kind;
+use crate::failure::Failure;
+use crate::report::Conclusion;
+use crate::request::Request;
+use crate::run::trial::{self, Order, Trial};
+use std::path::Path;
+
+/// Rounds of the tour have seeds of their own, so that those of the other rounds do not depend on them.
+const SEEDS: u64 = 700_000;
+/// While the tour lasts, it gets so many runs for each other one.
+const RUNS_PER_OTHER: u64 = 2;
+
+impl Schedule<'_> {
+    /// Whether the first cluster is still starting. Its start tells how long the rounds should be.
+    pub(super) fn awaits_first_start(&mut self) -> bool {
+        if self.first_start.take_if(|out| trial::has_started(out)).is_some() {
+            self.note_start_up(self.setting.start.elapsed());
+        }
+        self.first_start.is_some()
+    }
+
+    /// The faults and workloads that the user has named come before the rest of the tour, since the verdict needs them.
+    pub(super) fn is_tour_due(&self) -> bool {
+        let named = &self.outcome.named;
+        let is_drawn = |job: &Job| matches!(job, Job::Round(round) if round.kind != Kind::Tour);
+        let owes_named = self.lacks_named()
+            && self.under_load < (named.faults.len() + named.workloads.len()) as u64
+            && !self.running.iter().any(is_drawn);
+        self.toured == 0
+            || !owes_named
+                && self.toured <= RUNS_PER_OTHER * (self.under_load + self.of_situations + self.probes)
+    }
+
+    pub(super) fn round_of_tour(&mut self) -> Option<Order<Job>> {
+        let left = self.budget.left();
+        let longest = if self.lacks_named() { left / 2 } else { left }.saturating_sub(self.space.start_up);
+        let round = Round { kind: Kind::Tour, ..self.new_round(SEEDS + self.toured) };
+        let request = self.tour.as_mut()?.next_round(
+            self.space,
+            self.setting.user,
+            [round.number, round.seed],
+            longest,
+        )?;
+        self.toured += 1;
+        let mut order = self.order(round, request);
+        // On real time the round is wound up then. On virtual time it would be lost.
+        order.limit = if order.request.clock.virtual_time { left + trial::OVERHEAD } else { left };
+        if !self.has_served {
+            self.first_start = Some(order.out.clone());
+        }
+        Some(order)
+    }
+
+    /// Returns whether the folder of the run is needed.
+    pub(super) fn add_tour_round(
+        &mut self,
+        round: Round,
+        request: &Request,
+        trial: Result<Trial, Failure>,
+        out: &Path,
+        is_overloaded: bool,
+    ) -> bool {
+        self.first_start.take_if(|first| first == out);
+        let is_served = trial.as_ref().is_ok_and(|Trial { results, .. }| {
+            results.verdict == Conclusion::Anomaly && !results.workloads.is_empty()
+                || results.total().ok > 0 && malformed(results).is_none()
+        });
+        let tour = self.tour.as_mut().expect("it has given the round");
+        let is_unpromised = tour.is_unpromised(round.number);
+        if !self.has_served && !is_served && !is_unpromised && !tour.drop_extremes(round.number) {
+            self.failure = Some(trial.map_or_else(
+                |failure| failure,
+                |Trial { results, .. }| {
+                    let why = results.sentence();
+                    Failure::Unknown(format!("the first run got no verdict: {why}\nSee {}", out.display()))
+                },
+            ));
+            return true;
+        }
+        self.has_served |= is_served;
+        let results = match trial {
+            Ok(trial) => trial.results,
+            Err(failure) => {
+                tour.learn(self.space, round.number, request, None, out);
+                return self.add_unknown(round, NoVerdict::of_failure(&failure), out);
+            }
+        };
+        self.planner.learn(request, &results, out);
+        if is_unpromised {
+            // The store may crash or refuse for good, and the fault may miss it.
+            let is_finding = shows_wrong_answer(&results);
+            let is_judged = is_finding || results.verdict == Conclusion::Valid;
+            tour.learn(self.space, round.number, request, is_judged.then_some(&results), out);
+            return is_finding && self.outcome.add_round(&results, out, round.kind.name());
+        }
+        let why = NoVerdict::of(request, &results, is_overloaded);
+        tour.learn(self.space, round.number, request, why.is_none().then_some(&results), out);
+        match why {
+            Some(why) => self.add_unknown(round, why, out),
+            None => self.add_verdict(round, request, &results, out),
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! The tour with which a search of servers opens: a fixed list of situations, at the extreme settings and then at the defaults.
+//!
+//! Each stop disturbs one node, makes it answer for the result, and waits long enough. No stop knows a store.
+
+mod checklist;
+mod steps;
+mod stop;
+#[cfg(test)]
+mod tests;
+
+use super::point::Point;
+use crate::campaigns::course::Course;
+use crate::campaigns::turns::{Turn, set_turns, turns_of};
+use crate::generator::Rate;
+use crate::report::Results;
+use crate::request::Request;
+use crate::run::setup::rounds::{Choice, Space, calm};
+use checker::sort::SharedSort;
+pub(super) use checklist::Checklist;
+use checklist::{State, Visit};
+use harness::scenario::{Reach, Step};
+use std::path::Path;
+use std::time::Duration;
+use steps::Writer;
+use stop::{Company, Stop};
+
+/// Each further workload would add some minutes. The first of these names that a store has gets the stops that are played once.
+const WORKLOADS_MAX: usize = 3;
+const PREFERRED: [&str; 4] = ["lin-kv", "register", "lock", "lease"];
+/// The calls after or before which the state on the disk changes as a whole, in the order of their stops.
+const CALLS: [&str; 3] = ["rename", "unlink", "sync"];
+const CALLS_MAX: usize = 24;
+/// A round has stops for this time, or for so many starts of its cluster.
+const ROUND_MIN: Duration = Duration::from_secs(90);
+const ROUND_STARTS: u32 = 6;
+const RATE: u64 = 30;
+/// A stop is given up after so many rounds in which its event or its verdict did not come.
+const TRIES: u32 = 2;
+
+#[derive(Default)]
+pub(super) struct Tour {
+    entries: Vec<Entry>,
+    /// Whether a node has taken over from another; `None` until a stop has waited for that.
+    has_seen_failover: Option<bool>,
+}
+
+struct Entry {
+    stop: Stop,
+    is_extreme: bool,
+    workload: String,
+    state: State,
+    tries: u32,
+    /// The number of the round that has it now.
+    round: Option<u64>,
+}
+
+impl Entry {
+    fn is_open(&self) -> bool {
+        self.round.is_none()
+            && self.state != State::Done
+            && self.state != State::Finding
+            && self.tries < TRIES
+    }
+
+    /// Entries with the same leg can share a cluster. The smallest one comes first.
+    fn leg(&self, space: &Space) -> (u32, bool, Company) {
+        (self.tries, !self.is_extreme, self.stop.company(space))
+    }
+}
+
+/// Gives a round the last value of each variable, or else the first.
+fn set_variables(space: &Space, user: &Request, round: &mut Request, is_extreme: bool) {
+    for values in &space.choices {
+        match if is_extreme { values.last() } else { values.first() } {
+            Some(variable @ Choice::Variable(..)) => variable.apply(user, round),
+            Some(swarm @ Choice::Swarm) if is_extreme => swarm.apply(user, round),
+            Some(_) | None => {}
+        }
+    }
+}
+
+impl Tour {
+    /// A program gets no tour, since its basic situations do the same with single messages.
+    pub(super) fn new(space: &Space, user: &Request) -> Tour {
+        let mut tour = Tour::default();
+        if space.shows_messages || super::kinds::has_own_pace(user) {
+            return tour;
+        }
+        let mut workloads: Vec<String> = space.workload_names().collect();
+        workloads.shared_sort_by_key(|name| {
+            PREFERRED.iter().position(|first| first == name).unwrap_or(usize::MAX)
+        });
+        workloads.dedup();
+        workloads.truncate(WORKLOADS_MAX);
+        let with = |is_extreme| user.with(|round| set_variables(space, user, round, is_extreme));
+        for is_extreme in (with(true) != with(false)).then_some(true).into_iter().chain([false]) {
+            for (at, workload) in workloads.iter().enumerate() {
+                let once = if at == 0 { stop::of_first_workload(space) } else { Vec::new() };
+                tour.add(once.into_iter().chain(stop::of_each_workload(space)), is_extreme, workload);
+            }
+        }
+        tour
+    }
+
+    fn add(&mut self, stops: impl Iterator<Item = Stop>, is_extreme: bool, workload: &str) {
+        let entry = |stop| Entry {
+            stop,
+            is_extreme,
+            workload: workload.to_owned(),
+            state: State::NoTime,
+            tries: 0,
+            round: None,
+        };
+        self.entries.extend(stops.map(entry));
+    }
+
+    /// Whether a stop waits for its first round.
+    pub(super) fn is_open(&self) -> bool {
+        self.entries.iter().any(|entry| entry.is_open() && entry.tries == 0)
+    }
+
+    /// The next round, with stops for at most `longest`; `None` if no stop fits.
+    pub(super) fn next_round(
+        &mut self,
+        space: &Space,
+        user: &Request,
+        [number, seed]: [u64; 2],
+        longest: Duration,
+    ) -> Option<Request> {
+        let fitting =
+            self.entries.iter().filter(|entry| entry.is_open() && entry.stop.length(space) <= longest);
+        let first = fitting.min_by_key(|entry| entry.leg(space))?;
+        let leg @ (_, is_default, company) = first.leg(space);
+        let workload = first.workload.clone();
+        let mut writer = Writer::new(space, &workload, self.has_seen_failover == Some(false));
+        let mut turns = vec![Turn::of(Step::sleep_ms(1))];
+        let mut left =
+            longest.min(ROUND_MIN.max(space.start_up * ROUND_STARTS).max(first.stop.length(space)));
+        for entry in &mut self.entries {
+            if entry.is_open()
+                && entry.leg(space) == leg
+                && entry.workload == workload
+                && let Some(rest) = left.checked_sub(entry.stop.length(space))
+            {
+                left = rest;
+                entry.round = Some(number);
+                turns.push(writer.turn(&entry.stop, turns.len()));
+            }
+        }
+        let mut round = calm(user, &space.workloads[0], Duration::ZERO, seed);
+        set_variables(space, user, &mut round, !is_default);
+        round.checks.must_recover = company != Company::Unpromised;
+        round.load.rate = match company {
+            Company::Opening | Company::Crashes => user.load.rate.or(Rate::new(space.fitting(RATE))),
+            Company::Quiet | Company::Unpromised => None,
+        };
+        round.load.workload = Some(workload);
+        set_turns(&mut round, &turns);
+        Some(round)
+    }
+
+    /// Whether the round of this number has a fault that the store need not survive.
+    pub(super) fn is_unpromised(&self, number: u64) -> bool {
+        self.entries.iter().any(|entry| entry.round == Some(number) && entry.stop == Stop::FullDisk)
+    }
+
+    /// Takes the stops back from a round that the search itself has cut off.
+    pub(super) fn take_back(&mut self, number: u64) {
+        self.entries.iter_mut().for_each(|entry| _ = entry.round.take_if(|round| *round == number));
+    }
+
+    /// Gives up the extreme settings if the round of this number had them, and returns whether it had.
+    pub(super) fn drop_extremes(&mut self, number: u64) -> bool {
+        let is_extreme = self.entries.iter().any(|entry| entry.round == Some(number) && entry.is_extreme);
+        for entry in self
+            .entries
+            .iter_mut()
+            .filter(|entry| is_extreme && entry.is_extreme && entry.state == State::NoTime)
+        {
+            entry.state = State::NoVerdict;
+            entry.tries = TRIES;
+        }
+        is_extreme
+    }
+
+    /// Takes note of a round that has ended in this folder. `results` is `None` if it has no verdict. The store's time for a failover
+    /// goes into the space.
+    pub(super) fn learn(
+        &mut self,
+        space: &mut Space,
+        number: u64,
+        round: &Request,
+        results: Option<&Results>,
+        folder: &Path,
+    ) {
+        let courses = Course::all(round, folder);
+        let turns = turns_of(round);
+        let of_anomaly =
+            results.and_then(|results| Course::of_anomaly(&courses, results)).map(|turn| turn.max(1));
+        let has_begun = courses.iter().skip(1).any(Course::has_begun);
+        let mut watched = None;
+        let entries = self.entries.iter_mut().filter(|entry| entry.round == Some(number));
+        for (at, entry) in (1..).zip(entries) {
+            entry.round = None;
+            let course = &courses[at];
+            if !course.has_begun() && has_begun {
+                continue;
+            }
+            entry.tries += 1;
+            entry.state = match results {
+                _ if of_anomaly == Some(at) => State::Finding,
+                Some(_) if course.has_reached_all() => State::Done,
+                Some(_) if course.is_complete() => State::InVain,
+                // The round was wound up during this stop.
+                Some(_) if has_begun => {
+                    entry.tries -= u32::from(at > 1);
+                    entry.state
+                }
+                Some(_) | None => State::NoVerdict,
+            };
+            if entry.stop == Stop::Watch {
+                watched = Some((entry.is_extreme, entry.workload.clone()));
+            }
+            if let Stop::Failover(..) = entry.stop
+                && let Some(&(took_s, result)) = takeover(space, &turns[at], course)
+            {
+                let has_come = result == Reach::Reached;
+                self.has_seen_failover = self.has_seen_failover.max(Some(has_come));
+                if has_come {
+                    space.note_failover(Duration::from_secs_f64(took_s));
+                } else {
+                    // It has had all the time that a failover may take.
+                    entry.tries = TRIES;
+                }
+            }
+        }
+        if let Some((is_extreme, workload)) = watched {
+            self.add_crashes(Point::of_calls(folder), is_extreme, &workload);
+        }
+    }
+
+    fn add_crashes(&mut self, mut points: Vec<Point>, is_extreme: bool, workload: &str) {
+        let rank = |point: &Point| CALLS.iter().position(|call| point.is_call(call));
+        points.retain(|point| rank(point).is_some());
+        points.shared_sort_by_key(rank);
+        points.truncate(CALLS_MAX);
+        let both = |point: Point| {
+            [false, true].map(|is_catching_up| Stop::Crash { point: point.clone(), is_catching_up })
+        };
+        let mut stops: Vec<Stop> = points.into_iter().flat_map(both).collect();
+        stops.retain(|stop| {
+            self.entries.iter().all(|entry| entry.stop != *stop || entry.is_extreme != is_extreme)
+        });
+        self.add(stops.into_iter(), is_extreme, workload);
+    }
+
+    pub(super) fn has_outlasted_timers(&self) -> bool {
+        self.entries.iter().any(|entry| matches!(entry.stop, Stop::Outlast(..)) && entry.state == State::Done)
+    }
+
+    /// The state of the tour after the time `took`, in which up to `lanes` clusters have run side by side.
+    pub(super) fn checklist(&self, space: &Space, took: Duration, lanes: u32) -> Checklist {
+        let length = |is_played: bool| {
+            let entries = self.entries.iter().filter(|entry| (entry.state != State::NoTime) == is_played);
+            entries.map(|entry| entry.stop.length(space)).sum::<Duration>()
+        };
+        let [played, rest] = [true, false].map(length);
+        let needs = if played.is_zero() { rest / lanes } else { took.mul_f64(rest.div_duration_f64(played)) };
+        let visit = |Entry { stop, is_extreme, workload, state, .. }: &Entry| Visit {
+            stop: stop.to_string(),
+            is_extreme: *is_extreme,
+            workload: workload.clone(),
+            state: *state,
+        };
+        Checklist {
+            visits: self.entries.iter().map(visit).collect(),
+            needs_s: (!rest.is_zero()).then(|| (took + needs).as_secs().next_multiple_of(60)),
+            has_seen_failover: self.has_seen_failover,
+        }
+    }
+}
+
+/// The duration in s and the result of the wait for another node, if that wait has come to its end.
+fn takeover<'a>(space: &Space, turn: &Turn, course: &'a Course) -> Option<&'a (f64, Reach)> {
+    let waits = [false, true].map(|lacks_failover| Writer::new(space, "", lacks_failover).takeover());
+    let played = course.played.get(turn.steps().iter().position(|step| waits.contains(step))?)?;
+    matches!(played.1, Reach::Reached | Reach::Skipped).then_some(played)
+}
