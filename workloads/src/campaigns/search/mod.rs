@@ -132,8 +132,9 @@ impl Search {
             time_limit: *time_limit,
             keeps_going: *keeps_going,
             tries_virtual_time: *tries_virtual_time,
+            width: *width,
         };
-        Schedule::new(setting, space, outcome, tour, surveyed).run(*width)
+        Schedule::new(setting, space, outcome, tour, surveyed).run()
     }
 
     /// Names the faults and workloads that the store could have got, and did not.

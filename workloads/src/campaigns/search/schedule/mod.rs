@@ -78,6 +78,7 @@ pub(super) struct Setting<'a> {
     pub(super) time_limit: Duration,
     pub(super) keeps_going: bool,
     pub(super) tries_virtual_time: bool,
+    pub(super) width: Width,
 }
 
 /// What the runs before the rounds have shown.
@@ -160,8 +161,8 @@ impl<'a> Schedule<'a> {
     ///
     /// # Errors
     /// If the store has had no calm run, and does not serve.
-    pub(super) fn run(mut self, width: Width) -> Result<Habits, Failure> {
-        let Setting { stop, start, time_limit, keeps_going, .. } = self.setting;
+    pub(super) fn run(mut self) -> Result<Habits, Failure> {
+        let Setting { stop, start, time_limit, keeps_going, width, .. } = self.setting;
         let mut pool = Pool::new(width, stop);
         pool.wind_up_late(|job| matches!(job, Job::Round(_)));
         let mut has_unchecked_round = false;

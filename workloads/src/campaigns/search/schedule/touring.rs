@@ -37,7 +37,8 @@ impl Schedule<'_> {
 
     pub(super) fn round_of_tour(&mut self) -> Option<Order<Job>> {
         let left = self.budget.left();
-        let longest = if self.lacks_named() { left / 2 } else { left }.saturating_sub(self.space.start_up);
+        let blocks_named = self.setting.width.runs == Some(1) && self.lacks_named();
+        let longest = if blocks_named { left / 2 } else { left }.saturating_sub(self.space.start_up);
         let round = Round { kind: Kind::Tour, ..self.new_round(SEEDS + self.toured) };
         let request = self.tour.as_mut()?.next_round(
             self.space,

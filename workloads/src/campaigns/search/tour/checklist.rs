@@ -2,10 +2,8 @@
 
 use crate::report::NO_FAILOVER;
 use checker::render::visible;
-use harness::duration;
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -69,7 +67,7 @@ impl Checklist {
     }
 
     fn needs(&self) -> Option<String> {
-        Some(format!("the tour needs about {}", duration::format(Duration::from_secs(self.needs_s?))))
+        Some(format!("the tour needs about {}m", self.needs_s? / 60))
     }
 
     /// The end of the first line of the result.
