@@ -67,8 +67,11 @@ pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut F
             && tried.iter().any(|one| one.fault.fault.family() == family && one.takeover.after.is_some())
     };
     let vain = || tried.iter().filter(|one| one.is_vain() && !has_failover(one.fault.fault.family()));
+    // An anomaly may have ended the run before any fault had the time for a failover.
+    let has_anomaly = case.workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly);
     if let Some(longest) = vain().map(|one| one.lasted).max()
         && observed.terms.has_failover
+        && (!has_anomaly || vain().any(|one| one.fault.is_added))
     {
         let what = if is_leader_known && !times_ms.is_empty() { "some failovers" } else { NO_FAILOVER };
         let families: BTreeSet<String> = vain().map(|one| one.fault.fault.family().to_string()).collect();

@@ -17,6 +17,7 @@ mod outcome;
 mod page;
 mod point;
 mod render;
+mod say;
 mod schedule;
 mod situations;
 mod spent;
@@ -27,7 +28,6 @@ mod variants;
 mod work_out;
 
 use crate::failure::Failure;
-use crate::report::StatusLine;
 use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::Space;
@@ -35,8 +35,8 @@ use crate::run::trial::Width;
 use kinds::{Habits, Kind};
 use named::Named;
 pub(crate) use outcome::Outcome;
+use say::say;
 use schedule::{Schedule, Setting, Surveyed};
-use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use survey::Survey;
@@ -167,10 +167,4 @@ impl Search {
             outcome.doubt("the search was interrupted");
         }
     }
-}
-
-/// Prints a line in place of the progress line. There is no way to report a failure to print.
-fn say(line: &str) {
-    StatusLine::clear();
-    let _ = writeln!(io::stderr(), "{}", crate::report::inert_line(line));
 }

@@ -7,7 +7,7 @@ use super::doubt::{has_doubt, malformed, shows_wrong_answer};
 use super::election::{Election, Reign, has_centre, traffic};
 use super::kinds::Habits;
 use super::outcome::Outcome;
-use super::say;
+use super::say::say;
 use crate::campaigns::turns::{Turn, set_turns};
 use crate::cluster::faults::Family;
 use crate::cluster::testbed::gate::Point;

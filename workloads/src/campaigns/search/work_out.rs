@@ -2,7 +2,8 @@
 
 use super::kinds::{Habits, Planner};
 use super::outcome::Finding;
-use super::{Search, handover, say};
+use super::say::say;
+use super::{Search, handover};
 use crate::campaigns::shrink::exact::{Shrunk, Task};
 use crate::campaigns::shrink::run::{Effort, Shrinker};
 use crate::campaigns::shrink::{real_time, scenario};

@@ -106,7 +106,7 @@ fn stop_without_its_event_is_not_done_and_is_given_up() {
     let rounds = play(&mut tour, space, |step| if is_event(step) { Reach::Skipped } else { Reach::Reached });
     let texts: String = rounds.iter().filter_map(|round| round.load.scenario_text.clone()).collect();
     assert_eq!(texts.matches(r#"after = "rename""#).count(), 2 * 2 * TRIES as usize);
-    assert_eq!(texts.matches(r#"as = "successor", within = "70s""#).count(), 1, "{texts}");
+    assert_eq!(texts.matches(r#"within = "70s", as = "successor""#).count(), 1, "{texts}");
     let checklist = tour.checklist(space, SECOND, 1);
     assert_eq!(checklist.summary(), "24 stops: 14 done, 10 without its event");
     assert_eq!(checklist.shortcomings(), "; no failover");
