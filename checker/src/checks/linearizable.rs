@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of};
+use super::mistake;
 use crate::history::OpId;
 use crate::linearizability::{
     Call, DeadEnd, Decision, Layer, Part, decide_parts, longest_order, search, split, stateright,
 };
 use crate::options::Engine;
-use crate::render::{answer, invocation, who};
+use crate::render::answer;
 use crate::sort::SharedSort;
 use crate::spec::SequentialSpec;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why, Witness};
-use crate::witness::{Overwritten, Shrunk, overwritten, shrink, visible_at, when, witness};
+use crate::witness::{Shrunk, shrink, visible_at, when, witness};
 
 const SHRINK_TIME: Duration = Duration::from_secs(3);
 /// Maximum number of steps when searching for a longest legal order of a witness.
@@ -190,24 +191,13 @@ fn no_order(context: Context<'_>, part: Option<&str>, of: usize, ids: &[OpId], f
     let key = part.map(|name| format!(" of key {name}")).unwrap_or_default();
     let when = when(context.history, failing);
     let others: Vec<_> = ids.iter().map(|id| context.operation(*id)).collect();
-    let sentence = match overwritten(context.history, &others, failing) {
-        Some(Overwritten { key, has_source, newer: write }) => {
-            let finding = if has_source { "stale read" } else { "stale read or lost write" };
-            let ms = failing.invoked.t.saturating_sub(write.ended().map_or(0, |at| at.t)) / 1_000_000;
-            format!(
-                "{finding} of key {key}: {} read {}{when}, but `{}` had been acknowledged {}earlier",
-                who(failing),
-                answer(failing),
-                invocation(write),
-                if ms > 0 { format!("{ms} ms ") } else { String::new() }
-            )
-        }
-        None => format!(
+    let sentence = mistake::name(context.history, &others, failing).unwrap_or_else(|| {
+        format!(
             "no valid order{key}: {} returned `{}`{when}, which contradicts the other operations",
             call_of(failing),
             answer(failing)
-        ),
-    };
+        )
+    });
     let because = vec![format!(
         "{} of {of} operations are enough to show it; {} fits no valid order",
         ids.len(),

@@ -24,6 +24,7 @@ mod liveness;
 mod lock;
 mod long_fork;
 mod losses;
+mod mistake;
 mod objects;
 mod order;
 pub(crate) mod own_client;

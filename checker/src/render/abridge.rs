@@ -3,8 +3,8 @@
 use rustc_hash::FxHashSet;
 use serde_json::Value;
 
-use super::describe::{listed_briefly, plain};
-use crate::history::accesses::{Access, accesses, elements};
+use super::describe::{CHARS_MAX, LEFT_OUT, answer, listed_briefly, plain};
+use crate::history::accesses::{Access, accesses, elements, reads};
 use crate::history::{Operation, Outcome};
 
 /// Number of elements that are shown of a longer list.
@@ -39,7 +39,39 @@ pub(super) fn abridged(operations: &[Operation]) -> Vec<Operation> {
             _ => {}
         }
     }
+    for (copy, whole) in copies.iter_mut().zip(operations) {
+        if copy.f == "txn" && answer(copy).chars().count() >= CHARS_MAX {
+            leave_out_other_keys(copy, whole, operations);
+        }
+    }
     copies
+}
+
+/// Keeps only the reads that prove something, since the end of a long answer is cut off: those with a repeated element, or else those of
+/// keys that the other operations have, or else all.
+fn leave_out_other_keys(copy: &mut Operation, whole: &Operation, witness: &[Operation]) {
+    let own = reads(whole);
+    let with_repeats = own.iter().filter(|(_, found)| repeated(&texts(elements(found))).is_some());
+    let mut telling: FxHashSet<String> = with_repeats.map(|(key, _)| key.clone()).collect();
+    if telling.is_empty() {
+        telling.extend(
+            witness.iter().filter(|other| other.id != whole.id).flat_map(accesses).map(|(key, _)| key),
+        );
+    }
+    let Outcome::Ok { value, .. } = &mut copy.outcome else { return };
+    if own.iter().all(|(key, _)| !telling.contains(key)) {
+        return;
+    }
+    value.edit(|steps| {
+        for step in steps.as_array_mut().into_iter().flatten().filter_map(Value::as_array_mut) {
+            if let [f, key, found] = step.as_mut_slice()
+                && *f == "r"
+                && !telling.contains(&plain(key))
+            {
+                *found = LEFT_OUT.into();
+            }
+        }
+    });
 }
 
 /// What the operations of a witness read and wrote in one key.

@@ -11,7 +11,9 @@ use crate::spec::kv_types::{
 };
 
 /// Maximum number of characters; longer text is truncated.
-const CHARS_MAX: usize = 160;
+pub(super) const CHARS_MAX: usize = 160;
+/// Stands for the result of a read that a witness does not need.
+pub(super) const LEFT_OUT: &str = "...";
 
 /// Maximum number of writes or elements that one step of an argument names.
 pub(crate) const LISTED_MAX: usize = 5;
@@ -139,7 +141,9 @@ fn steps(value: &Value) -> Option<Vec<Microop<'_>>> {
 /// Formats the results of a transaction's reads: `x = [1], y = nothing`.
 fn read_steps(steps: &[Microop<'_>]) -> String {
     let reads = steps.iter().filter(|Microop(f, ..)| *f == "r");
-    let found: Vec<String> = reads
+    let (left_out, reads): (Vec<_>, Vec<_>) = reads.partition(|Microop(.., value)| *value == LEFT_OUT);
+    let mut found: Vec<String> = reads
+        .into_iter()
         .map(|Microop(_, key, value)| match value {
             Value::Null => format!("{key} = nothing"),
             Value::Object(fields) => {
@@ -148,6 +152,7 @@ fn read_steps(steps: &[Microop<'_>]) -> String {
             value => format!("{key} = {}", plain(value)),
         })
         .collect();
+    found.extend((!left_out.is_empty()).then(|| format!("and {} more", left_out.len())));
     if found.is_empty() { "ok".to_owned() } else { found.join(", ") }
 }
 

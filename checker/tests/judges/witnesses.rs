@@ -174,3 +174,63 @@ fn blamed_operation_is_not_in_the_valid_order() {
     assert!(witness.because[0].contains("#2 fits no"), "{witness:?}");
     assert_eq!(witness.legal_prefix.iter().map(ToString::to_string).collect::<Vec<_>>(), ["#1", "#0", "#3"]);
 }
+
+#[test]
+fn first_sentence_names_the_mistake() {
+    let swap = |script: &mut Script, process, from: i64, to: i64| {
+        script.did(process, "cas", "k", json!([from, to]), json!({"swapped": true}), 0);
+    };
+    let read = |script: &mut Script, process, found: i64| {
+        _ = script.did(process, "read", "k", Value::Null, json!(found), 0)
+    };
+    let sentence = |play: &dyn Fn(&mut Script)| {
+        let mut script = Script::new("register");
+        play(script.write(0, "k", 1, 0));
+        only(&script).0.sentence
+    };
+    for (sentence, opening) in [
+        (
+            sentence(&|script| (2..4).for_each(|to| swap(script, to as u64, 1, to))),
+            "two compare-and-sets of key k from 1 both succeeded",
+        ),
+        (
+            sentence(&|script| swap(script, 1, 7, 8)),
+            "a compare-and-set succeeded from a value that was never written",
+        ),
+        (
+            sentence(&|script| swap(script.write(0, "k", 2, 0), 1, 1, 3)),
+            "a node answered from an old state of key k",
+        ),
+        (sentence(&|script| read(script.write(0, "k", 2, 0), 1, 1)), "stale read of key k"),
+        (
+            sentence(&|script| {
+                script.write(0, "k", 2, 0).phase("final");
+                (1..3).for_each(|process| read(script, process, 1));
+            }),
+            "lost write of key k",
+        ),
+        (
+            sentence(&|script| {
+                read(script.invoke(3, "write", "k", json!(2)).info(3), 1, 2);
+                read(script.write(0, "k", 3, 0), 1, 2);
+            }),
+            "a request took effect twice, or a node answered from an old state",
+        ),
+    ] {
+        assert!(sentence.starts_with(opening), "{sentence}");
+    }
+}
+
+#[test]
+fn long_answer_keeps_the_read_that_proves_the_anomaly() {
+    let mut script = Script::new("append");
+    let mut reads = Vec::new();
+    for key in 1..8 {
+        let mut list: Vec<i64> = (0..8).map(|at| key * 1000 + at).collect();
+        list.iter().for_each(|element| _ = script.txn(0, json!([["append", key.to_string(), element]]), 0));
+        list.extend((key == 7).then_some(7007));
+        reads.push(json!(["r", key.to_string(), list]));
+    }
+    let (_, text) = only(script.txn(0, reads.into(), 0));
+    assert!(text.contains("7007, 7007], and 6 more"), "{text}");
+}

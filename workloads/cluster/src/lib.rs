@@ -50,6 +50,8 @@ pub use hosts::{kubernetes, remote};
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use linux::memory::MemoryLimit;
 #[doc(hidden)]
+pub use linux::process::last_words;
+#[doc(hidden)]
 pub use linux::process::without_colours;
 pub use linux::process::{Crash, Ended, ProcessState, is_panic};
 #[doc(hidden)]

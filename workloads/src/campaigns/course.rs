@@ -12,7 +12,7 @@ pub(crate) struct Course {
     /// The duration in s and the result of each step that has ended.
     pub(crate) played: Vec<(f64, Reach)>,
     /// By the clock of the history.
-    end_s: f64,
+    pub(crate) end_s: f64,
     /// Whether one of its faults has not touched the store.
     has_missed: bool,
 }

@@ -10,6 +10,8 @@ use std::collections::BTreeSet;
 
 /// The families whose faults end a server and start it again.
 const RESTARTING: [&str; 3] = ["kill", "stop", "vanish"];
+/// The default of `amount`, as in Maelstrom.
+const SMALL_AMOUNT: i64 = 5;
 /// Maximum length of a quoted error, in characters.
 const CRASH_CHARS_MAX: usize = 240;
 /// A single wrong error code in an adapter is enough for that anomaly.
@@ -109,6 +111,13 @@ pub(super) fn of_workload(
         _ => None,
     };
     findings.untested.extend(untested.map(str::to_owned));
+    if part.name.ends_with("-counter")
+        && !observed.terms.is_round
+        && has_small_unanswered_additions(operations)
+    {
+        let what = "an addition that counts twice: unanswered ones hide it among small amounts; use --load amount=1000000";
+        findings.untested.push(what.to_owned());
+    }
     let takes = || operations.iter().filter(|operation| operation.f == "dequeue" && operation.is_ok());
     let has_element = |take: &&Operation| take.answer().is_some_and(|element| !element.is_null());
     let delivering: BTreeSet<_> = takes().filter(has_element).map(|take| &take.node).collect();
@@ -128,6 +137,13 @@ pub(super) fn of_workload(
                 .to_owned(),
         );
     }
+}
+
+fn has_small_unanswered_additions(operations: &[Operation]) -> bool {
+    let additions = || operations.iter().filter(|operation| operation.f == "add");
+    additions().any(Operation::is_info)
+        && additions()
+            .all(|addition| addition.value.as_i64().is_some_and(|amount| amount.abs() <= SMALL_AMOUNT))
 }
 
 fn has_repeat(operations: &[Operation]) -> bool {

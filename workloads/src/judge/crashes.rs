@@ -2,8 +2,8 @@
 
 use super::findings::{Findings, Rank};
 use super::{Case, FaultOutcome, Observations};
+use crate::cluster::Crash;
 use crate::cluster::faults::{Family, Fault, FaultSet};
-use crate::cluster::{Crash, is_panic};
 use crate::report::{Anomaly, Check, Conclusion, DoubtKind, cut};
 use checker::sort::SharedSort;
 use harness::{Gap, GapKind};
@@ -130,16 +130,8 @@ fn no_recovery(gaps: &[Gap]) -> Option<Anomaly> {
     })
 }
 
-/// The reason why a program ended: the panic message or the last line of its latest process.
 fn last_words(log_tail: &str) -> String {
-    let of_last_start = log_tail.lines().rev().take_while(|line| !line.starts_with("--- start "));
-    let mut lines: Vec<&str> = of_last_start.filter(|line| !line.trim().is_empty()).collect();
-    lines.reverse();
-    let words = match lines.iter().position(|line| is_panic(line)) {
-        Some(at) => lines[at..].iter().take(2).copied().collect::<Vec<_>>().join(": "),
-        None => lines.last().copied().unwrap_or_default().to_owned(),
-    };
-    cut(&words, REASON_CHARS)
+    cut(&crate::cluster::last_words(log_tail), REASON_CHARS)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The messages of a run. They are kept in memory, and written to `messages.jsonl` at the end: a header with the version, and
 //! then a [`Journaled`] message on each line.
 
+use super::abridge::abridged;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::VecDeque;
@@ -12,7 +13,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 /// Name of the file in the folder of the nodes.
 const FILE: &str = "messages.jsonl";
 const VERSION: u32 = 1;
-/// Of a longer message, only the start is kept.
+/// A longer message is abridged. If that fails, only its start is kept.
 const MESSAGE_BYTES_MAX: usize = 1024;
 const CHUNK_BYTES: usize = 1 << 20;
 /// The journal keeps so many chunks from the start of a run, and as many from its end.
@@ -44,7 +45,7 @@ pub struct Journaled {
     pub from: String,
     pub to: String,
     pub fate: Fate,
-    /// The whole message, or a string with the start of its text.
+    /// The message, whose long fields may be abridged to strings; or a string with the start of its text.
     pub message: Value,
 }
 
@@ -89,6 +90,8 @@ impl Journal {
     /// `sent` is `None` for a message without latency.
     pub(crate) fn add(&mut self, [from, to]: [&str; 2], line: &[u8], sent: Option<Instant>, fate: Fate) {
         let ended = Instant::now();
+        let short = if line.len() > MESSAGE_BYTES_MAX { abridged(line, MESSAGE_BYTES_MAX) } else { None };
+        let line = short.as_ref().map_or(line, String::as_bytes);
         let chunk = self.last.back_mut().expect("there is a current chunk");
         let lengths = [from.as_bytes(), to.as_bytes(), line].map(|part| {
             let kept = &part[..part.len().min(MESSAGE_BYTES_MAX)];

@@ -1,5 +1,6 @@
 //! Carries the messages between clients, services and the processes of the nodes.
 
+mod abridge;
 pub(crate) mod connections;
 pub(crate) mod console;
 mod input;

@@ -28,7 +28,7 @@ pub(super) struct Election {
 
 /// The traffic of a store while one node leads.
 pub(super) struct Reign {
-    pub(super) leader: String,
+    leader: String,
     pub(super) heartbeat: String,
     acknowledgement: String,
     types: BTreeSet<String>,
@@ -41,7 +41,7 @@ pub(super) fn traffic(run: &Path, results: &Results) -> (Vec<Journaled>, Vec<Str
 }
 
 /// The messages between the nodes, each with its type.
-fn between<'a>(journal: &'a [Journaled], nodes: &[String]) -> Vec<(&'a str, &'a Journaled)> {
+pub(super) fn between<'a>(journal: &'a [Journaled], nodes: &[String]) -> Vec<(&'a str, &'a Journaled)> {
     let all = journal.iter().filter(|entry| nodes.contains(&entry.from) && nodes.contains(&entry.to));
     all.filter_map(|entry| Some((entry.message["body"]["type"].as_str()?, entry))).collect()
 }
@@ -66,6 +66,14 @@ fn broadcast<'a>(typed: &[(&'a str, &'a Journaled)], nodes: &[String]) -> Option
     };
     let names: BTreeSet<&str> = typed.iter().map(|(name, _)| *name).collect();
     names.into_iter().filter_map(with_sole_sender).max_by_key(|(name, _)| of_type(name).count())
+}
+
+/// The nodes that have sent a type of message, in order and without direct repeats.
+pub(super) fn senders<'a>(name: &str, journal: &'a [Journaled], nodes: &[String]) -> Vec<&'a str> {
+    let of_type = between(journal, nodes).into_iter().filter(|(other, _)| *other == name);
+    let mut senders: Vec<&str> = of_type.map(|(_, entry)| &*entry.from).collect();
+    senders.dedup();
+    senders
 }
 
 impl Reign {
@@ -103,11 +111,16 @@ impl Reign {
 
     /// The election of a successor, in a run that has cut the leader off. Messages that bring the followers up to date may precede the
     /// first heartbeat, so the first unusual types count.
-    pub(super) fn succession(&self, journal: &[Journaled], nodes: &[String]) -> Option<Election> {
+    pub(super) fn succession(
+        &self,
+        leader: &str,
+        journal: &[Journaled],
+        nodes: &[String],
+    ) -> Option<Election> {
         let typed = between(journal, nodes);
         let typed = &typed[typed.iter().position(|(_, entry)| entry.fate == Fate::Cut)?..];
         let takeover =
-            typed.iter().position(|(name, entry)| *name == self.heartbeat && entry.from != self.leader)?;
+            typed.iter().position(|(name, entry)| *name == self.heartbeat && entry.from != leader)?;
         let successor = &typed[takeover].1.from;
         let mut unusual = typed[..takeover].iter().filter(|(name, _)| !self.types.contains(*name));
         let (campaign, _) = unusual.find(|(_, entry)| entry.from == *successor)?;
@@ -147,12 +160,12 @@ impl Election {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use serde_json::json;
 
     /// Each word is a sender, a type and a receiver.
-    fn journal(words: &str) -> Vec<Journaled> {
+    pub(in crate::campaigns::search) fn journal(words: &str) -> Vec<Journaled> {
         let entry = |word: &str| {
             let (name, to) = word[1..].split_at(word.len() - 2);
             let message = json!({"body": {"type": name}});
@@ -183,7 +196,7 @@ mod tests {
         let after_cut = |words| {
             let mut journal = journal(words);
             journal[0].fate = Fate::Cut;
-            reign.succession(&journal, &nodes).map(|election| [election.campaign, election.ballot])
+            reign.succession("1", &journal, &nodes).map(|election| [election.campaign, election.ballot])
         };
         let view_change = "1commit2 2ok1 2change3 3change2 3log2 2start3 3fetch2 2state3 2commit3";
         assert_eq!(after_cut(view_change).unwrap(), ["change", "log"]);

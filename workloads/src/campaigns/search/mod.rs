@@ -9,8 +9,10 @@ mod capacity;
 mod doubt;
 mod election;
 mod growth;
+mod habits;
 mod handover;
 mod kinds;
+mod lesson;
 mod named;
 mod novelty;
 mod outcome;
@@ -32,7 +34,8 @@ use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::Space;
 use crate::run::trial::Width;
-use kinds::{Habits, Kind};
+use habits::Habits;
+use kinds::Kind;
 use named::Named;
 pub(crate) use outcome::Outcome;
 use say::say;
@@ -78,6 +81,7 @@ impl Search {
         };
         // A probe may have shown that the store cannot get a family.
         outcome.named = Named::of(&self.space);
+        outcome.learnt = habits.describe();
         outcome.tour =
             tour.checklist(&self.space, start.elapsed(), if self.width.runs == Some(1) { 1 } else { LANES });
         let has_ended_early = outcome.new_findings() > 0 && !self.keeps_going || self.stop.is_stopped();

@@ -50,6 +50,9 @@ pub(crate) struct Outcome {
     pub(super) named: Named,
     #[serde(default)]
     pub(super) tour: Checklist,
+    /// What the messages of a program have shown, as a sentence.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) learnt: String,
     /// The time of the calm runs and the rounds, without that of shrinking.
     #[serde(default)]
     pub(super) time: Account,
@@ -276,6 +279,9 @@ impl Outcome {
         self.coverage.add(other.coverage);
         self.named.add(other.named);
         self.tour.add(other.tour);
+        if self.learnt.is_empty() {
+            self.learnt = other.learnt;
+        }
         self.time.adopt(other.time, below);
         self.left_out.extend(other.left_out);
         self.left_out.retain(|_, parts| {

@@ -88,6 +88,7 @@ impl Outcome {
         html! { section #tested {
             h2 { "Tested" }
             (self.tour.table())
+            @if !self.learnt.is_empty() { p { "Learnt from the messages: " (visible(&self.learnt)) "." } }
             @if !runs.is_empty() {
                 h3 { "The runs" }
                 p { "Time: " (sum.shares()) ". The table has the first " (counted(runs.len(), "run")) ", in the order of their ends." }

@@ -156,6 +156,7 @@ impl Outcome {
             ("workloads", list(&covered.workloads)),
             ("faults", list(&families)),
             ("messages", list(&covered.message_types)),
+            ("learnt", cut(&self.learnt, LINE_CHARS_MAX)),
         ];
         if covered.situations > 0 {
             let text =
@@ -269,7 +270,12 @@ impl Finding {
             self.scenario
                 .map(|tried| ("scenario", format!("{}, which {}", scenario.display(), tried.sentence()))),
         );
-        rows.extend(self.no_scenario.iter().map(|why| ("scenario", format!("none: {why}"))));
+        let unshrunk = if scenario.is_file() {
+            format!("; the whole round is {}", scenario.display())
+        } else {
+            String::new()
+        };
+        rows.extend(self.no_scenario.iter().map(|why| ("scenario", format!("none: {why}{unshrunk}"))));
         rows
     }
 }

@@ -5,22 +5,22 @@ use super::budget::Pace;
 use super::capacity::Capacity;
 use super::doubt::{has_doubt, malformed, shows_wrong_answer};
 use super::election::{Election, Reign, has_centre, traffic};
-use super::kinds::Habits;
+use super::habits::Habits;
+use super::kinds::has_own_pace;
+use super::lesson;
 use super::outcome::Outcome;
 use super::say::say;
-use crate::campaigns::turns::{Turn, set_turns};
+use crate::campaigns::course::Course;
+use crate::campaigns::turns::set_turns;
 use crate::cluster::faults::Family;
-use crate::cluster::testbed::gate::Point;
 use crate::failure::Failure;
-use crate::generator::Rate;
-use crate::report::{Conclusion, DoubtKind, Results, RunResults, figures};
+use crate::report::{Conclusion, DoubtKind, Results, RunResults, figures, parse_time};
 use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::{Choice, Space, calm};
 use crate::run::trial::{self, Order, Pool, Trial, Width};
 use checker::sort::SharedSort;
 use harness::duration;
-use harness::scenario::{Await, Break, Step};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -37,8 +37,6 @@ const LARGE_SIZES: [usize; 2] = [7, 9];
 /// A fixed primary gets no successor, so the wait for one takes only this share of the search's time, within these limits.
 const SUCCESSION_SHARE: f64 = 0.05;
 const SUCCESSION_TIME: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(15)];
-/// Some stores elect a leader only for a request.
-const RATE_OF_SUCCESSION: u64 = 30;
 
 pub(super) struct Survey<'a> {
     pub(super) request: &'a Request,
@@ -117,37 +115,48 @@ impl Survey<'_> {
         if has_leader && habits.election.is_none() { reign } else { None }
     }
 
-    /// Cuts a leader off to see an election. Viewstamped Replication and many kinds of Paxos begin with an appointed leader.
-    fn provoke_election(&mut self, reign: &Reign, habits: &mut Habits) {
+    /// Gives a program each cause of messages in turn. That also shows the election of a store whose first leader is appointed, as in
+    /// Viewstamped Replication and many kinds of Paxos: `reign` is that of such a leader.
+    fn teach(&mut self, reign: Option<&Reign>, habits: &mut Habits) {
         let patience = self.end.saturating_duration_since(Instant::now()).mul_f64(SUCCESSION_SHARE);
         let patience = Duration::from_secs(patience.as_secs()).min(SUCCESSION_TIME[1]);
-        let may_cut = self.space.members.len() >= 3 && self.space.allows("partition-one");
-        if !may_cut
+        if habits.message_types.is_empty()
+            || self.space.members.len() < 3
             || patience < SUCCESSION_TIME[0]
-            || self.request.has_steps()
+            || has_own_pace(self.request)
             || self.outcome.new_findings() > 0
         {
             return;
         }
-        let takeover = Await::message(Point::BeforeSend, Some(&reign.heartbeat));
-        let mut turn = Turn::of(Step::recovery());
-        turn.step(Break::isolate(&*reign.leader));
-        turn.step(takeover.at(&*format!("!{}", reign.leader)).within(patience).optional());
-        turn.step(Step::heal("all"));
-        turn.step(Step::recovery());
-        let mut order = self.order("election", 0, patience, ());
-        order.request.load.rate = self.request.load.rate.or(Rate::new(RATE_OF_SUCCESSION));
-        set_turns(&mut order.request, &[turn]);
+        let heartbeat = habits
+            .election
+            .as_ref()
+            .map(|election| &election.heartbeat)
+            .or(reign.map(|reign| &reign.heartbeat))
+            .cloned();
+        let (causes, turns): (Vec<_>, Vec<_>) =
+            lesson::turns(self.space, heartbeat.as_deref(), patience).into_iter().unzip();
+        let mut order = self.order("lesson", 0, patience * 4, ());
+        order.request.load.rate = None;
+        set_turns(&mut order.request, &turns);
         let mut order = Some(order);
-        let Some((Order { out, .. }, trial)) = Pool::new(self.width, self.stop).next(|| order.take()) else {
+        let Some((Order { request, out, .. }, trial)) =
+            Pool::new(self.width, self.stop).next(|| order.take())
+        else {
             return;
         };
-        if let Ok(Trial { results, .. }) = trial {
-            let (journal, nodes) = traffic(&out, &results);
-            habits.election = reign.succession(&journal, &nodes);
-            tracing::debug!(?habits.election, "after the loss of the leader");
-            habits.add_types(&results);
-            if self.outcome.add_finding(&results, &out) {
+        if let Ok(trial) = trial {
+            self.outcome.time.add_run(CALM, &request, &trial, &out);
+            let (journal, nodes) = traffic(&out, &trial.results);
+            let start_s = parse_time(&trial.results.run.started).unwrap_or_default();
+            let ends: Vec<u64> = Course::all(&request, &out)
+                .iter()
+                .map(|turn| ((start_s + turn.end_s) * 1e6) as u64)
+                .collect();
+            let turns: Vec<_> = causes.into_iter().zip(lesson::by_turn(&journal, &ends)).collect();
+            habits.learn_lesson(&turns, &nodes, reign);
+            habits.add_types(&trial.results);
+            if self.outcome.add_finding(&trial.results, &out) {
                 return;
             }
         }
@@ -221,9 +230,7 @@ impl Survey<'_> {
                 failure.iter().for_each(|(_, folder, _)| trial::remove(folder));
                 let reign = self.observe(&served, habits);
                 self.accept(served)?;
-                if let Some(reign) = reign {
-                    self.provoke_election(&reign, habits);
-                }
+                self.teach(reign.as_ref(), habits);
                 return Ok((length, longest));
             }
             // A store that has answered some workloads is not just slow to start. One that has not may need the time.

@@ -1,6 +1,7 @@
 //! Makes a finding easier to debug: smaller, as a scenario, and exactly repeatable.
 
-use super::kinds::{Habits, Planner};
+use super::habits::Habits;
+use super::kinds::Planner;
 use super::outcome::Finding;
 use super::say::say;
 use super::{Search, handover};

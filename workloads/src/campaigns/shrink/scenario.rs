@@ -78,7 +78,11 @@ pub(crate) fn write(
     for (number, (repeat, steps)) in
         REPEATS.iter().flat_map(|repeat| variants.iter().map(move |steps| (*repeat, steps))).enumerate()
     {
-        let draft = Draft { repeat, ..Draft::new(&request, steps.clone()) };
+        let draft = Draft {
+            repeat,
+            needs_virtual_time: request.clock.virtual_time,
+            ..Draft::new(&request, steps.clone())
+        };
         fs::create_dir_all(folder.join("shrink"))?;
         let (reliability, failing) =
             try_out(&draft, &results, &folder.join(format!("shrink/scenario-{number}")), &mut pool, budget);

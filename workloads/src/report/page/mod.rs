@@ -21,6 +21,7 @@ mod sequence;
 mod stack;
 mod story;
 mod tables;
+mod trace;
 mod traffic;
 
 pub(crate) use budget::{cut, without_middle};

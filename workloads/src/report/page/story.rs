@@ -1,13 +1,14 @@
 //! The few events of a diagram that a terminal has room for.
 
 use super::super::results::Results;
-use super::super::{Fact, RunResults};
+use super::super::{Fact, RunResults, time};
 use super::budget::without_middle;
 use super::cause::{Event, What, causes};
 use super::excerpt::reports_new_leader;
-use super::focus::Focus;
+use super::focus::{Focus, MARGIN_S};
 use super::roles::roles;
 use super::sequence::label;
+use super::trace;
 use super::traffic::client;
 use checker::History;
 use checker::render::visible;
@@ -17,6 +18,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 const EVENTS_MAX: usize = 6;
+const VALUE_EVENTS_MAX: usize = 7;
+/// A message may have left so long before it arrives, in s.
+const BEFORE_S: f64 = 30.0;
 const LINE_CHARS: usize = 200;
 
 /// Returns a line for each of the events before the last answer of the clearest anomaly; nothing if the run shows none.
@@ -46,6 +50,10 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<(f64, String)>> {
         foci.truncate(answered + 1);
     }
     let last = foci.pop()?;
+    let of_value = follow_value(&foci, &last, results, dir);
+    if !of_value.is_empty() {
+        return Some(of_value);
+    }
     let mut events =
         causes(&[(anomaly, Some(&history))], results, &roles([&history].into_iter()), dir).pop()?.events;
     events.retain(|event| event.at <= last.to);
@@ -91,6 +99,37 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<(f64, String)>> {
         (*at, line)
     };
     Some(chosen.iter().map(line).collect())
+}
+
+/// The story of the write that the wrong answer has missed or repeated; empty if no message carries one.
+fn follow_value(
+    earlier: &[Focus<'_>],
+    wrong: &Focus<'_>,
+    results: &Results,
+    dir: &Path,
+) -> Vec<(f64, String)> {
+    let writes = || earlier.iter().rev().filter(|focus| !focus.written.is_empty());
+    let Some((write, start_s)) = writes()
+        .find(|focus| focus.operation.is_ok())
+        .or(writes().next())
+        .zip(time::parse(&results.run.started))
+    else {
+        return Vec::new();
+    };
+    let span = write.from - BEFORE_S..wrong.to + MARGIN_S;
+    let (journal, _) =
+        program::read_journal(&dir.join("nodes"), |us| span.contains(&(us as f64 / 1e6 - start_s)))
+            .unwrap_or_default();
+    let mut lines = trace::of_write(write, wrong, &journal, start_s, results);
+    // Among equals, the first lines have the cause and the last ones its effect.
+    lines.shared_sort_by(|one, other| {
+        let edge = |line: &trace::Line| (line.at - write.from).min(wrong.to - line.at);
+        other.weight.cmp(&one.weight).then(edge(one).total_cmp(&edge(other)))
+    });
+    let line = |trace::Line { at, text, .. }| {
+        (at, visible(&without_middle(&format!("at {at:.3} s, {text}"), LINE_CHARS)).into_owned())
+    };
+    lines.into_iter().take(VALUE_EVENTS_MAX).map(line).collect()
 }
 
 /// Whether the event is a message that the node of an operation got from a peer while that operation was open.

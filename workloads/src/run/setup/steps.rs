@@ -1,10 +1,12 @@
 //! Gives a run the steps of its scenario, and the settings that they ask for.
 
 use super::effects::check_command;
+use super::power_loss::explain;
 use super::scenario_file::{ScenarioFile, mistake_at};
 use super::store::StoreUnderTest;
 use crate::catalogue::Entry;
-use crate::cluster::faults::{Fault, FaultSet, Shape};
+use crate::cluster::Ability;
+use crate::cluster::faults::{DiskTrouble, Fault, FaultSet, Shape};
 use crate::cluster::testbed::Need;
 use crate::failure::Failure;
 use crate::request::{Flag, Given, Request, ScenarioName, flags_of};
@@ -122,10 +124,15 @@ pub(crate) fn steps_of(
         return Ok(None);
     }
     let store = Arc::clone(tested);
+    let disks = Need::Hosts(Ability::Disks);
+    let power_loss = Fault::Disk(DiskTrouble::PowerLoss);
+    let lack_of_disks = tested.lack(disks).map(|lack| explain(request, &**tested, power_loss, &lack));
     let vocabulary = Vocabulary {
         nodes: tested.node_names(),
         members: tested.members(),
-        lack: Arc::new(move |need| store.lack(need).map(|lack| lack.text)),
+        lack: Arc::new(move |need| {
+            if need == disks { lack_of_disks.clone() } else { store.lack(need).map(|lack| lack.text) }
+        }),
         has_own_client: request.store.own_client,
     };
     let deadline = request.deadline().max(DEADLINE_MIN);

@@ -61,8 +61,7 @@ impl Child {
             process: command.spawn()?,
             out: out.to_owned(),
             started: Instant::now(),
-            // A start on virtual time is a part of the run's work, and does not show from outside.
-            start_up: request.clock.virtual_time.then_some(Duration::ZERO),
+            start_up: None,
             is_wound_up: false,
             interruption: Interruption::default(),
         })
@@ -114,7 +113,7 @@ impl Child {
     }
 }
 
-/// Whether the cluster of a run on real time is up. The run writes its plan then.
+/// Whether the cluster of a run is up. The run writes its plan then.
 pub(crate) fn has_started(out: &Path) -> bool {
     out.join(PlanFile::NAME).exists()
 }

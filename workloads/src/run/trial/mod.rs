@@ -41,7 +41,7 @@ pub(crate) struct Trial {
     pub(crate) results: RunResults,
     /// Total duration of the run, including its start and its checks.
     pub(crate) took: Duration,
-    /// The part of it until the cluster was up; zero on virtual time.
+    /// The part of it until the cluster was up.
     pub(crate) start_up: Duration,
 }
 

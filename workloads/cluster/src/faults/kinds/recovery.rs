@@ -8,7 +8,7 @@
 use super::{kill, member};
 use crate::faults::injection::{Active, FaultError, Scene, Undoing, merged};
 use crate::linux::disk::work::OnFiles;
-use crate::linux::process::{is_panic, last_lines};
+use crate::linux::process::{is_panic, last_lines, last_words};
 use crate::{Crash, NodeIndex, ProcessState};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -147,8 +147,8 @@ impl fmt::Display for Reaction {
 
 /// The part of a log that tells why its server does not serve. A stack trace hides the message of a panic.
 fn reason(log: &str) -> String {
-    let of_last_start = log.lines().rev().take_while(|line| !line.starts_with("--- start "));
-    let text = last_lines(of_last_start.filter(|line| is_panic(line)).last().unwrap_or(log));
+    let words = last_words(log);
+    let text = last_lines(if is_panic(&words) { &words } else { log });
     text.chars().skip(text.chars().count().saturating_sub(REASON_CHARS_MAX)).collect()
 }
 

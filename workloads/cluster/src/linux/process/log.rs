@@ -2,6 +2,7 @@
 
 use super::arrivals::TimedLog;
 use super::colours::without_colours;
+use super::stack;
 use std::fs::File;
 use std::io::{self, PipeWriter, Read, Seek, SeekFrom};
 use std::path::Path;
@@ -72,36 +73,30 @@ pub(crate) fn log_tail(log: &Path) -> String {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     };
     match read() {
-        Ok(text) => last_words(&without_colours(&text)),
+        Ok(text) => tail(&without_colours(&text)),
         Err(error) => format!("({}: {error})", log.display()),
     }
 }
 
 /// The last lines of some output in one line, without the harness's own. The last one alone often names only a file with
-/// details.
+/// details. The message of a crash stands in place of its stack trace.
 pub fn last_lines(output: &str) -> String {
     const LINES: usize = 4;
     let output = without_colours(output);
-    let of_last_start = output.lines().rev().take_while(|line| !line.starts_with("--- start "));
-    let mut lines: Vec<&str> =
-        of_last_start.map(str::trim).filter(|line| !line.is_empty()).take(LINES).collect();
-    lines.reverse();
-    lines.join(" / ").replace(char::is_control, " ")
+    let lines = stack::of_last_start(&output);
+    let last = &lines[lines.len().saturating_sub(LINES)..];
+    let message = stack::message(&lines);
+    let shown = if message.iter().all(|line| last.contains(line)) { last } else { message };
+    shown.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" / ").replace(char::is_control, " ")
 }
 
-/// The last lines of a log. If there was an earlier panic, its message and the next line are put before them, because a
-/// long stack trace may separate them.
-fn last_words(log: &str) -> String {
+/// The last lines of a log. The message of a crash is put before them if a long stack trace separates it from them.
+fn tail(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
-    let (before, last) = lines.split_at(lines.len().saturating_sub(LOG_TAIL_LINES));
-    let panic = before.iter().rposition(|line| is_panic(line));
-    let told = panic.map_or(&[][..], |at| &before[at..before.len().min(at + 2)]);
-    [told, last].concat().join("\n")
-}
-
-/// Whether this line reports a panic of a Rust or Go program.
-pub fn is_panic(line: &str) -> bool {
-    line.contains("panicked at") || line.starts_with("panic:")
+    let last = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
+    let of_last_start = stack::of_last_start(log);
+    let hidden = stack::message(&of_last_start).iter().filter(|line| !last.contains(line));
+    hidden.chain(last).copied().collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
@@ -111,13 +106,12 @@ mod tests {
     #[test]
     fn the_last_words_of_a_process_hold_its_panic() {
         let trace: String = (0..100).map(|n| format!("{n}: at main.rs\n")).collect();
-        let words =
-            last_words(&format!("started\nthread 'main' panicked at main.rs:1:\nout of luck\n{trace}"));
+        let words = tail(&format!("started\nthread 'main' panicked at main.rs:1:\nout of luck\n{trace}"));
         let lines: Vec<&str> = words.lines().collect();
         assert_eq!(lines[..2], ["thread 'main' panicked at main.rs:1:", "out of luck"]);
         assert_eq!(lines.len(), 2 + LOG_TAIL_LINES);
         assert_eq!(lines.last(), Some(&"99: at main.rs"));
-        assert_eq!(last_words("one\ntwo"), "one\ntwo");
-        assert_eq!(last_words(""), "");
+        assert_eq!(tail("one\ntwo"), "one\ntwo");
+        assert_eq!(tail(""), "");
     }
 }

@@ -4,13 +4,15 @@ mod crash_points;
 mod dice;
 mod rude;
 
-use super::election::{Election, traffic};
+use super::election::traffic;
+use super::habits::Habits;
 use super::point::Point;
 use super::situations::{self, Situations, Stage};
+use crate::campaigns::course::Course;
 use crate::campaigns::turns::{Turn, set_turns};
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::generator::Rate;
-use crate::report::{Results, figures};
+use crate::report::Results;
 use crate::request::{Nodes, Request};
 use crate::run::setup::rounds::{Choice, Space, set_load};
 use crash_points::CrashPoints;
@@ -32,8 +34,6 @@ const EARLY_ROUNDS: u64 = 3;
 const WATCH_EVERY: u64 = 3;
 /// Most workloads of servers need a light load beside the steps for their verdict.
 const RATE_OF_SITUATIONS: u64 = 5;
-/// A textbook for more types of messages would take the whole search.
-const TYPES_MAX: usize = 16;
 /// A shorter round may lose all its situations by chance.
 const SITUATIONS_TO_JUDGE: u64 = 8;
 const RATE_OF_CRASH_POINTS: u64 = 50;
@@ -73,23 +73,6 @@ impl Kind {
             Kind::Rapid => "rapid",
             Kind::Long => "long",
             Kind::Rude => "rude",
-        }
-    }
-}
-
-/// The observations of the calm runs about the messages between the nodes of a program.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Habits {
-    pub(super) election: Option<Election>,
-    pub(super) message_types: BTreeSet<String>,
-}
-
-impl Habits {
-    pub(super) fn add_types(&mut self, results: &Results) {
-        for (name, _) in figures::message_types(results) {
-            if self.message_types.len() < TYPES_MAX {
-                self.message_types.insert(name);
-            }
         }
     }
 }
@@ -150,6 +133,10 @@ impl<'a> Planner<'a> {
         self.habits.add_types(results);
         self.crash_points.learn_calls(round, folder);
         self.crash_points.learn_sends(round, results);
+        if let Some((situations, seed)) = self.situations.as_mut().zip(round.seed) {
+            // The first turn only waits for the store.
+            situations.learn(seed, Course::all(round, folder).get(1..).unwrap_or_default());
+        }
     }
 
     /// Situations find their leader by the messages that it sent under load. If hardly any got through, the textbook begins anew: with the
@@ -212,6 +199,7 @@ impl<'a> Planner<'a> {
         let stage = Stage {
             space,
             election: self.habits.election.as_ref(),
+            causes: &self.habits.causes,
             points: points.into_iter().collect(),
             members: space.members_of(round),
             workload: round.workload().to_owned(),
@@ -220,7 +208,8 @@ impl<'a> Planner<'a> {
         let needs_load = stage.workload != "lin-kv" && !stage.workload.starts_with("txn-");
         let has_load =
             !space.shows_messages && (needs_load || !self.is_textbook_open(space) && dice.chance(0.5));
-        let situations = self.situations.as_mut()?.next_round(&stage, most, &mut dice.rng);
+        let situations =
+            self.situations.as_mut()?.next_round(&stage, round.seed.unwrap_or_default(), most, &mut dice.rng);
         if situations.is_empty() {
             self.situations = None;
             return None;
@@ -405,6 +394,7 @@ fn one_workload(round: &mut Request, dice: &mut Dice<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::campaigns::search::election::Election;
     use crate::campaigns::turns::turns_of;
     use crate::cluster::events::DiskCall;
     use crate::run::setup::rounds::{Draw, Workload};
@@ -433,7 +423,11 @@ mod tests {
         let election = Some(election());
         let mut planner = Planner::new(
             user,
-            Habits { election, message_types: ["a\"", "b", "c", "d"].map(String::from).into() },
+            Habits {
+                election,
+                message_types: ["a\"", "b", "c", "d"].map(String::from).into(),
+                ..Habits::default()
+            },
         );
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("disk-calls.txt"), "sync wal.*\nsync (the data folder)\n").unwrap();

@@ -3,7 +3,9 @@
 //! A cluster is divided into two minorities, the sides, and the shared nodes between them. Each side has a majority together with the
 //! shared nodes. A situation is a few acts, in each of which one node of a side gets requests.
 
+use crate::campaigns::search::lesson::Cause;
 use crate::campaigns::search::point::Point;
+use crate::cluster::faults::Fault;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Side {
@@ -43,6 +45,8 @@ pub(super) enum Mishap {
     None,
     Restart(Victim),
     PowerLoss(Victim),
+    /// The shared node restarts on damaged files.
+    Damage(Fault),
     /// The other side's actor is frozen until it has its next requests.
     Pause,
     /// Nothing happens for longer than the store's usual timeouts.
@@ -98,8 +102,19 @@ pub(super) struct Messages {
     /// Their type; `None` for all bytes of one link of a server.
     pub(super) name: Option<String>,
     pub(super) direction: Direction,
-    /// Whether only a change of the leader causes them.
-    pub(super) is_electoral: bool,
+    /// `None` if no lesson has shown them.
+    pub(super) cause: Option<Cause>,
+}
+
+impl Messages {
+    pub(super) fn is_electoral(&self) -> bool {
+        self.cause == Some(Cause::Election)
+    }
+
+    /// Whether a node that has fallen behind may provoke them.
+    pub(super) fn is_of_catch_up(&self) -> bool {
+        matches!(self.cause, Some(Cause::Lag | Cause::Restart))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -202,10 +217,5 @@ impl Act {
             Part::Stop(self.stop.clone()),
             Part::Late(self.late),
         ]
-    }
-
-    /// Whether it ends in the actor's campaign, before any request.
-    pub(super) fn is_campaign(&self) -> bool {
-        matches!(&self.stop, Stop::Hold(messages) | Stop::Copy(messages) if messages.is_electoral)
     }
 }

@@ -6,17 +6,24 @@ use super::textbook::Chapter;
 use rand::RngExt;
 use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand_chacha::ChaCha8Rng;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const CANDIDATES: usize = 3;
 /// The share of the situations that are no variation of the textbook.
 const FREE_SHARE: f64 = 0.25;
+/// An end of an act that the store has missed so often, and never reached, stays among the candidates only with this probability.
+const MISSES_MAX: u32 = 3;
+const FUTILE_SHARE: f64 = 0.1;
 /// Numbers of changed parts in a variation. With none, only the state of the store and the ranges of the steps differ.
 const CHANGES: [usize; 6] = [0, 0, 1, 1, 2, 3];
 
 /// The pairs of parts that have met in one act, or in two consecutive ones.
 #[derive(Default)]
-pub(super) struct Visited(BTreeSet<[Part; 2]>);
+pub(super) struct Visited {
+    pairs: BTreeSet<[Part; 2]>,
+    /// For each end of an act, the number of its situations that have waited in vain; `None` once one has reached all its events.
+    misses: BTreeMap<Stop, Option<u32>>,
+}
 
 fn pairs(situation: &[Act]) -> BTreeSet<[Part; 2]> {
     let mut pairs = BTreeSet::new();
@@ -30,7 +37,18 @@ fn pairs(situation: &[Act]) -> BTreeSet<[Part; 2]> {
 
 impl Visited {
     pub(super) fn add(&mut self, situation: &[Act]) {
-        self.0.extend(pairs(situation));
+        self.pairs.extend(pairs(situation));
+    }
+
+    pub(super) fn note_course(&mut self, situation: &[Act], is_reached: bool) {
+        for act in situation.iter().filter(|act| act.stop != Stop::AtEnd) {
+            let misses = self.misses.entry(act.stop.clone()).or_insert(Some(0));
+            *misses = misses.filter(|_| !is_reached).map(|count| count + 1);
+        }
+    }
+
+    fn is_futile(&self, situation: &[Act]) -> bool {
+        situation.iter().any(|act| self.misses.get(&act.stop).copied().flatten() >= Some(MISSES_MAX))
     }
 
     /// Returns some candidates, the one with the most new pairs last.
@@ -51,7 +69,8 @@ impl Visited {
             None => chain(stage, rng),
         };
         let mut candidates: Vec<Situation> = (0..CANDIDATES).map(draw).collect();
-        candidates.sort_by_cached_key(|situation| pairs(situation).difference(&self.0).count());
+        candidates.retain(|situation| !self.is_futile(situation) || rng.random_bool(FUTILE_SHARE));
+        candidates.sort_by_cached_key(|situation| pairs(situation).difference(&self.pairs).count());
         candidates
     }
 }
@@ -104,7 +123,8 @@ fn part(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Part {
 fn mishap(stage: &Stage<'_>, rng: &mut ChaCha8Rng) -> Mishap {
     use Victim::{Actor, All, Rival, Shared, Stopped};
     let victim = choose(&[Shared, Shared, Actor, Rival, Stopped, All], rng);
-    choose(&[Mishap::None, Mishap::Restart(victim), stage.crash(victim), Mishap::Pause, Mishap::Silence], rng)
+    let usual = [Mishap::None, Mishap::Restart(victim), stage.crash(victim), Mishap::Pause, Mishap::Silence];
+    choose(&usual.into_iter().chain(stage.damages()).collect::<Vec<_>>(), rng)
 }
 
 /// Many requests cost as much as several situations.

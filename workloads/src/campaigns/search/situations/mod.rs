@@ -14,12 +14,14 @@ mod tests;
 mod textbook;
 mod write;
 
+use crate::campaigns::course::Course;
 use crate::campaigns::turns::Turn;
 use crate::judge::SITUATIONS;
 use crate::report::Results;
 use crate::run::setup::scenario_file::BYTES_MAX;
 use act::Situation;
 use draw::Visited;
+use harness::scenario::{Reach, Step, shrink};
 use rand_chacha::ChaCha8Rng;
 pub(super) use stage::Stage;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -35,6 +37,8 @@ pub(super) struct Situations {
     /// By the number of nodes.
     textbooks: BTreeMap<usize, Progress>,
     visited: Visited,
+    /// The situations of the rounds in progress, with their steps, by the seed of the round.
+    playing: BTreeMap<u64, Vec<(Situation, Turn)>>,
 }
 
 #[derive(Default)]
@@ -52,8 +56,29 @@ impl Situations {
             .map_or(Some(0), |progress| (!progress.is_complete).then_some(progress.begun.len()))
     }
 
+    /// Takes note of the events that the situations of a round have waited for in vain.
+    pub(super) fn learn(&mut self, seed: u64, courses: &[Course]) {
+        let played = self.playing.remove(&seed).unwrap_or_default();
+        for ((situation, turn), course) in
+            played.iter().zip(courses).filter(|(_, course)| course.is_complete())
+        {
+            let is_missed = |(step, (_, result)): (&Step, &(f64, Reach))| {
+                matches!(step, Step::Await(_))
+                    && *result == Reach::Skipped
+                    && shrink::as_optional(step) != *step
+            };
+            self.visited.note_course(situation, !turn.steps().iter().zip(&course.played).any(is_missed));
+        }
+    }
+
     /// Returns the steps of at most `count` situations; none if the store's promise allows none.
-    pub(super) fn next_round(&mut self, stage: &Stage<'_>, count: usize, rng: &mut ChaCha8Rng) -> Vec<Turn> {
+    pub(super) fn next_round(
+        &mut self,
+        stage: &Stage<'_>,
+        seed: u64,
+        count: usize,
+        rng: &mut ChaCha8Rng,
+    ) -> Vec<Turn> {
         let mut chapters = textbook::chapters(stage);
         for chapter in &mut chapters {
             chapter.retain(|situation| write::steps(stage, situation, "", rng).is_some());
@@ -89,6 +114,7 @@ impl Situations {
             let Some((steps, acts)) = found else { break };
             self.visited.add(&acts);
             bytes += steps.steps().iter().map(|step| step.to_string().len()).sum::<usize>();
+            self.playing.entry(seed).or_default().push((acts, steps.clone()));
             round.push(steps);
         }
         progress.is_complete |= unplayed.is_empty();

@@ -91,6 +91,10 @@ impl<'a> Script<'a> {
         Ok(())
     }
 
+    pub(super) fn has_isolated(&self) -> bool {
+        !self.isolated.is_empty()
+    }
+
     pub(super) fn pause(&mut self, node: &str) -> Written {
         self.admit("pause-one")?;
         self.step(Break::pause(node));

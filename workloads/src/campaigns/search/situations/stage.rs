@@ -1,8 +1,10 @@
 //! The cluster for which situations are written.
 
-use super::act::{Direction, Messages, Mishap, Victim};
+use super::act::{Act, Direction, Messages, Mishap, Stop, Victim};
 use crate::campaigns::search::election::Election;
+use crate::campaigns::search::lesson::{Cause, Causes};
 use crate::campaigns::search::point::Point;
+use crate::cluster::faults::Family;
 use crate::run::setup::rounds::Space;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -16,6 +18,7 @@ const PATIENCE_OF_SERVERS: Duration = Duration::from_secs(6);
 pub(in crate::campaigns::search) struct Stage<'a> {
     pub(in crate::campaigns::search) space: &'a Space,
     pub(in crate::campaigns::search) election: Option<&'a Election>,
+    pub(in crate::campaigns::search) causes: &'a Causes,
     /// The sends and the calls to the disk that runs have shown.
     pub(in crate::campaigns::search) points: Vec<Point>,
     pub(in crate::campaigns::search) members: Vec<String>,
@@ -45,7 +48,7 @@ impl Stage<'_> {
     /// Each kind of message that a step can hold back.
     pub(super) fn messages(&self) -> Vec<Messages> {
         if !self.space.shows_messages {
-            let bytes = |direction| Messages { name: None, direction, is_electoral: false };
+            let bytes = |direction| Messages { name: None, direction, cause: None };
             return [Direction::FromActor, Direction::ToActor].map(bytes).into();
         }
         let names = self.points.iter().filter_map(|point| match point {
@@ -63,25 +66,52 @@ impl Stage<'_> {
         [ballot, heartbeat, acknowledgement, campaign].map(|name| self.of_type(name)).into()
     }
 
-    /// The kinds that only the request of another node may cause.
-    pub(super) fn relayed_messages(&self) -> Vec<Messages> {
-        self.messages()
-            .into_iter()
-            .filter(|kind| self.election.is_none() || kind.direction == Direction::Both)
-            .collect()
+    /// The kinds beside those of an election and of the leader's own requests, as far as they have one of these causes or an unknown one.
+    pub(super) fn further_messages(&self, causes: &[Cause]) -> Vec<Messages> {
+        let mut all = self.messages();
+        all.retain(|kind| self.election.is_none() || !self.own_messages().contains(kind));
+        all.retain(|kind| {
+            kind.cause.map_or(!causes.contains(&Cause::Election), |cause| causes.contains(&cause))
+        });
+        all
     }
 
     pub(super) fn of_type(&self, name: &str) -> Messages {
-        let (direction, is_electoral) = match self.election {
-            Some(election) if name == election.campaign => (Direction::FromActor, true),
-            Some(election) if name == election.ballot => (Direction::ToActor, true),
-            Some(election) if name == election.heartbeat || name == election.sign_of_leader() => {
-                (Direction::FromActor, false)
+        let (direction, cause) = match (self.election, self.causes.get(name)) {
+            (Some(election), _) if name == election.campaign => (Direction::FromActor, Some(Cause::Election)),
+            (Some(election), _) if name == election.ballot => (Direction::ToActor, Some(Cause::Election)),
+            (Some(election), _) if name == election.heartbeat || name == election.sign_of_leader() => {
+                (Direction::FromActor, Some(Cause::Write))
             }
-            Some(election) if name == election.acknowledgement => (Direction::ToActor, false),
-            Some(_) | None => (Direction::Both, false),
+            (Some(election), _) if name == election.acknowledgement => {
+                (Direction::ToActor, Some(Cause::Write))
+            }
+            (None, Some(learnt)) if learnt.cause == Cause::Election => (Direction::Both, None),
+            (_, Some(learnt)) if learnt.is_of_winner => (Direction::FromActor, Some(learnt.cause)),
+            (_, learnt) => (Direction::Both, learnt.map(|learnt| learnt.cause)),
         };
-        Messages { name: Some(name.to_owned()), direction, is_electoral }
+        Messages { name: Some(name.to_owned()), direction, cause }
+    }
+
+    /// The messages at which an act ends.
+    pub(super) fn awaited(&self, act: &Act) -> Option<Messages> {
+        match &act.stop {
+            Stop::Hold(messages) | Stop::Copy(messages) | Stop::Switch(messages) => Some(messages.clone()),
+            Stop::Before(Point::Send(Some(name))) | Stop::After(Point::Send(Some(name))) => {
+                Some(self.of_type(name))
+            }
+            Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Before(_) | Stop::After(_) => None,
+        }
+    }
+
+    /// Whether an act ends in an election, before any request.
+    pub(super) fn is_campaign(&self, act: &Act) -> bool {
+        !matches!(act.stop, Stop::Switch(_)) && self.awaited(act).is_some_and(|kind| kind.is_electoral())
+    }
+
+    /// The damage of files that the store must survive.
+    pub(super) fn damages(&self) -> impl Iterator<Item = Mishap> {
+        self.space.faults.iter().filter(|fault| fault.family() == Family::File).map(Mishap::Damage)
     }
 
     /// The time in which a majority should serve again, in whole seconds.

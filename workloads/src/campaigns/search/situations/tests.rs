@@ -1,5 +1,6 @@
 use super::*;
 use crate::campaigns::search::election::Election;
+use crate::campaigns::search::lesson::{Cause, Learnt};
 use crate::campaigns::search::point::Point;
 use crate::campaigns::turns::{set_turns, turns_of};
 use crate::cluster::faults::FaultSet;
@@ -11,8 +12,18 @@ use rand::SeedableRng;
 use std::sync::Arc;
 use std::time::Duration;
 
-const TYPES: [&str; 5] = ["campaign\"", "ballot", "heartbeat", "acknowledgement", "forward"];
-const EVERYTHING: &str = "kill-*,pause-*,partition-*,message,disk-power-loss,disk-power-loss-all";
+const TYPES: [&str; 9] = [
+    "campaign\"",
+    "ballot",
+    "heartbeat",
+    "acknowledgement",
+    "forward",
+    "victory",
+    "fetch",
+    "recover",
+    "query",
+];
+const EVERYTHING: &str = "kill-*,pause-*,partition-*,message,disk-power-loss,disk-power-loss-all,file-*";
 
 #[derive(Clone, Copy, Debug)]
 struct Store {
@@ -46,10 +57,19 @@ fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> V
         overlap_max,
         ..Space::default()
     };
-    let [campaign, ballot, heartbeat, acknowledgement, _] = TYPES.map(String::from);
+    let [campaign, ballot, heartbeat, acknowledgement, ..] = TYPES.map(String::from);
     let election =
         Election { campaign, ballot, heartbeat, acknowledgement, keep_alive: None, took: Duration::ZERO };
+    let learnt = |(name, cause): (&&str, Cause)| {
+        ((*name).to_owned(), Learnt { cause, is_of_winner: cause == Cause::Election })
+    };
+    let causes = TYPES[5..]
+        .iter()
+        .zip([Cause::Election, Cause::Lag, Cause::Restart, Cause::Read])
+        .map(learnt)
+        .collect();
     let stage = Stage {
+        causes: &causes,
         space: &space,
         election: (has_leader && shows_messages).then_some(&election),
         points: TYPES.map(|name| Point::Send(shows_messages.then(|| name.to_owned()))).into(),
@@ -62,7 +82,7 @@ fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> V
     let mut source = Situations::default();
     let mut all = Vec::new();
     for seed in 0..rounds {
-        let round = source.next_round(&stage, 25, &mut ChaCha8Rng::seed_from_u64(seed));
+        let round = source.next_round(&stage, seed, 25, &mut ChaCha8Rng::seed_from_u64(seed));
         assert_eq!(
             turns_of(&Request::default().with(|request| set_turns(request, &round))),
             round,

@@ -4,6 +4,7 @@ use super::act::Company::{All, Majority, Minority, OtherMajority, OtherMinority}
 use super::act::Side::{First, Second};
 use super::act::{Act, Direction, Late, Messages, Mishap, Situation, Stop, Takeover, Victim, Work};
 use super::stage::Stage;
+use crate::campaigns::search::lesson::Cause;
 use crate::campaigns::search::point::Point;
 use crate::cluster::events::DiskCall;
 
@@ -16,7 +17,7 @@ pub(super) fn chapters(stage: &Stage<'_>) -> Vec<Chapter> {
         return of_larger_minority(stage);
     }
     let own = stage.own_messages();
-    let relayed = stage.relayed_messages();
+    let relayed = stage.further_messages(&[Cause::Write, Cause::Read, Cause::Time]);
     let mishaps = [stage.crash(Victim::Shared), Mishap::None, Mishap::Restart(Victim::Shared)];
     let crashes = [stage.crash(Victim::All), stage.crash(Victim::Actor)];
     let mut chapters: Vec<Chapter> = vec![
@@ -38,14 +39,44 @@ pub(super) fn chapters(stage: &Stage<'_>) -> Vec<Chapter> {
         chapters.extend(stage.election.map(|election| vec![forgotten_promise(stage, &election.ballot)]));
         chapters.extend(stage.space.shows_calls.then(|| vec![torn_catch_up(stage)]));
         chapters.push(relayed.into_iter().map(repeated_after_snapshot).collect());
+        chapters.push(stage.further_messages(&[Cause::Election]).into_iter().map(repeated_victory).collect());
+        chapters.push(lost_during_catch_up(stage));
     } else {
         chapters.push(own.into_iter().map(switch).collect());
         chapters.push(vec![late_repair()]);
     }
+    chapters.push(stage.damages().map(bare_majority).collect());
     if stage.minority() > 1 {
         chapters.extend(of_larger_minority(stage));
     }
+    // A situation takes seconds in a server.
+    if stage.space.shows_messages {
+        chapters.iter_mut().for_each(add_variations);
+    }
     chapters
+}
+
+/// Adds each situation without its crashes, and with copies in place of its held messages.
+fn add_variations(chapter: &mut Chapter) {
+    let without_crash = |act: &mut Act| {
+        if matches!(act.mishap, Mishap::Restart(_) | Mishap::PowerLoss(_)) {
+            act.mishap = Mishap::None;
+        }
+    };
+    let with_copies = |act: &mut Act| {
+        if let Stop::Hold(messages) = &act.stop {
+            act.stop = Stop::Copy(messages.clone());
+        }
+    };
+    let basic = chapter.clone();
+    for change in [without_crash, with_copies] {
+        for mut situation in basic.iter().cloned() {
+            situation.iter_mut().for_each(change);
+            if !chapter.contains(&situation) {
+                chapter.push(situation);
+            }
+        }
+    }
 }
 
 fn of_larger_minority(stage: &Stage<'_>) -> Vec<Chapter> {
@@ -65,7 +96,7 @@ fn of_larger_minority(stage: &Stage<'_>) -> Vec<Chapter> {
 }
 
 fn late(messages: &[Messages]) -> impl Iterator<Item = Stop> {
-    let of_requests = messages.iter().filter(|kind| !kind.is_electoral);
+    let of_requests = messages.iter().filter(|kind| !kind.is_electoral());
     of_requests.flat_map(|kind| [Stop::Copy(kind.clone()), Stop::Hold(kind.clone())])
 }
 
@@ -164,7 +195,7 @@ fn late_in_minority(stop: Stop) -> Situation {
 fn rivals(stage: &Stage<'_>) -> Chapter {
     let situation = |[older, newer]: [Messages; 2], mishap| {
         // A node that is behind cannot win an election. Without a leader, it has to repair its copy.
-        let company = if older.is_electoral { All } else { Majority };
+        let company = if older.is_electoral() { All } else { Majority };
         vec![
             Act::new(First, company, Work::Write),
             Act::new(First, Majority, Work::Write).until(Stop::Hold(older)),
@@ -231,7 +262,7 @@ fn far_behind(stage: &Stage<'_>) -> Chapter {
         vec![writes(), rival(Work::Read).leading(Takeover::Forced)],
         vec![writes(), catches_up(), leads().after(stage.crash(Victim::Actor))],
     ];
-    for kind in stage.relayed_messages() {
+    for kind in stage.further_messages(&[Cause::Lag]) {
         let copied = catches_up().until(Stop::Copy(kind));
         chapter.push(vec![
             writes(),
@@ -239,6 +270,41 @@ fn far_behind(stage: &Stage<'_>) -> Chapter {
             opening(),
             Act::new(First, All, Work::Read),
             leads().releasing(Late::BeforeWork),
+        ]);
+    }
+    chapter
+}
+
+/// A message of the election comes again after its winner has gone on, and only the shared node knows how far.
+fn repeated_victory(messages: Messages) -> Situation {
+    vec![
+        opening(),
+        Act::new(Second, Majority, Work::None).until(Stop::Copy(messages)),
+        Act::new(Second, Majority, Work::Write),
+        Act::new(Second, Majority, Work::Write),
+        Act::new(First, Majority, Work::Read).leading(Takeover::Elected).releasing(Late::BeforeWork),
+    ]
+}
+
+/// The leader is lost at a message of a catch-up. The shared node has missed writes, or else the end of an election.
+fn lost_during_catch_up(stage: &Stage<'_>) -> Chapter {
+    let mut chapter = Vec::new();
+    for kind in stage.further_messages(&[Cause::Lag]).into_iter().filter(Messages::is_of_catch_up) {
+        let stop = Stop::Before(Point::Send(kind.name));
+        for missed in stage.further_messages(&[Cause::Election]) {
+            chapter.push(vec![
+                opening(),
+                Act::new(Second, Majority, Work::None).until(Stop::Hold(missed)),
+                Act::new(Second, Majority, Work::Write).until(stop.clone()),
+                Act::new(First, Majority, Work::Read).leading(Takeover::Elected),
+            ]);
+        }
+        let catches_up = Act::new(First, Majority, Work::Write).until(stop);
+        chapter.push(vec![
+            opening(),
+            Act::new(First, OtherMajority, Work::Burst),
+            catches_up,
+            rival(Work::Read),
         ]);
     }
     chapter
@@ -289,7 +355,7 @@ fn switch(messages: Messages) -> Situation {
 /// A minority must not decide, however often its nodes answer.
 fn answers_twice(messages: Messages) -> Situation {
     // A leader does not campaign.
-    let mishap = if messages.is_electoral { Mishap::Restart(Victim::Actor) } else { Mishap::None };
+    let mishap = if messages.is_electoral() { Mishap::Restart(Victim::Actor) } else { Mishap::None };
     let twice =
         |work| Act::new(First, Minority, work).until(Stop::Copy(messages.clone())).releasing(Late::AfterWork);
     vec![

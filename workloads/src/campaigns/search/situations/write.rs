@@ -5,6 +5,7 @@ use super::cast::Cast;
 use super::script::{BeyondPromise, Script, Written};
 use super::stage::Stage;
 use crate::campaigns::search::election::Election;
+use crate::campaigns::search::lesson::Cause;
 use crate::campaigns::turns::Turn;
 use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss};
 use crate::cluster::testbed::gate::{Handling, Point};
@@ -20,6 +21,7 @@ const OPEN_MS: u64 = 30_000;
 /// The time for a request or its messages, in moments.
 const MOMENTS: u64 = 10;
 const STOPPED: &str = "stopped";
+const RESTARTED: &str = "restarted";
 const SILENCED: &str = "silenced";
 
 struct Writer<'a> {
@@ -51,7 +53,7 @@ impl Writer<'_> {
         if !self.stage.has_leader() {
             return;
         }
-        let campaign = acts.iter().find(|act| act.is_campaign() || act.takeover != Takeover::None);
+        let campaign = acts.iter().find(|act| self.stage.is_campaign(act) || act.takeover != Takeover::None);
         let is_follower = campaign.is_some_and(|act| act.side == Side::First);
         let leader = if is_follower { &self.cast.shared } else { self.cast.actor(Side::First) };
         let event = match self.stage.election {
@@ -63,10 +65,11 @@ impl Writer<'_> {
 
     fn act(&mut self, act: &Act) -> Written {
         let takeover = self.possible_takeover(act);
+        let has_lag = self.script.has_isolated() || self.script.holds_messages();
         let first_company = match takeover {
             Takeover::Elected => Company::Majority,
             Takeover::CaughtUp => Company::All,
-            Takeover::Forced if is_minority(act.company) && !act.is_campaign() => Company::Majority,
+            Takeover::Forced if is_minority(act.company) && !self.stage.is_campaign(act) => Company::Majority,
             Takeover::Forced | Takeover::None => company_at_work(act),
         };
         if act.mishap != Mishap::None || takeover != Takeover::None {
@@ -80,11 +83,13 @@ impl Writer<'_> {
         match (takeover, self.stage.election) {
             (Takeover::None, _) => {}
             (Takeover::Forced | Takeover::CaughtUp, Some(election)) => self.force(act, takeover, election)?,
+            (Takeover::Elected, Some(_)) if self.stage.is_campaign(act) => self.stop_winner(act)?,
             (Takeover::Elected, _) | (_, None) => self.elect(act.side),
         }
-        if !act.is_campaign() {
+        if !self.stage.is_campaign(act) {
             self.script.isolate(self.cast.isolated(act.side, company_at_work(act)))?;
             self.intercept(act)?;
+            self.provoke(act, has_lag)?;
             self.work(act)?;
         }
         if act.late == Late::AfterWork {
@@ -99,7 +104,11 @@ impl Writer<'_> {
             self.stage.election.is_some() && self.stage.allows("message-drop") && self.script.may_overlap();
         match act.takeover {
             _ if !self.stage.has_leader() => Takeover::None,
-            _ if act.is_campaign() => Takeover::Forced,
+            _ if self.stage.is_campaign(act) => {
+                let is_own =
+                    self.stage.awaited(act).is_some_and(|kind| self.stage.own_messages().contains(&kind));
+                if is_own { Takeover::Forced } else { Takeover::Elected }
+            }
             Takeover::Forced | Takeover::CaughtUp if !can_force => Takeover::Elected,
             takeover => takeover,
         }
@@ -120,6 +129,12 @@ impl Writer<'_> {
             Mishap::Pause => return self.script.pause(node(Victim::Rival)),
             Mishap::Silence => {
                 self.script.step(Step::sleep_ms(self.stage.silence_ms()));
+                return Ok(());
+            }
+            Mishap::Damage(fault) => {
+                self.script.admit(&fault.to_string())?;
+                self.script
+                    .step(Break::fault(fault, Some(node(Victim::Shared).into()), None).for_ms(RESTART_MS));
                 return Ok(());
             }
             Mishap::Restart(Victim::All) => ("kill-all", Break::kill("all")),
@@ -155,19 +170,62 @@ impl Writer<'_> {
         self.script.step(self.cast.bind(event, self.cast.actor(side), &[side]));
     }
 
+    /// Lets a majority elect any of its nodes, and ends the act at a message of that election. Its sender becomes the actor.
+    fn stop_winner(&mut self, act: &Act) -> Written {
+        let name = self.stage.awaited(act).and_then(|kind| kind.name).ok_or(BeyondPromise)?;
+        let majority = self.cast.company(act.side, Company::Majority);
+        let step = |handling| Break::intercept(handling, Some(&name), majority.clone(), majority.clone());
+        match act.stop {
+            Stop::Hold(_) => self.script.keep("message-hold", vec![step(Handling::Hold)], true)?,
+            Stop::Copy(_) => {
+                self.script.keep("message-repeat", vec![step(Handling::Copy).only_first(1)], false)?
+            }
+            Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Before(_) | Stop::After(_) | Stop::Switch(_) => {}
+        }
+        let point = if matches!(act.stop, Stop::Before(_)) { Point::BeforeSend } else { Point::AfterSend };
+        let event = Await::message(point, Some(&name))
+            .at(majority.clone())
+            .peers(majority)
+            .within(self.stage.patience());
+        self.script.step(self.cast.bind(event, self.cast.actor(act.side), &[act.side]));
+        Ok(())
+    }
+
+    /// Gives the messages at which the act ends their cause, unless that is a request or time. `has_lag` tells whether a node is behind already.
+    fn provoke(&mut self, act: &Act, has_lag: bool) -> Written {
+        let neighbour = self.neighbour(act).to_owned();
+        match self.stage.awaited(act).and_then(|kind| kind.cause) {
+            Some(Cause::Lag) if !has_lag && act.company == Company::All => {
+                self.script.isolate(vec![neighbour])?;
+                let missed = Act::new(act.side, Company::Majority, Work::ManyWrites);
+                self.work(&missed)?;
+                self.script.isolate(Vec::new())
+            }
+            // A further cut would leave no majority.
+            Some(Cause::Lag) if !has_lag => Err(BeyondPromise),
+            Some(Cause::Restart) => {
+                self.script.admit("kill-one")?;
+                self.script.step(Break::kill(&*neighbour).named(RESTARTED));
+                self.script.step(Step::start(RESTARTED));
+                Ok(())
+            }
+            Some(Cause::Time | Cause::Write | Cause::Read | Cause::Election | Cause::Lag) | None => Ok(()),
+        }
+    }
+
     /// Silences the other nodes until the actor leads, or until its campaign is stopped.
     fn force(&mut self, act: &Act, takeover: Takeover, election: &Election) -> Written {
         let actor = self.cast.actor(act.side);
         if takeover == Takeover::CaughtUp {
             self.script.step(Request::write(actor).until_ok(self.stage.patience()));
         }
-        if act.is_campaign() {
+        if self.stage.is_campaign(act) {
             self.intercept(act)?;
         }
         self.script.admit("message-drop")?;
         let mut rivals = vec![format!("!{actor}")];
         // The majority keeps its leader. Its rising terms would depose an actor that has wrongly won in a minority.
-        if act.is_campaign() && is_minority(act.company) && self.stage.minority() > 1 {
+        if self.stage.is_campaign(act) && is_minority(act.company) && self.stage.minority() > 1 {
             rivals = self.cast.company(act.side, act.company).split_off(1);
         }
         for name in [&election.campaign, &election.heartbeat].into_iter().chain(&election.keep_alive) {
@@ -177,7 +235,7 @@ impl Writer<'_> {
                     .optional(),
             );
         }
-        if act.is_campaign() {
+        if self.stage.is_campaign(act) {
             self.await_stop(act)?;
         } else {
             self.script.step(self.send(&election.campaign).at(actor).optional());
@@ -196,8 +254,7 @@ impl Writer<'_> {
 
     /// A leader sends and receives its further types of messages mostly for the requests of other nodes.
     fn is_relayed(&self, act: &Act) -> bool {
-        let is_further =
-            matches!(&act.stop, Stop::Hold(kind) | Stop::Copy(kind) if kind.direction == Direction::Both);
+        let is_further = matches!(&act.stop, Stop::Hold(kind) | Stop::Copy(kind) if kind.direction == Direction::Both && !kind.is_of_catch_up());
         act.work == Work::Relayed || self.stage.has_leader() && is_further
     }
 
@@ -249,8 +306,14 @@ impl Writer<'_> {
         let write_of =
             |key: &str, to: &str| if has_keys { Request::write(to).key(key) } else { Request::write(to) };
         let write = |to| write_of(self.key, to);
+        let cause = self.stage.awaited(act).and_then(|kind| kind.cause);
         Some(match act.work {
+            // A request would wait for the start, and the messages would be over by then.
+            _ if cause == Some(Cause::Restart) => return None,
             Work::None => return None,
+            Work::Write | Work::Relayed if cause == Some(Cause::Read) => {
+                Request::new("any", "all").count(3).burst()
+            }
             Work::Read if workload == "lin-kv" => Request::new("read", actor).key(self.key),
             Work::Read => Request::new("any", actor).count(4).burst(),
             Work::Write | Work::Relayed if self.is_relayed(act) => write(self.neighbour(act)),
@@ -292,7 +355,13 @@ impl Writer<'_> {
     }
 
     fn await_stop(&mut self, act: &Act) -> Written {
-        let soon = Duration::from_millis(self.stage.moment_ms() * MOMENTS);
+        let cause = self.stage.awaited(act).and_then(|kind| kind.cause);
+        let soon = match cause {
+            Some(Cause::Write | Cause::Read) | None => {
+                Duration::from_millis(self.stage.moment_ms() * MOMENTS)
+            }
+            Some(Cause::Time | Cause::Election | Cause::Lag | Cause::Restart) => self.stage.patience(),
+        };
         let company = self.cast.company(act.side, company_at_work(act));
         let message =
             |point, name| Await::message(point, Some(name)).at(company.clone()).peers(company.clone());
@@ -314,7 +383,7 @@ impl Writer<'_> {
             Stop::Hold(Messages { name: Some(name), .. }) | Stop::Copy(Messages { name: Some(name), .. }) => {
                 let mut event = message(Point::AfterSend, name).within(soon);
                 if let Some(election) = self.stage.election
-                    && act.is_campaign()
+                    && self.stage.is_campaign(act)
                 {
                     let actor = self.cast.actor(act.side);
                     event = if *name == election.campaign { event.at(actor) } else { event.peers(actor) };

@@ -126,6 +126,7 @@ impl Task<'_> {
         let nodes = if self.runs_on_three_nodes { &runs[0].results.nodes[..] } else { &[] };
         reducer.trials.end_at(self.after(0.6));
         reducer.make_strict(runs);
+        reducer.fewer_situations();
         reducer.fewer_settings(&nodes.iter().map(|node| node.name.clone()).collect::<Vec<_>>());
         reducer.fewer_steps(reducer.best().steps.len().div_ceil(5));
         reducer.trials.end_at(self.after(0.5));

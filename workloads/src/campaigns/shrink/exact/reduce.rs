@@ -86,6 +86,31 @@ impl Reducer<'_, '_> {
         }
     }
 
+    /// Tries each situation alone, the last one first, and then removes them one by one. A situation ends with a whole cluster.
+    pub(super) fn fewer_situations(&mut self) {
+        let steps = self.best().steps.clone();
+        let is_end = |at: usize| {
+            at > 0 && matches!(steps[at], Step::Recovery(_)) && steps[at - 1] == Step::heal("all")
+        };
+        let situation_of = |at: usize| (0..at).filter(|earlier| is_end(*earlier)).count();
+        let count = situation_of(steps.len() - 1) + 1;
+        let is_repeated = self.best().repeat > 1;
+        let only = |is_kept: &dyn Fn(usize) -> bool| {
+            shrink::without(&steps, &|at| !is_kept(situation_of(at)), is_repeated)
+        };
+        if count == 1 || (0..count).rev().any(|one| self.attempt_steps(only(&|other| other == one))) {
+            return;
+        }
+        let mut removed = Vec::new();
+        for one in 0..count {
+            if removed.len() + 2 < count
+                && self.attempt_steps(only(&|other| other != one && !removed.contains(&other)))
+            {
+                removed.push(one);
+            }
+        }
+    }
+
     /// Goes from the end, since later steps use the roles of earlier ones, and may come after the anomaly.
     pub(super) fn fewer_steps(&mut self, mut chunk: usize) {
         while chunk > 0 {

@@ -1,0 +1,71 @@
+//! What the runs of a program have shown about the messages between its nodes.
+
+use super::election::{Election, Reign, senders};
+use super::lesson::{self, Cause, Causes};
+use crate::report::{Results, figures};
+use program::Journaled;
+use std::collections::BTreeSet;
+
+/// A textbook for more types of messages would take the whole search.
+const TYPES_MAX: usize = 16;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Habits {
+    pub(super) election: Option<Election>,
+    pub(super) message_types: BTreeSet<String>,
+    /// Of the types that the lesson has shown.
+    pub(super) causes: Causes,
+}
+
+impl Habits {
+    pub(super) fn add_types(&mut self, results: &Results) {
+        for (name, _) in figures::message_types(results) {
+            if self.message_types.len() < TYPES_MAX {
+                self.message_types.insert(name);
+            }
+        }
+    }
+
+    /// Takes the messages of each turn of a lesson. `reign` is that of a leader that was not elected.
+    pub(super) fn learn_lesson(
+        &mut self,
+        turns: &[(Option<Cause>, &[Journaled])],
+        nodes: &[String],
+        reign: Option<&Reign>,
+    ) {
+        let during = |cause| {
+            turns.iter().find(|(other, _)| *other == Some(cause)).map_or(&[][..], |(_, journal)| journal)
+        };
+        let heartbeat = self
+            .election
+            .as_ref()
+            .map(|election| &election.heartbeat)
+            .or(reign.map(|reign| &reign.heartbeat));
+        let leaders = heartbeat.map(|name| senders(name, during(Cause::Election), nodes)).unwrap_or_default();
+        let winner = leaders.iter().copied().find(|node| *node != leaders[0]);
+        if let Some((reign, leader)) = reign.zip(leaders.first()) {
+            self.election = reign.succession(leader, during(Cause::Election), nodes);
+        }
+        if let Some(election) = &self.election
+            && senders(&election.heartbeat, during(Cause::Time), nodes).is_empty()
+        {
+            self.election =
+                election.clone().with_keep_alive(during(Cause::Time), nodes).or(self.election.take());
+        }
+        self.causes = lesson::causes(turns, nodes, winner);
+    }
+
+    /// One line for the result; empty if the nodes show no messages.
+    pub(super) fn describe(&self) -> String {
+        let election = match &self.election {
+            _ if self.message_types.is_empty() => return String::new(),
+            Some(Election { campaign, ballot, .. }) => format!("an election by {campaign} and {ballot}"),
+            None => "no election".to_owned(),
+        };
+        if self.causes.is_empty() {
+            election
+        } else {
+            format!("{election}; {}", lesson::describe(&self.causes))
+        }
+    }
+}
