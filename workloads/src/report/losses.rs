@@ -79,7 +79,7 @@ fn suspect(check: &Check, faults: &[FaultResult]) -> Option<String> {
         fault.is_proved() && (are_during || end_at_it)
     });
     let fault = suspects.next().filter(|_| suspects.next().is_none())?;
-    Some(format!("; {} began at {:.2} s", progress::describe(&fault.f, &fault.value), fault.start_s))
+    Some(format!("; {} began at {:.2} s", progress::describe(&fault.f, &fault.value), fault.act_s()))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ impl FaultResult {
         self.proof["missed"].as_str()
     }
 
-    /// When the fault was caused, in s from the start of the run. Its proof took until `start_s`.
+    /// When the fault was caused, in s from the start of the run. Its proof took until `start_s`. Readers get this time, as in a witness.
     pub(crate) fn act_s(&self) -> f64 {
         self.start_s - self.proof["proved_after_ms"].as_f64().unwrap_or_default() / 1e3
     }

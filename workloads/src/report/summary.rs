@@ -106,13 +106,13 @@ fn faults(out: &mut String, faults: &[FaultResult]) -> fmt::Result {
     writeln!(out, "| at s | fault | lasted s | served meanwhile | outage s | recovery s | proof |")?;
     writeln!(out, "|--:|---|--:|--:|--:|--:|---|")?;
     for fault in faults.iter().take(FAULTS_MAX) {
-        let lasted = fault.end_s.map_or("not undone".into(), |end_s| format!("{:.1}", end_s - fault.start_s));
+        let lasted = fault.end_s.map_or("not undone".into(), |end_s| format!("{:.1}", end_s - fault.act_s()));
         let impact = fault.impact;
         let proof = if fault.errors.is_empty() { proof_text(&fault.proof) } else { fault.errors.join("; ") };
         writeln!(
             out,
             "| {:.1} | {} | {lasted} | {} | {} | {} | {} |",
-            fault.start_s,
+            fault.act_s(),
             escape(&describe(&fault.f, &fault.value)),
             percent(impact.and_then(|impact| impact.during.share())),
             impact.map_or(String::new(), |impact| format!("{:.2}", impact.outage_s)),

@@ -157,8 +157,8 @@ fn write_faults(out: &mut String, faults: &[FaultResult]) -> fmt::Result {
         writeln!(
             out,
             "  {:>8} {:>8}  {:<FAULT_WIDTH$} {:>9} {:>9} {:>9}",
-            seconds(Some(fault.start_s)),
-            fault.end_s.map_or("for good".to_string(), |end| format!("{:.1} s", end - fault.start_s)),
+            seconds(Some(fault.act_s())),
+            fault.end_s.map_or("for good".to_string(), |end| format!("{:.1} s", end - fault.act_s())),
             describe(&fault.f, &fault.value),
             percent(impact.and_then(|impact| impact.during.share())),
             seconds(impact.map(|impact| impact.outage_s)),

@@ -82,7 +82,7 @@ pub(super) fn causes(
     let cause = |foci: &[Focus<'_>], lines: Vec<LogLine>, anomaly: &Anomaly| {
         let mut events = anomaly.span_s.map_or_else(Vec::new, |span| of_cluster(span, foci, results, roles));
         let prelude_end_s = results.faults.first().map_or(f64::NEG_INFINITY, |fault| {
-            foci.iter().map(|focus| focus.from).fold(fault.start_s, f64::min) - PRELUDE_MARGIN_S
+            foci.iter().map(|focus| focus.from).fold(fault.act_s(), f64::min) - PRELUDE_MARGIN_S
         });
         let (drawn, hidden) = leading_to(foci, &messages, start.unwrap_or_default(), prelude_end_s);
         let hidden = (!messages.is_empty()).then_some(hidden);
@@ -129,16 +129,16 @@ fn of_cluster([from, to]: [f64; 2], foci: &[Focus<'_>], results: &Results, roles
         (each.reduce(f64::min).unwrap_or(to - end) * 1e6) as u64
     };
     let mut faults = Best::new(EVENTS_MAX);
-    for fault in results.faults.iter().filter(|fault| fault.start_s <= to) {
+    for fault in results.faults.iter().filter(|fault| fault.act_s() <= to) {
         let end = fault.end_s.unwrap_or(to);
         if end >= from - BEFORE_S {
-            faults.offer(distance(fault.start_s, end), || fault);
+            faults.offer(distance(fault.act_s(), end), || fault);
         }
     }
     let mut events = Vec::new();
     for (_, fault) in faults.events {
         let name = describe(&fault.f, &fault.value);
-        events.push(Event { at: fault.start_s, what: What::Fault, text: format!("fault begins: {name}") });
+        events.push(Event { at: fault.act_s(), what: What::Fault, text: format!("fault begins: {name}") });
         let end = fault.end_s.filter(|end| *end <= to);
         let text = format!("fault is healed: {name}");
         events.extend(end.map(|at| Event { at, what: What::Fault, text }));

@@ -60,7 +60,7 @@ impl Data {
         let workloads = workloads.collect();
         let faults = results.faults.iter().take(FAULTS_MAX).map(|fault| FaultData {
             name: describe(&fault.f, &fault.value),
-            start_s: fault.start_s,
+            start_s: fault.act_s(),
             end_s: fault.end_s.unwrap_or(end_s),
         });
         let witnesses = results.anomalies().map(|(workload, _, anomaly)| Witness {
@@ -81,7 +81,7 @@ impl Data {
 
 /// Times of events, in s, for which readers may want to see the logs.
 fn moments(results: &Results, roles: &Roles) -> Vec<f64> {
-    let of_fault = |fault: &FaultResult| [Some(fault.start_s), fault.end_s];
+    let of_fault = |fault: &FaultResult| [Some(fault.act_s()), fault.end_s];
     let faults = results.faults.iter().flat_map(of_fault).flatten();
     let witnesses = results.anomalies().filter_map(|(_, _, anomaly)| anomaly.span_s).flatten();
     faults.chain(witnesses).chain(elections(roles).into_iter().map(|(at, _, _)| at)).collect()

@@ -163,35 +163,34 @@ fn choose(all: &[Operation], focus: &Focus, max: usize) -> Vec<usize> {
     chosen
 }
 
-/// Assigns a lane to each process. The lane of a process that has ended is reused.
+/// Further clients of a node share its lanes. The final reads have many, which would push the next node off the screen.
+const LANES_MAX: usize = 12;
+
+/// Assigns a lane to each process, and returns the node of each lane as its label. The lanes of a node lie together, and the lane of a
+/// process that has ended is reused.
 fn lanes(all: &[Operation]) -> (BTreeMap<u64, usize>, Vec<String>) {
-    let mut spans: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
+    let mut spans: BTreeMap<u64, (&str, u64, u64)> = BTreeMap::new();
     for operation in all {
         let end = operation.ended().unwrap_or(operation.invoked).i;
-        let span = spans.entry(operation.process).or_insert((operation.invoked.i, end));
-        span.1 = span.1.max(end);
+        let node = operation.node.as_deref().unwrap_or("clients");
+        let span = spans.entry(operation.process).or_insert((node, operation.invoked.i, end));
+        span.2 = span.2.max(end);
     }
-    let mut by_start: Vec<(u64, u64, u64)> = spans.into_iter().map(|(p, (from, to))| (from, to, p)).collect();
+    let mut by_start: Vec<_> = spans.into_iter().map(|(process, span)| (span, process)).collect();
     by_start.shared_sort();
-    let mut ends: Vec<u64> = Vec::new();
-    let mut members: Vec<Vec<u64>> = Vec::new();
+    let mut ends: Vec<(&str, u64)> = Vec::new();
     let mut lanes = BTreeMap::new();
-    for (from, to, process) in by_start {
-        let lane = ends.iter().position(|end| *end < from).unwrap_or_else(|| {
-            ends.push(0);
-            members.push(Vec::new());
+    for ((node, from, to), process) in by_start {
+        let own = || (0..ends.len()).filter(|lane| ends[*lane].0 == node);
+        let shared = own().min_by_key(|lane| ends[*lane].1).filter(|_| own().count() >= LANES_MAX);
+        let lane = own().find(|lane| ends[*lane].1 < from).or(shared).unwrap_or_else(|| {
+            ends.push((node, 0));
             ends.len() - 1
         });
-        ends[lane] = to;
-        members[lane].push(process);
+        ends[lane].1 = to.max(ends[lane].1);
         lanes.insert(process, lane);
     }
-    let label = |members: &Vec<u64>| match members.as_slice() {
-        [only] => format!("p{only}"),
-        [first, .., last] => format!("p{first}…{last}"),
-        [] => String::new(),
-    };
-    (lanes, members.iter().map(label).collect())
+    (lanes, ends.into_iter().map(|(node, _)| node.to_owned()).collect())
 }
 
 #[cfg(test)]
@@ -239,11 +238,19 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_never_acts_again_gives_its_lane_away() {
-        let all =
-            [operation(0, 0, true), operation(1, 1, false), operation(2, 0, true), operation(3, 3, true)];
+    fn a_process_that_never_acts_again_gives_its_lane_to_one_of_its_node() {
+        let mut all = [
+            operation(0, 0, true),
+            operation(1, 1, false),
+            operation(2, 0, true),
+            operation(3, 3, true),
+            operation(4, 4, true),
+        ];
+        for (operation, node) in all.iter_mut().zip(["n2", "n2", "n2", "n2", "n1"]) {
+            operation.node = Some(node.into());
+        }
         let (lanes, labels) = lanes(&all);
-        assert_eq!(lanes, BTreeMap::from([(0, 0), (1, 1), (3, 0)]));
-        assert_eq!(labels, ["p0…3", "p1"]);
+        assert_eq!(lanes, BTreeMap::from([(0, 1), (1, 2), (3, 1), (4, 0)]));
+        assert_eq!(labels, ["n1", "n2", "n2"]);
     }
 }

@@ -9,7 +9,10 @@
   const SPAN_MIN = 0.001;
   const LINES_MAX = 400;
   const OUTCOMES = ["ok", "fail", "info"];
-  const view = { a: 0, b: END };
+  // A store may take longer to start than the run lasts. The reader can still move there, for the logs.
+  const firsts = data.workloads.filter((workload) => workload.start.length).map((workload) => workload.start[0] / 1e6);
+  const BEGIN = firsts.length ? Math.min(...firsts, END - SPAN_MIN) : 0;
+  const view = { a: BEGIN, b: END };
   let picked = null;
   let matches = null;
 
@@ -139,8 +142,10 @@
         c.fillRect(x(fault.start_s), 0, Math.max(1, x(fault.end_s) - x(fault.start_s)), tall);
       }
     }
-    c.fillStyle = line;
-    for (let lane = 1; lane < workload.labels.length; lane++) c.fillRect(0, lane * height, width, 0.5);
+    for (let lane = 1; lane < workload.labels.length; lane++) {
+      c.fillStyle = workload.labels[lane] === workload.labels[lane - 1] ? line : fg;
+      c.fillRect(0, lane * height, width, 0.5);
+    }
     // Of what falls onto one pixel of a lane, the first is drawn, and whatever is worse than it.
     const last = new Float64Array(workload.labels.length * 3).fill(-1);
     const special = [];
@@ -195,16 +200,16 @@
     return best === null ? null : { workload, i: best };
   }
 
-  // Which process acts in which lane stands beside them.
+  // The name of each node stands beside the middle of its lanes.
   for (const canvas of canvases) {
     const workload = data.workloads[+canvas.dataset.workload], height = laneHeight(workload);
-    if (height < 11) continue;
     const label = canvas.closest(".row").querySelector(".label");
-    workload.labels.forEach((text, lane) => {
-      const node = el("span", { className: "lane" }, text);
-      node.style.top = lane * height + "px";
+    for (const name of new Set(workload.labels)) {
+      const middle = (workload.labels.indexOf(name) + workload.labels.lastIndexOf(name) + 1) / 2;
+      const node = el("span", { className: "lane" }, name);
+      node.style.top = middle * height - 8 + "px";
       label.append(node);
-    });
+    }
   }
 
   // ---- what is picked -------------------------------------------------------------------------------------
@@ -376,7 +381,7 @@
     });
   }
   const actions = {
-    in: () => zoom(0.5), out: () => zoom(2), left: () => shift(-0.5), right: () => shift(0.5), all: () => show(0, END),
+    in: () => zoom(0.5), out: () => zoom(2), left: () => shift(-0.5), right: () => shift(0.5), all: () => show(BEGIN, END),
   };
   for (const button of all("[data-zoom]")) button.addEventListener("click", actions[button.dataset.zoom]);
   const keys = { "+": "in", "=": "in", "-": "out", ArrowLeft: "left", ArrowRight: "right", 0: "all" };

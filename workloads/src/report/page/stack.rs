@@ -43,7 +43,7 @@ pub(super) fn stack(results: &Results, series: &Timeline, roles: &Roles, data: &
                     div.row.lanes {
                         div.label { (workload.name) }
                         div.plotcol { canvas data-workload=(index) role="img"
-                            aria-label=(format!("operations of {}, a lane for each process", workload.name)) {} }
+                            aria-label=(format!("operations of {}, a lane for each client of a node", workload.name)) {} }
                     }
                 }
             }
@@ -83,7 +83,7 @@ fn fault_rows(faults: &[FaultResult], end_s: f64) -> Markup {
                 div.label { (family) }
                 div.plotcol {
                     @for (index, fault) in shown().filter(|(_, fault)| fault.f == family) {
-                        @let (style, from, to) = lasting(fault.start_s, fault.end_s.unwrap_or(end_s), end_s);
+                        @let (style, from, to) = lasting(fault.act_s(), fault.end_s.unwrap_or(end_s), end_s);
                         @let name = describe(&fault.f, &fault.value);
                         a.at.band.vain[!fault.is_proved()] href=(format!("#fault-{index}")) style=(style)
                             data-a=(from) data-b=(to) data-fault=(index) title=(name) { (name) }
@@ -118,8 +118,8 @@ fn bands(faults: &[FaultResult], end_s: f64) -> Markup {
     html! {
         @for fault in faults.iter().take(FAULTS_MAX) {
             @let to = fault.end_s.unwrap_or(end_s).min(end_s);
-            rect.fault x=(format!("{:.3}", fault.start_s)) y="0" height=(HEIGHT)
-                width=(format!("{:.3}", (to - fault.start_s).max(0.001))) {}
+            rect.fault x=(format!("{:.3}", fault.act_s())) y="0" height=(HEIGHT)
+                width=(format!("{:.3}", (to - fault.act_s()).max(0.001))) {}
         }
     }
 }
@@ -175,7 +175,7 @@ fn legend(results: &Results, roles: &Roles) -> Markup {
                 "Nodes: a thick bar is a leader, a thin line a follower, dots mean no known leader, "
                 "and a gap means no answer. "
             }
-            "Operations: a full bar succeeded (ok), a low bar failed (fail), and a hollow bar has an unknown outcome (info). "
+            "Operations: the lanes beside a node have its clients. A full bar succeeded (ok), a low bar failed (fail), and a hollow bar has an unknown outcome (info). "
             "Framed operations prove an anomaly. Latency (ms) is the time from request to answer of successful operations."
         }
     }

@@ -93,8 +93,8 @@ pub(super) fn faults(results: &Results) -> Markup {
                 @for (index, fault) in results.faults.iter().enumerate().take(FAULTS_MAX) {
                     @let impact = fault.impact;
                     tr id=(format!("fault-{index}")) {
-                        td.n { (seconds(fault.start_s)) }
-                        td.n { @match fault.end_s { Some(end) => (seconds(end - fault.start_s)), None => "not undone" } }
+                        td.n { (seconds(fault.act_s())) }
+                        td.n { @match fault.end_s { Some(end) => (seconds(end - fault.act_s())), None => "not undone" } }
                         td { a.show href=(format!("#show-fault={index}")) { (describe(&fault.f, &fault.value)) } }
                         td.n { (percent(impact.and_then(|impact| impact.during.share()))) }
                         td.n { @if let Some(impact) = impact { (seconds(impact.outage_s)) } }

@@ -171,19 +171,19 @@ pub(super) fn of_write(
     for fault in results
         .faults
         .iter()
-        .filter(|fault| fault.start_s <= wrong.to && fault.end_s.is_none_or(|end| end >= write.from))
+        .filter(|fault| fault.act_s() <= wrong.to && fault.end_s.is_none_or(|end| end >= write.from))
     {
         let had_it: BTreeSet<&str> =
-            hit(fault).filter(|node| holders(fault.start_s).contains(node)).collect();
+            hit(fault).filter(|node| holders(fault.act_s()).contains(node)).collect();
         let name = fault.value["fault"].as_str().unwrap_or(&fault.f);
         let is_erasing = ERASING.iter().any(|family| name.starts_with(family));
         let leader =
             fault.value["leader"].as_str().map(|leader| format!("; {leader} led")).unwrap_or_default();
         let what = describe(&fault.f, &fault.value);
-        if fault.start_s >= write.from && !had_it.is_empty() {
+        if fault.act_s() >= write.from && !had_it.is_empty() {
             let weight = if is_erasing { Weight::Turn } else { Weight::Context };
             lines.push(Line {
-                at: fault.start_s,
+                at: fault.act_s(),
                 weight,
                 text: format!("{what} hits {}, which had it{leader}", listed(&had_it)),
             });

@@ -31,6 +31,7 @@ impl Schedule<'_> {
             && self.under_load < (named.faults.len() + named.workloads.len()) as u64
             && !self.running.iter().any(is_drawn);
         self.toured == 0
+            || !self.has_served && self.running.is_empty()
             || !owes_named
                 && self.toured <= RUNS_PER_OTHER * (self.under_load + self.of_situations + self.probes)
     }
