@@ -28,12 +28,15 @@ fn precedes(one: &Operation, other: &Operation) -> bool {
 /// The value from which a compare-and-set has succeeded.
 fn swapped_from(operation: &Operation) -> Option<Value> {
     let has_swapped = operation.f == "cas" && operation.is_ok() && !writes(operation).is_empty();
-    operation.value.read().get(0).filter(|_| has_swapped).cloned()
+    if has_swapped { operation.value.read().get(0).cloned() } else { None }
 }
 
 /// The value that an operation on one key has found there.
 fn found(operation: &Operation) -> Option<Value> {
-    swapped_from(operation).or_else(|| Some(reads(operation).pop().filter(|_| operation.f != "txn")?.1))
+    if operation.f == "txn" {
+        return None;
+    }
+    swapped_from(operation).or_else(|| Some(reads(operation).pop()?.1))
 }
 
 impl<'a> Case<'a> {
@@ -89,7 +92,10 @@ impl<'a> Case<'a> {
                 && changes(other)
                 && swapped_from(other).is_some_and(|own| self.is_same(&own, &from))
         };
-        let rival = self.witness.iter().find(is_rival).filter(|_| changes(self.failing))?;
+        if !changes(self.failing) {
+            return None;
+        }
+        let rival = self.witness.iter().find(is_rival)?;
         Some(format!(
             "two compare-and-sets{} from {} both succeeded: {} of {} and {} of {}{}, but only {} wrote that value",
             self.key(),
@@ -142,10 +148,12 @@ impl<'a> Case<'a> {
     fn missed_write(&self) -> Option<String> {
         let Case { history, failing, .. } = *self;
         let Overwritten { key, has_source, newer: write } = overwritten(history, self.witness, failing)?;
-        let finding = match has_source {
-            _ if self.is_lost(write) => "lost write",
-            true => "stale read",
-            false => "stale read or lost write",
+        let finding = if self.is_lost(write) {
+            "lost write"
+        } else if has_source {
+            "stale read"
+        } else {
+            "stale read or lost write"
         };
         let ms = failing.invoked.t.saturating_sub(write.ended().map_or(0, |at| at.t)) / 1_000_000;
         Some(format!(

@@ -21,11 +21,10 @@ fn program_is_measured_and_checked_across_a_restart() {
     let args = "--program @lin_kv.py --workload ycsb-a --keys 20 --rate 100 --time-limit 3s --deadline 1s --faults kill --check";
     let Some((_, results)) = bench(&dir, args) else { return };
     assert_eq!(results["check"]["verdict"], "valid", "{}", results["check"]);
-    assert!(
-        results["faults"][0]["end_s"].is_number() && results["disconnects"] == 1,
-        "{}",
-        results["invalid"]
-    );
+    let kills = results["faults"].as_array().unwrap();
+    assert!(kills.len() > 1, "the other nodes get added kills: {kills:?}");
+    assert!(kills.iter().all(|kill| kill["end_s"].is_number()), "{kills:?}");
+    assert_eq!(results["disconnects"], kills.len());
     assert!(results["all"]["ok"].as_u64() > Some(200), "{}", results["all"]);
     assert!(results["proofs"][0]["proof"].is_object(), "{}", results["proofs"]);
     for file in ["results.json", "report.html", "intervals.hlog", "history.jsonl"] {

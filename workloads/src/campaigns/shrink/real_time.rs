@@ -101,7 +101,7 @@ impl Task<'_> {
         };
         batches.retain(|batch| !batch.is_empty());
         let mut shrinker = Shrinker { task: self, finding, runs: 0, status: StatusLine::default() };
-        let mut hits = Vec::from_iter(shrinker.play(batches, self.left().mul_f64(0.7)));
+        let mut hits: Vec<Hit> = shrinker.play(batches, self.left().mul_f64(0.7)).into_iter().collect();
         while let Some(smaller) = hits.last().and_then(|best| shrinker.reduce(best)) {
             hits.push(smaller);
         }

@@ -182,7 +182,7 @@ fn lanes(all: &[Operation]) -> (BTreeMap<u64, usize>, Vec<String>) {
     let mut lanes = BTreeMap::new();
     for ((node, from, to), process) in by_start {
         let own = || (0..ends.len()).filter(|lane| ends[*lane].0 == node);
-        let shared = own().min_by_key(|lane| ends[*lane].1).filter(|_| own().count() >= LANES_MAX);
+        let shared = if own().count() >= LANES_MAX { own().min_by_key(|lane| ends[*lane].1) } else { None };
         let lane = own().find(|lane| ends[*lane].1 < from).or(shared).unwrap_or_else(|| {
             ends.push((node, 0));
             ends.len() - 1

@@ -153,10 +153,12 @@ pub(super) fn of_write(
         let is_new = carrier.delivered.iter().any(|to| !ways.contains(&way(to))) || number == 0;
         ways.extend(carrier.delivered.iter().map(|to| way(to)));
         let is_acknowledged = write.operation.is_ok() && carrier.at > write.to;
-        let weight = match is_new {
-            true if !is_acknowledged && number < 2 => Weight::Origin,
-            true => Weight::Turn,
-            false => Weight::Repetition,
+        let weight = if !is_new {
+            Weight::Repetition
+        } else if !is_acknowledged && number < 2 {
+            Weight::Origin
+        } else {
+            Weight::Turn
         };
         lines.push(Line { at: carrier.at, weight, text: carrier.text(is_again) });
     }

@@ -138,7 +138,9 @@ impl<T> Pool<T> {
     fn reap(&mut self, is_stopped: bool) -> Option<(Order<T>, Result<Trial, Failure>)> {
         let must_interrupt = self.must_interrupt();
         for (child, order) in &mut self.running {
-            let Some(Order { request, limit, tag, .. }) = order.as_ref().filter(|_| !must_interrupt) else {
+            let Some(Order { request, limit, tag, .. }) =
+                (if must_interrupt { None } else { order.as_ref() })
+            else {
                 child.interrupt();
                 continue;
             };

@@ -43,7 +43,7 @@ impl Visited {
     pub(super) fn note_course(&mut self, situation: &[Act], is_reached: bool) {
         for act in situation.iter().filter(|act| act.stop != Stop::AtEnd) {
             let misses = self.misses.entry(act.stop.clone()).or_insert(Some(0));
-            *misses = misses.filter(|_| !is_reached).map(|count| count + 1);
+            *misses = if is_reached { None } else { misses.map(|count| count + 1) };
         }
     }
 

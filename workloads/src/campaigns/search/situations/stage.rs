@@ -4,7 +4,7 @@ use super::act::{Act, Direction, Messages, Mishap, Stop, Victim};
 use crate::campaigns::search::election::Election;
 use crate::campaigns::search::lesson::{Cause, Causes};
 use crate::campaigns::search::point::Point;
-use crate::cluster::faults::Family;
+use crate::cluster::faults::{Family, Fault};
 use crate::run::setup::rounds::Space;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -111,7 +111,9 @@ impl Stage<'_> {
 
     /// The damage of files that the store must survive.
     pub(super) fn damages(&self) -> impl Iterator<Item = Mishap> {
-        self.space.faults.iter().filter(|fault| fault.family() == Family::File).map(Mishap::Damage)
+        let is_possible =
+            |fault: &Fault| fault.family() == Family::File && fault.nodes_min() <= self.members.len();
+        self.space.faults.iter().filter(is_possible).map(Mishap::Damage)
     }
 
     /// The time in which a majority should serve again, in whole seconds.
