@@ -1,7 +1,7 @@
 //! The rounds of the tour. The first of them takes the place of a calm run, so that the first faults need only one start.
 
 use super::{Job, Round, Schedule};
-use crate::campaigns::search::doubt::{NoVerdict, malformed, shows_wrong_answer};
+use crate::campaigns::search::doubt::{NoVerdict, lacks_evidence, malformed, shows_wrong_answer};
 use crate::campaigns::search::kinds::Kind;
 use crate::failure::Failure;
 use crate::report::Conclusion;
@@ -101,6 +101,9 @@ impl Schedule<'_> {
         }
         let why = NoVerdict::of(request, &results, is_overloaded);
         tour.learn(self.space, round.number, request, why.is_none().then_some(&results), out);
+        if why.is_some() && !lacks_evidence(&results) {
+            tour.note_outage(self.space, self.setting.user, request);
+        }
         match why {
             Some(why) => self.add_unknown(round, why, out),
             None => self.add_verdict(round, request, &results, out),

@@ -42,6 +42,9 @@ pub(super) struct Tour {
     entries: Vec<Entry>,
     /// Whether a node has taken over from another; `None` until a stop has waited for that.
     has_seen_failover: Option<bool>,
+    /// The position of a variable that keeps its default among the extreme settings. One value may keep a store from serving, and would
+    /// then cost all others their verdicts.
+    spared: Option<usize>,
 }
 
 struct Entry {
@@ -68,15 +71,9 @@ impl Entry {
     }
 }
 
-/// Gives a round the last value of each variable, or else the first.
-fn set_variables(space: &Space, user: &Request, round: &mut Request, is_extreme: bool) {
-    for values in &space.choices {
-        match if is_extreme { values.last() } else { values.first() } {
-            Some(variable @ Choice::Variable(..)) => variable.apply(user, round),
-            Some(swarm @ Choice::Swarm) if is_extreme => swarm.apply(user, round),
-            Some(_) | None => {}
-        }
-    }
+/// The lists of values that a round draws from, as far as they are settings of the store.
+fn variables(space: &Space) -> impl Iterator<Item = &Vec<Choice>> {
+    space.choices.iter().filter(|values| matches!(values[..], [Choice::Variable(..) | Choice::Swarm, ..]))
 }
 
 impl Tour {
@@ -92,14 +89,35 @@ impl Tour {
         });
         workloads.dedup();
         workloads.truncate(WORKLOADS_MAX);
-        let with = |is_extreme| user.with(|round| set_variables(space, user, round, is_extreme));
-        for is_extreme in (with(true) != with(false)).then_some(true).into_iter().chain([false]) {
+        let with = |is_extreme| user.with(|round| tour.set_variables(space, user, round, is_extreme));
+        let has_extremes = with(true) != with(false);
+        for is_extreme in has_extremes.then_some(true).into_iter().chain([false]) {
             for (at, workload) in workloads.iter().enumerate() {
                 let once = if at == 0 { stop::of_first_workload(space) } else { Vec::new() };
                 tour.add(once.into_iter().chain(stop::of_each_workload(space)), is_extreme, workload);
             }
         }
         tour
+    }
+
+    /// Gives a round the last value of each variable, or else the first.
+    fn set_variables(&self, space: &Space, user: &Request, round: &mut Request, is_extreme: bool) {
+        for (at, values) in variables(space).enumerate() {
+            if is_extreme && self.spared != Some(at) {
+                values[values.len() - 1].apply(user, round);
+            } else if let default @ Choice::Variable(..) = &values[0] {
+                default.apply(user, round);
+            }
+        }
+    }
+
+    /// Spares the next variable if a round with the present extreme settings has not served to its end.
+    pub(super) fn note_outage(&mut self, space: &Space, user: &Request, round: &Request) {
+        let extreme = user.with(|extreme| self.set_variables(space, user, extreme, true));
+        let count = variables(space).count();
+        if count > 1 && extreme.store.env == round.store.env {
+            self.spared = Some(self.spared.map_or(0, |at| (at + 1) % count));
+        }
     }
 
     fn add(&mut self, stops: impl Iterator<Item = Stop>, is_extreme: bool, workload: &str) {
@@ -130,7 +148,7 @@ impl Tour {
         let fitting =
             self.entries.iter().filter(|entry| entry.is_open() && entry.stop.length(space) <= longest);
         let first = fitting.min_by_key(|entry| entry.leg(space))?;
-        let leg @ (_, is_default, company) = first.leg(space);
+        let leg @ (tries, is_default, company) = first.leg(space);
         let workload = first.workload.clone();
         let mut writer = Writer::new(space, &workload, self.has_seen_failover == Some(false));
         let mut turns = vec![Turn::of(Step::sleep_ms(1))];
@@ -148,12 +166,15 @@ impl Tour {
             }
         }
         let mut round = calm(user, &space.workloads[0], Duration::ZERO, seed);
-        set_variables(space, user, &mut round, !is_default);
+        self.set_variables(space, user, &mut round, !is_default);
         round.checks.must_recover = company != Company::Unpromised;
-        round.load.rate = match company {
-            Company::Opening | Company::Crashes => user.load.rate.or(Rate::new(space.fitting(RATE))),
-            Company::Quiet | Company::Unpromised => None,
+        // Some checks have too little evidence without a load, so a second try has one.
+        let has_load = match company {
+            Company::Opening | Company::Crashes => true,
+            Company::Quiet => tries > 0,
+            Company::Unpromised => false,
         };
+        round.load.rate = if has_load { user.load.rate.or(Rate::new(space.fitting(RATE))) } else { None };
         round.load.workload = Some(workload);
         set_turns(&mut round, &turns);
         Some(round)
@@ -199,6 +220,7 @@ impl Tour {
             results.and_then(|results| Course::of_anomaly(&courses, results)).map(|turn| turn.max(1));
         let has_begun = courses.iter().skip(1).any(Course::has_begun);
         let mut watched = None;
+        let mut at_finding = None;
         let entries = self.entries.iter_mut().filter(|entry| entry.round == Some(number));
         for (at, entry) in (1..).zip(entries) {
             entry.round = None;
@@ -218,6 +240,9 @@ impl Tour {
                 }
                 Some(_) | None => State::NoVerdict,
             };
+            if let (State::Finding, Stop::Failover(family, _)) = (entry.state, &entry.stop) {
+                at_finding = Some(*family);
+            }
             if entry.stop == Stop::Watch {
                 watched = Some((entry.is_extreme, entry.workload.clone()));
             }
@@ -232,6 +257,12 @@ impl Tour {
                     // It has had all the time that a failover may take.
                     entry.tries = TRIES;
                 }
+            }
+        }
+        // The same fault on another node would most likely show the same bug, at the cost of a start.
+        for entry in self.entries.iter_mut().filter(|entry| entry.round.is_none()) {
+            if matches!(entry.stop, Stop::Failover(family, _) if Some(family) == at_finding) {
+                entry.tries = entry.tries.max(1);
             }
         }
         if let Some((is_extreme, workload)) = watched {

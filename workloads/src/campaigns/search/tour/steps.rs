@@ -138,7 +138,7 @@ impl<'a> Writer<'a> {
         if self.space.members.len() > 1 {
             self.step(Request::write("!a").count(4).burst());
         }
-        self.step(Request::new("any", "all").count(12).burst().deadline_ms(ASKED_MS));
+        self.step(Request::new("any", "all").count(24).burst().deadline_ms(ASKED_MS));
     }
 
     fn idle(&mut self, family: Family, victim: &Victim) {

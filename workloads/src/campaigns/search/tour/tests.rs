@@ -119,3 +119,20 @@ fn short_search_tells_the_time_that_the_tour_needs() {
     assert!(tour.next_round(space, &Request::default(), [1, 1], SECOND).is_none());
     assert_eq!(tour.checklist(space, SECOND, 1).shortcomings(), "; the tour needs about 11m");
 }
+
+#[test]
+fn variables_are_spared_in_turn_while_the_extreme_settings_get_no_verdict() {
+    let space = &mut space("kill-one", 3);
+    space
+        .choices
+        .push(["long", "short"].map(|value| Choice::Variable("TIMEOUT".into(), value.into())).into());
+    let user = &Request::default();
+    let mut tour = Tour::new(space, user);
+    for values in [["often", "short"], ["rare", "short"], ["often", "long"]] {
+        let round = tour.next_round(space, user, [1, 1], Duration::MAX).unwrap();
+        assert_eq!(round.store.env.iter().map(|(_, value)| value).collect::<Vec<_>>(), values);
+        // The second note stands for a round that has run beside this one.
+        (0..2).for_each(|_| tour.note_outage(space, user, &round));
+        tour.take_back(1);
+    }
+}
