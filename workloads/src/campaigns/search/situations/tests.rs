@@ -107,7 +107,7 @@ fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> V
 #[test]
 fn every_kind_of_store_gets_situations_within_its_promise() {
     for store in stores() {
-        assert!(situations(store, EVERYTHING, 3, 5).len() > 50, "{store:?}");
+        assert!(situations(store, EVERYTHING, 3, 8).len() > 50, "{store:?}");
         assert!(!situations(store, "kill-one", 3, 1).is_empty(), "{store:?}");
         assert_eq!(situations(store, "cpu-one", 3, 1), [], "{store:?}");
     }

@@ -29,14 +29,14 @@ struct Writer<'a> {
     cast: &'a Cast,
     script: Script<'a>,
     key: &'a str,
-    /// Whether the act before has given the role [`STOPPED`].
-    has_stopped: bool,
+    /// The role of the node at whose event the latest act has ended.
+    stopped: Option<&'a str>,
 }
 
 /// Returns `None` if the situation is beyond the store's promise, or has no fault. `key` is a new name for its key.
 pub(super) fn steps(stage: &Stage<'_>, acts: &[Act], key: &str, rng: &mut ChaCha8Rng) -> Option<Turn> {
     let cast = &Cast::new(stage, rng);
-    let mut writer = Writer { stage, cast, script: Script::new(stage), key, has_stopped: false };
+    let mut writer = Writer { stage, cast, script: Script::new(stage), key, stopped: None };
     writer.give_roles(acts);
     acts.iter().try_for_each(|act| writer.act(act)).ok()?;
     writer.ask_majorities(acts.last()?, rng).ok()?;
@@ -95,7 +95,6 @@ impl Writer<'_> {
         if act.late == Late::AfterWork {
             self.script.release();
         }
-        self.has_stopped = matches!(act.stop, Stop::Before(_) | Stop::After(_));
         Ok(())
     }
 
@@ -116,12 +115,12 @@ impl Writer<'_> {
 
     fn mishap(&mut self, act: &Act) -> Written {
         let cast = self.cast;
+        let stopped = self.stopped.take();
         let node = |victim| match victim {
             Victim::Shared => &cast.shared,
             Victim::Actor => cast.actor(act.side),
             Victim::Rival => cast.actor(act.side.other()),
-            Victim::Stopped if self.has_stopped => STOPPED,
-            Victim::Stopped => "any",
+            Victim::Stopped => stopped.unwrap_or("any"),
             Victim::All => "all",
         };
         let (fault, step) = match act.mishap {
@@ -188,6 +187,7 @@ impl Writer<'_> {
             .peers(majority)
             .within(self.stage.patience());
         self.script.step(self.cast.bind(event, self.cast.actor(act.side), &[act.side]));
+        self.stopped = Some(self.cast.actor(act.side));
         Ok(())
     }
 
@@ -379,6 +379,7 @@ impl Writer<'_> {
                     event = event.at(&*self.cast.shared);
                 }
                 self.script.step(event.within(soon).named(STOPPED));
+                self.stopped = Some(STOPPED);
             }
             Stop::Hold(Messages { name: Some(name), .. }) | Stop::Copy(Messages { name: Some(name), .. }) => {
                 let mut event = message(Point::AfterSend, name).within(soon);
