@@ -142,7 +142,7 @@ pub(crate) struct Coverage {
     pub(crate) faults: Counts,
     /// For each family with a fault that missed the store, the first such observation.
     #[serde(default)]
-    misses: BTreeMap<String, String>,
+    pub(super) misses: BTreeMap<String, String>,
     pub(super) message_types: Counts,
     /// How often each held.
     pub(super) assertions: Counts,

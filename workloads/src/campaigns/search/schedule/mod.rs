@@ -65,6 +65,8 @@ pub(super) struct Schedule<'a> {
     under_load: u64,
     last_under_load: Instant,
     has_drawn_verdict: bool,
+    /// Whether the time is over, so that the rounds end early.
+    is_winding_up: bool,
     again: Vec<Round>,
     unknown_in_a_row: u32,
 }
@@ -153,6 +155,7 @@ impl<'a> Schedule<'a> {
             under_load: 0,
             last_under_load: Instant::now(),
             has_drawn_verdict: false,
+            is_winding_up: false,
             again: Vec::new(),
             unknown_in_a_row: 0,
         }
@@ -175,7 +178,8 @@ impl<'a> Schedule<'a> {
             if let Ok(trial) = &trial {
                 self.account(job, &request, trial, &out);
             }
-            let is_cut_off = pool.is_stopped()
+            self.is_winding_up = pool.is_stopped();
+            let is_cut_off = self.is_winding_up
                 && trial.as_ref().ok().is_none_or(|Trial { results, .. }| {
                     results.verdict != Conclusion::Anomaly && has_doubt(results, DoubtKind::Interrupted)
                 });
@@ -429,7 +433,13 @@ impl<'a> Schedule<'a> {
         if matches!(round.kind, Kind::Situations | Kind::Tour) {
             self.outcome.coverage.add_situations(results);
         }
-        self.outcome.add_round(results, out, round.kind.name())
+        let misses = self.outcome.coverage.misses.clone();
+        let is_kept = self.outcome.add_round(results, out, round.kind.name());
+        // The last fault of a round that was wound up may have had no time to reach the store. The first line then lists its family as not tested.
+        if self.is_winding_up {
+            self.outcome.coverage.misses = misses;
+        }
+        is_kept
     }
 
     fn add_unknown(
