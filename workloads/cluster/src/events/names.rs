@@ -45,7 +45,7 @@ pub fn without_numbers(text: &str) -> String {
     pattern
 }
 
-/// The patterns of these calls, such as `rename tmp-a8Xk2q`. Many random words look like real ones, and only their company tells.
+/// The patterns of these calls, such as `rename tmp-a8Xk2q`. A random word may look like a real one, so names of one shape are compared.
 pub(super) fn patterns(calls: &BTreeSet<String>) -> BTreeSet<String> {
     let mut by_shape: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for call in calls {

@@ -1,4 +1,4 @@
-//! What the runs of a program have shown about the messages between its nodes.
+//! The types of a program's messages, their causes, and its election.
 
 use super::election::{Election, Reign, senders};
 use super::lesson::{self, Cause, Causes};

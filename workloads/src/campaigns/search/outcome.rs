@@ -50,7 +50,7 @@ pub(crate) struct Outcome {
     pub(super) named: Named,
     #[serde(default)]
     pub(super) tour: Checklist,
-    /// What the messages of a program have shown, as a sentence.
+    /// A program's election and the causes of its messages, as a sentence.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) learnt: String,
     /// The time of the calm runs and the rounds, without that of shrinking.

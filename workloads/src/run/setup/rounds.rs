@@ -67,7 +67,7 @@ pub(crate) struct Space {
     pub(crate) shows_messages: bool,
     /// Mean times between faults.
     pub(crate) gaps: Vec<Duration>,
-    /// What the runs so far have shown: the time of a start of servers, their slowest failover, and the rate that they serve.
+    /// Measured in the runs so far: the time of a start of servers, their slowest failover, and the rate that they serve.
     pub(crate) start_up: Duration,
     pub(crate) failover: Option<Duration>,
     pub(crate) rate_max: Option<u64>,

@@ -84,7 +84,7 @@ pub(super) struct Setting<'a> {
     pub(super) width: Width,
 }
 
-/// What the runs before the rounds have shown.
+/// The results of the calm runs before the rounds.
 #[derive(Default)]
 pub(super) struct Surveyed {
     /// `None` if there were none.

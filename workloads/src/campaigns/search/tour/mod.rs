@@ -27,7 +27,7 @@ use stop::{Company, Stop};
 /// Each further workload would add some minutes. The first of these names that a store has gets the stops that are played once.
 const WORKLOADS_MAX: usize = 3;
 const PREFERRED: [&str; 4] = ["lin-kv", "register", "lock", "lease"];
-/// The calls after or before which the state on the disk changes as a whole, in the order of their stops.
+/// The calls that publish, remove or persist a file, in the order of their stops.
 const CALLS: [&str; 3] = ["rename", "unlink", "sync"];
 const CALLS_MAX: usize = 24;
 /// A round has stops for this time, or for so many starts of its cluster.
@@ -254,7 +254,7 @@ impl Tour {
                 if has_come {
                     space.note_failover(Duration::from_secs_f64(took_s));
                 } else {
-                    // It has had all the time that a failover may take.
+                    // A second try would wait the full time limit again.
                     entry.tries = TRIES;
                 }
             }
