@@ -87,10 +87,7 @@ impl Search {
         let has_ended_early = outcome.new_findings() > 0 && !self.keeps_going || self.stop.is_stopped();
         outcome.tour.needs_s.take_if(|_| has_ended_early || outcome.coverage.rounds == 0);
         self.tries_virtual_time &= !outcome.needs_real_time;
-        let budget = self.shrink_time / outcome.new_findings().max(1) as u32;
-        for finding in outcome.findings.iter_mut().filter(|finding| finding.is_new() && !budget.is_zero()) {
-            self.work_out(finding, &habits, budget);
-        }
+        self.work_out_all(&mut outcome.findings, &habits);
         self.note_gaps(outcome, &tour);
         outcome.left_out = self.space.left_out;
         Ok(())

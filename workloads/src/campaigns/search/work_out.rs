@@ -15,15 +15,35 @@ use crate::request::Request;
 use crate::run::trial::Pool;
 use crate::run::virtual_time::plan_folder;
 use std::path::{Path, PathBuf};
+use std::thread;
 use std::time::{Duration, Instant};
 
 const INTERRUPTED: &str = "the search was interrupted";
+/// A try on servers mostly waits, and may need a minute. So this number of findings share their time, in place of dividing it.
+const SIDE_BY_SIDE: usize = 4;
 const REPLAYS: u32 = 8;
 /// The number of situations in each round that looks for a shorter way to a finding.
 const SITUATIONS: usize = 8;
 
 impl Search {
-    pub(super) fn work_out(&self, finding: &mut Finding, habits: &Habits, budget: Duration) {
+    pub(super) fn work_out_all(&self, findings: &mut [Finding], habits: &Habits) {
+        if self.shrink_time.is_zero() {
+            return;
+        }
+        let mut new: Vec<_> = findings.iter_mut().filter(|finding| finding.is_new()).collect();
+        let are_waiting = self.width.has_servers && self.width.runs != Some(1);
+        let batches = new.chunks_mut(if are_waiting { SIDE_BY_SIDE } else { 1 });
+        let budget = self.shrink_time / batches.len().max(1) as u32;
+        for batch in batches {
+            thread::scope(|scope| {
+                for finding in batch {
+                    scope.spawn(move || self.work_out(finding, habits, budget));
+                }
+            });
+        }
+    }
+
+    fn work_out(&self, finding: &mut Finding, habits: &Habits, budget: Duration) {
         let end = Instant::now() + budget;
         let first = self.out.join(&finding.first);
         say(&format!("found {} in {}; shrinking it, which Ctrl-C cuts short", finding.kind, first.display()));

@@ -171,7 +171,7 @@ impl Tour {
         // Some checks have too little evidence without a load, so a second try has one.
         let has_load = match company {
             Company::Opening | Company::Crashes => true,
-            Company::Quiet => tries > 0,
+            Company::Quiet | Company::CatchUps => tries > 0,
             Company::Unpromised => false,
         };
         round.load.rate = if has_load { user.load.rate.or(Rate::new(space.fitting(RATE))) } else { None };

@@ -221,6 +221,8 @@ impl<'a> Writer<'a> {
         self.await_call(point, &cast[1], CALL_WITHIN + self.space.start_up);
         // A store that allows no overlap is owed its recovery only after the last of these crashes, as with `kill-loop`.
         self.step(self.crash(&cast[1], point.is_call("sync")).for_ms(10));
+        // Otherwise the leader would lose its majority next, and an election would repair the witness.
+        self.recover();
         let is_alone = self.leave_minority_behind(&cast);
         if is_alone {
             // The damage may show only in the next recovery.

@@ -41,6 +41,8 @@ pub(super) enum Company {
     Opening,
     /// A load would release the locks of an idle time.
     Quiet,
+    /// A catch-up causes the calls. A load would soon bring a snapshot, which replaces the files that the crash has left.
+    CatchUps,
     /// A load causes the calls.
     Crashes,
     /// The store may crash, or never recover.
@@ -53,7 +55,8 @@ impl Stop {
             Stop::Watch => Company::Opening,
             Stop::Failover(..) if can_crash_at_calls(space) => Company::Opening,
             Stop::Failover(..) | Stop::Outlast(..) | Stop::Idle(..) => Company::Quiet,
-            Stop::Crash { .. } => Company::Crashes,
+            Stop::Crash { is_catching_up: true, .. } => Company::CatchUps,
+            Stop::Crash { is_catching_up: false, .. } => Company::Crashes,
             Stop::FullDisk => Company::Unpromised,
         }
     }
