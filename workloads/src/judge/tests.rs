@@ -478,6 +478,23 @@ fn cause_comes_before_its_consequences() {
 }
 
 #[test]
+fn overloaded_machine_is_named_beside_a_lack_of_service() {
+    let results = judged(|run| {
+        run.fails = |request| request.ms >= 3000;
+        run.observed.machine = Some(Machine { runnable_threads: 17, cores: 2 });
+    });
+    assert!(results.reasons[0].contains("The machine was overloaded"), "{:?}", results.reasons);
+}
+
+#[test]
+fn workload_is_not_valid_beside_malformed_answers() {
+    assert_eq!(
+        judged(|run| run.breach(ComplaintKind::WrongAnswer)).workloads[0].verdict,
+        Conclusion::Unknown
+    );
+}
+
+#[test]
 fn valid_names_its_blind_spots() {
     let cases: [(Change, &str); 11] = [
         (|run| run.observed.parts[0].name = "g-set".into(), "a second addition"),
