@@ -2,11 +2,13 @@
 
 use std::time::Instant;
 
+use crate::beside::beside;
 use crate::budget::Budget;
 use crate::checks::Context;
 use crate::history::History;
 use crate::history::file::Torn;
 use crate::history::lint::{self, Problem, ProblemKind};
+use crate::history::text::cut_middle;
 use crate::imported;
 use crate::isolation::levels;
 use crate::options::Options;
@@ -38,20 +40,29 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
         problems = lint::check(history, options.shared_store);
         problems.extend(imported::problem(history));
     }
+    let find_too_few = || lint::too_few(history, options.ok_min);
+    let mut too_few = None;
     if problems.is_empty() {
-        match imported::checked(context) {
+        let checked;
+        (checked, too_few) = beside(context, find_too_few, || imported::checked(context));
+        match checked {
             Ok(all) => results = all,
             Err(found) => problems = found,
         }
     }
     if problems.is_empty() {
-        imported::review(context, &mut results);
+        let acquittal = imported::acquittal(context, &mut results);
         outlook::allow_for_lag(context, &mut results);
         explain(context, &mut results);
+        let is_acquitted = acquittal.is_some();
+        imported::review(context, &mut results, acquittal);
+        if !is_acquitted {
+            imported::tell_verdict_with_start(context, &mut results, check);
+        }
     }
     // An anomaly counts even in a small history; the absence of anomalies does not.
     if problems.is_empty() {
-        problems = lint::too_few(history, options.ok_min);
+        problems = too_few.unwrap_or_else(find_too_few);
     }
     conclude(history, problems, results, started)
 }
@@ -102,7 +113,12 @@ pub(crate) fn conclude(
     problems.extend(history.torn().filter(|_| !results.is_empty()).map(torn));
     let doubts = problems.iter().take(PROBLEMS_TOLD).cloned().map(Why::Assumption).collect();
     let mut verdict = if problems.is_empty() { Verdict::Valid } else { Verdict::Unknown(doubts) };
-    results.iter_mut().for_each(|result| result.verdict.each_text(|text| history.codes().spell_out(text)));
+    for result in &mut results {
+        result.verdict.each_text(|text| {
+            history.codes().spell_out(text);
+            cut_middle(text);
+        });
+    }
     for result in &results {
         verdict = verdict.merge(result.verdict.clone());
     }

@@ -2,13 +2,22 @@
 //!
 //! The import offers other readings of a file, each as a plain history, and the checks judge them like any other.
 
+use std::time::Duration;
+
 use crate::checks::{self, Context, OddReads, ResultBuilder};
 use crate::history::History;
 use crate::history::import::conditions::{self, Doubt, Findings};
-use crate::history::import::kinds;
-use crate::history::import::readings::{self, Reading};
+use crate::history::import::readings::{self, Reading, failures};
+use crate::history::import::{kinds, original};
 use crate::history::lint::{self, Problem};
-use crate::verdict::{AnomalyKind, CheckResult, Verdict, Why};
+use crate::options::Options;
+use crate::render;
+use crate::verdict::{Anomaly, AnomalyKind, CheckReport, CheckResult, Verdict, Why};
+
+/// The flag that rules out all other readings.
+const NO_DOUBTS: &str = "--map doubts=none";
+/// The time for a second check that changes no verdict.
+const REMARK_TIME: Duration = Duration::from_secs(2);
 
 /// Returns a problem if the import handed on values that cannot be compared.
 pub(crate) fn problem(history: &History) -> Option<Problem> {
@@ -26,29 +35,63 @@ pub(crate) fn checked(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Prob
     checks::all(context, &odd)
 }
 
-/// Replaces the results that another reading of the file would change by unknown ones.
-pub(crate) fn review(context: Context<'_>, results: &mut Vec<CheckResult>) {
-    if results.iter().any(is_anomaly)
-        && let Some(Reading { assumes, remedy, .. }) = explaining(context)
-    {
+/// Finds out whether the anomalies depend on the reading, and returns the reading that explains them. If other anomalies remain under the
+/// mildest one, they replace the results.
+pub(crate) fn acquittal(context: Context<'_>, results: &mut Vec<CheckResult>) -> Option<Reading> {
+    let history = context.history;
+    if !results.iter().any(is_anomaly) || readings::are_ruled_out(history) {
+        return None;
+    }
+    if let Some(reading) = other_meaning(context) {
+        return Some(reading);
+    }
+    let Some((mildest, doubts)) = readings::mildest(history) else { return other_start(context) };
+    let mild = Context { history: &mildest.history, ..context };
+    let mut remaining = checked(mild).ok()?;
+    if !remaining.iter().any(is_anomaly) {
+        let single = (doubts > 1).then(|| readings::mild(history).find(|one| has_no_anomaly(context, one)));
+        return single.flatten().or(Some(mildest));
+    }
+    if let Some(further) = other_meaning(mild).or_else(|| other_start(mild)) {
+        return Some(mildest.and(further));
+    }
+    let culprits =
+        |results: &[CheckResult]| anomalies(results).next().map(|first| first.witness.culprits.clone());
+    if culprits(results) != culprits(&remaining) {
+        for call in anomalies_mut(&mut remaining).flat_map(|anomaly| &mut anomaly.witness.operations) {
+            call.clone_from(history.operation(call.id));
+        }
+        *results = remaining;
+    }
+    None
+}
+
+/// Replaces the results that another reading of the file would change by unknown ones. Their witnesses must be complete.
+pub(crate) fn review(context: Context<'_>, results: &mut Vec<CheckResult>, acquittal: Option<Reading>) {
+    quote_file(context.history, results);
+    if let Some(reading @ Reading { assumes, remedy, .. }) = &acquittal {
+        let budget = &context.budget.part(REMARK_TIME);
+        let is_valid = is_valid(Context { budget, ..context }, reading);
+        let then = if is_valid { "every answer is right" } else { "no answer is known to be wrong" };
         for result in results.iter_mut() {
             let Some(anomaly) = result.verdict.anomalies().first() else { continue };
-            result.verdict = unknown(format!(
-                "whether {assumes}. If so, every answer is right: {remedy}. Otherwise, {}",
-                anomaly.sentence
-            ));
+            let what = format!(
+                "whether {assumes}. If not, {NO_DOUBTS} gives the anomaly below. If so, {then}: {remedy}"
+            );
+            let witness = render::anomaly(anomaly);
+            let lines = witness.lines().map(|line| Why::EngineCannot { what: line.to_owned() });
+            result.verdict = Verdict::Unknown([Why::NotObserved { what }].into_iter().chain(lines).collect());
         }
     }
-    if !results.iter().any(is_anomaly)
-        && let Some(what) = doubting(context)
-    {
+    if results.iter().any(is_anomaly) {
+        tell_of_failures(context, results);
+    } else if let Some(what) = doubting(context) {
         results.push(ResultBuilder::new("readings").end("nothing", unknown(what)));
     }
-    let anomalies = || results.iter().flat_map(|result| result.verdict.anomalies());
     let findings = Findings {
-        any: anomalies().next().is_some(),
-        phantom: anomalies().any(|anomaly| anomaly.kind == AnomalyKind::PhantomValue),
-        culprits: anomalies().flat_map(|anomaly| anomaly.witness.culprits.iter().copied()).collect(),
+        any: anomalies(results).next().is_some(),
+        phantom: anomalies(results).any(|anomaly| anomaly.kind == AnomalyKind::PhantomValue),
+        culprits: anomalies(results).flat_map(|anomaly| anomaly.witness.culprits.iter().copied()).collect(),
     };
     let mut verdict = Verdict::Valid;
     for Doubt { what, explains } in conditions::doubts(context.history, &findings) {
@@ -62,32 +105,101 @@ pub(crate) fn review(context: Context<'_>, results: &mut Vec<CheckResult>) {
     }
 }
 
+/// Adds the verdict that the likely initial value would give, if only that value is missing. `check` judges a whole history.
+pub(crate) fn tell_verdict_with_start(
+    Context { history, options, .. }: Context<'_>,
+    results: &mut [CheckResult],
+    check: impl FnOnce(&History, &Options) -> CheckReport,
+) {
+    if results.iter().any(is_anomaly) {
+        return;
+    }
+    let mut doubts = results.iter_mut().filter_map(|result| match &mut result.verdict {
+        Verdict::Unknown(whys) if matches!(whys.first(), Some(Why::NotObserved { .. })) => Some(whys),
+        Verdict::Unknown(_) | Verdict::Valid | Verdict::Anomaly(_) => None,
+    });
+    let Some(whys) = doubts.next() else { return };
+    let Some((other, flag)) = readings::with_likely_start(history) else { return };
+    let what = match check(&other, options).verdict {
+        Verdict::Valid => format!("with {flag}, the verdict is `valid`"),
+        Verdict::Anomaly(found) => format!("with {flag}, the verdict is `anomaly`: {}", found[0].sentence),
+        Verdict::Unknown(_) => return,
+    };
+    whys.insert(1, Why::EngineCannot { what });
+}
+
 fn is_anomaly(result: &CheckResult) -> bool {
     !result.verdict.anomalies().is_empty()
+}
+
+fn anomalies(results: &[CheckResult]) -> impl Iterator<Item = &Anomaly> {
+    results.iter().flat_map(|result| result.verdict.anomalies())
+}
+
+fn anomalies_mut(results: &mut [CheckResult]) -> impl Iterator<Item = &mut Anomaly> {
+    results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()).flatten()
 }
 
 fn unknown(what: String) -> Verdict {
     Verdict::unknown(Why::NotObserved { what })
 }
 
-fn explaining(context: Context<'_>) -> Option<Reading> {
-    let Context { history, options, .. } = context;
-    let every_result = |history: &History, holds: fn(&CheckResult) -> bool| {
-        checked(Context { history, ..context }).is_ok_and(|results| results.iter().all(holds))
-    };
-    let is_valid = |Reading { history, .. }: &Reading| {
-        lint::check(history, options.shared_store).is_empty()
-            && problem(history).is_none()
-            && lint::too_few(history, options.ok_min).is_empty()
-            && every_result(history, |result| result.verdict.is_valid())
-    };
-    readings::likely(history)
-        .find(|reading| every_result(&reading.history, |result| !is_anomaly(result)))
-        .or_else(|| readings::possible(history).find(is_valid))
+fn has_no_anomaly(context: Context<'_>, Reading { history, .. }: &Reading) -> bool {
+    checked(Context { history, ..context }).is_ok_and(|results| !results.iter().any(is_anomaly))
+}
+
+fn is_valid(context: Context<'_>, Reading { history, .. }: &Reading) -> bool {
+    lint::check(history, context.options.shared_store).is_empty()
+        && problem(history).is_none()
+        && lint::too_few(history, context.options.ok_min).is_empty()
+        && checked(Context { history, ..context })
+            .is_ok_and(|results| results.iter().all(|result| result.verdict.is_valid()))
+}
+
+fn other_meaning(context: Context<'_>) -> Option<Reading> {
+    readings::likely(context.history)
+        .find(|reading| has_no_anomaly(context, reading))
+        .or_else(|| readings::possible(context.history).find(|reading| is_valid(context, reading)))
+}
+
+fn other_start(context: Context<'_>) -> Option<Reading> {
+    readings::with_counter_start(context.history).filter(|reading| has_no_anomaly(context, reading))
+}
+
+/// Adds the file's own words for the operations of each witness that the import has rewritten.
+fn quote_file(history: &History, results: &mut [CheckResult]) {
+    for Anomaly { witness, .. } in anomalies_mut(results) {
+        let originals =
+            witness.operations.iter().filter_map(|call| Some((call.id, original(history, call.id)?)));
+        let lines =
+            originals.rev().take(render::LISTED_MAX).map(|(id, said)| format!("in the file, {id} {said}"));
+        witness.because.extend(lines);
+    }
+}
+
+/// Says so if an anomaly holds only as long as a call that is recorded as `fail` had no effect.
+fn tell_of_failures(context: Context<'_>, results: &mut [CheckResult]) {
+    if !readings::is_of_tool(context.history) {
+        return;
+    }
+    let budget = &context.budget.part(REMARK_TIME);
+    let for_all =
+        failures::as_open(context.history).filter(|open| is_valid(Context { budget, ..context }, open));
+    for anomaly in anomalies_mut(results) {
+        let is_of_failure = matches!(anomaly.kind, AnomalyKind::FailedOpObserved | AnomalyKind::G1a);
+        let remedy = for_all.as_ref().map(|open| open.remedy.clone());
+        if let Some(remedy) = remedy.or_else(|| is_of_failure.then(failures::remedy_for_all)) {
+            anomaly.sentence +=
+                &format!("; this rests on a `fail` in the file. If such a call may take effect, {remedy}");
+        }
+    }
 }
 
 /// Describes a stricter reading that is not valid, although the usual one is.
 fn doubting(context: Context<'_>) -> Option<String> {
+    if readings::are_ruled_out(context.history) {
+        return None;
+    }
     readings::stricter(context.history).find_map(|Reading { history, assumes, remedy }| {
         let results = checked(Context { history: &history, ..context }).ok()?;
         let wrong = results.iter().find_map(|result| match &result.verdict {
@@ -98,6 +210,8 @@ fn doubting(context: Context<'_>) -> Option<String> {
             }),
             Verdict::Valid => None,
         })?;
-        Some(format!("whether {assumes}. If so, {wrong}; {remedy}"))
+        Some(format!(
+            "whether {assumes}. If not, pass {NO_DOUBTS}. If so, {remedy}, which shows this: {wrong}"
+        ))
     })
 }

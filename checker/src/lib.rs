@@ -46,6 +46,7 @@
 #![warn(missing_docs)]
 mod anomaly_kind;
 pub mod answers;
+mod beside;
 pub mod budget;
 #[doc(hidden)]
 pub mod calls;

@@ -50,8 +50,10 @@ mod watch;
 pub(crate) use context::{Context, REPORTED_MAX, ResultBuilder};
 use context::{not_observed, sound};
 pub(crate) use receipts::OddReads;
+use receipts::Receipts;
 use rustc_hash::FxHashMap;
 
+use crate::beside::beside;
 use crate::decode::{self, Decoded};
 use crate::history::event::CLOCK_SESSIONS;
 use crate::history::lint::{Problem, ProblemKind};
@@ -80,12 +82,15 @@ pub(crate) fn all(context: Context<'_>, odd: &OddReads) -> Result<Vec<CheckResul
             ResultBuilder::new("isolation").end("nothing", Verdict::unknown(Why::EngineCannot { what })),
         ]);
     }
-    let mut results = match context.options.model.and_then(QuorumLevel::named) {
-        Some(level) => of_quorum_level(context, level)?,
-        None => of_spec(context)?,
+    let of_level = || match context.options.model.and_then(QuorumLevel::named) {
+        Some(level) => of_quorum_level(context, level),
+        None => of_spec(context),
     };
+    let find_receipts = || Receipts::of(context, odd);
+    let (results, receipts) = beside(context, find_receipts, of_level);
+    let mut results = results?;
     later_writes::acquit(context, &mut results);
-    receipts::judge(context, odd, &mut results);
+    receipts::judge(context, || receipts.unwrap_or_else(find_receipts), &mut results);
     uncompared::count(context, &mut results);
     results.extend(own_client::check(context));
     results.extend(of_members(context));

@@ -108,6 +108,9 @@ fn typed_step(
 ) -> Result<ListStep, ProblemKind> {
     let (name, key, argument) = text_parts(operation, asked)?;
     let answer = match answered {
+        Some([answered_name, answered_key, answer]) if [answered_name, answered_key] == asked[..2] => {
+            Some(answer)
+        }
         Some(answered) => {
             let (answered_name, answered_key, answer) = text_parts(operation, answered)?;
             if (&answered_name, &answered_key) != (&name, &key) {
@@ -125,7 +128,7 @@ fn typed_step(
     match &*name {
         "append" => {
             let element = codes.number_of_text(argument);
-            if answer.is_some_and(|answer| codes.number_of_text(answer) != element) {
+            if answer.is_some_and(|answer| answer != argument && codes.number_of_text(answer) != element) {
                 return Err(wrong(operation, format!("the answer appends something else than {argument}")));
             }
             Ok(ListStep::Append { key, element })

@@ -212,6 +212,31 @@ impl History {
         &mut self.operations
     }
 
+    /// Makes the outcomes of failed calls unknown. As after any such call, its client goes on as a new process.
+    pub(super) fn leave_open(&mut self, failed: &[OpId]) {
+        if failed.is_empty() {
+            return;
+        }
+        for id in failed {
+            let call = &mut self.operations[id.index()];
+            if let Outcome::Fail { at, error } = &mut call.outcome {
+                call.outcome = Outcome::Info { at: Some(*at), error: Some(std::mem::take(error)) };
+            }
+        }
+        let mut left_open: FxHashMap<ProcessId, u64> = FxHashMap::default();
+        for call in &mut self.operations {
+            let Some(client) = client(call.process) else { continue };
+            let count = left_open.entry(client).or_default();
+            call.process = process_after(client, *count);
+            *count += u64::from(call.is_info() && !only_reads(call));
+        }
+    }
+
+    /// Makes `"1"` another value than `1`.
+    pub(super) fn tell_texts_from_numbers(&mut self) {
+        self.codes = Codes::exact();
+    }
+
     /// Returns the history with timeouts in place of the late answers. Figures of availability use it, since the clients
     /// had given up by then.
     #[doc(hidden)]

@@ -20,7 +20,11 @@ const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// The codes of one history. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Codes(Arc<Mutex<Table>>);
+pub(crate) struct Codes {
+    table: Arc<Mutex<Table>>,
+    /// Whether a text differs from the number that it spells.
+    is_exact: bool,
+}
 
 #[derive(Debug, Default)]
 struct Table {
@@ -30,17 +34,25 @@ struct Table {
 }
 
 impl Codes {
+    pub(super) fn exact() -> Codes {
+        Codes { is_exact: true, ..Codes::default() }
+    }
+
     /// Returns the number that stands for a value; a whole number stands for itself, also as text.
     pub(crate) fn number(&self, value: &Value) -> i64 {
         if let Some(number) = whole(value).filter(|number| *number > LAST) {
-            return number;
+            return if self.is_exact && value.is_string() { self.code(value.to_string()) } else { number };
         }
         // `1e21` is the same number as its digits.
         if let Some(float) = value.as_f64().filter(|float| value.is_f64() && float.fract() == 0.0) {
             return self.number(&float.to_string().into());
         }
-        let text =
-            value.as_str().filter(|text| is_integer(text)).map_or_else(|| value.to_string(), str::to_owned);
+        self.code(
+            value.as_str().filter(|text| is_integer(text)).map_or_else(|| value.to_string(), str::to_owned),
+        )
+    }
+
+    fn code(&self, text: String) -> i64 {
         let mut table = self.table();
         if let Some(code) = table.codes.get(&text) {
             return *code;
@@ -87,7 +99,7 @@ impl Codes {
     }
 
     fn table(&self) -> MutexGuard<'_, Table> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

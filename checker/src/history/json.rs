@@ -71,6 +71,14 @@ impl Json {
         }
     }
 
+    /// Returns the text of an array or object; `None` for another value.
+    pub(crate) fn text(&self) -> Option<&str> {
+        match &self.0 {
+            Kept::Plain(_) => None,
+            Kept::Parts(text) => Some(text),
+        }
+    }
+
     /// Returns the elements of an array as text; `None` for another value.
     pub(crate) fn parts(&self) -> Option<Parts<'_>> {
         match &self.0 {

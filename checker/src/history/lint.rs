@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::event::ProcessId;
 use super::json::Json;
 use super::operation::{OpId, Operation};
+use super::text::cut_middle;
 use super::{History, evidence};
 use crate::workloads::{self, Spec};
 
@@ -202,7 +203,9 @@ impl fmt::Display for Problem {
         if let Some(line) = self.line {
             write!(f, "line {line}: ")?;
         }
-        self.kind.fmt(f)
+        let mut text = self.kind.to_string();
+        cut_middle(&mut text);
+        f.write_str(&text)
     }
 }
 

@@ -39,12 +39,41 @@ pub(crate) fn triples(text: &str) -> Option<Vec<[&str; 3]>> {
     let mut rest = after(text, b'[')?.trim_ascii_start();
     let mut triples = Vec::new();
     while after(rest, b']').is_none() {
+        if let Some((step, later)) = compact_step(rest) {
+            triples.push(step);
+            rest = later;
+            continue;
+        }
         let mut parts = Parts { rest: after(rest, b'[')? };
         triples.push([parts.next()?, parts.next()?, parts.next()?]);
         rest = after(parts.rest.trim_ascii_start(), b']')?.trim_ascii_start();
         rest = after(rest, b',').unwrap_or(rest).trim_ascii_start();
     }
     Some(triples)
+}
+
+/// Splits off a step such as `["r","x",[1,2]],` or `["w","x",1]`, which has no spaces, escapes or nested values. Nearly all steps are
+/// like this, and the general way takes three times as long.
+#[inline]
+fn compact_step(text: &str) -> Option<([&str; 3], &str)> {
+    let bytes = text.as_bytes();
+    let after_string = |start: usize| {
+        let [b'"', content @ ..] = bytes.get(start..)? else { return None };
+        let length = content.iter().position(|byte| matches!(byte, b'"' | b'\\'))?;
+        content[length..].starts_with(b"\",").then_some(start + length + 3)
+    };
+    let key = after_string(1).filter(|_| bytes[0] == b'[')?;
+    let argument = after_string(key)?;
+    let length = match &bytes[argument..] {
+        [b'[', rest @ ..] => memchr3(b']', b'[', b'"', rest).filter(|at| rest[*at] == b']')? + 2,
+        rest => rest.iter().position(|byte| !byte.is_ascii_alphanumeric()).filter(|length| *length > 0)?,
+    };
+    let end = argument + length;
+    let next = match bytes.get(end..end + 3) {
+        Some(b"],[") => end + 2,
+        _ => (bytes.get(end..) == Some(b"]]")).then_some(end + 1)?,
+    };
+    Some(([text.get(1..key - 1)?, text.get(key..argument - 1)?, text.get(argument..end)?], text.get(next..)?))
 }
 
 /// Returns names and values of an object's fields; `None` if the value is not an object. The names keep their quotes.
@@ -75,6 +104,16 @@ pub(super) fn short(value: &str) -> String {
     match value.char_indices().nth(CHARS_MAX) {
         Some((at, _)) => format!("{}...", &value[..at]),
         None => value.to_owned(),
+    }
+}
+
+/// Keeps only both ends of a sentence that quotes a huge value.
+pub(crate) fn cut_middle(text: &mut String) {
+    const END_CHARS: usize = 1500;
+    let from = text.char_indices().nth(END_CHARS).map(|(at, _)| at);
+    let to = text.char_indices().nth_back(END_CHARS).map(|(at, _)| at);
+    if let Some((from, to)) = from.zip(to).filter(|(from, to)| from + END_CHARS < *to) {
+        *text = format!("{} [{} bytes left out] {}", &text[..from], to - from, &text[to..]);
     }
 }
 

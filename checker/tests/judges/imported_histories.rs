@@ -16,6 +16,8 @@ pub enum Want {
     Valid,
     Unknown(&'static str),
     Broken(Kind),
+    /// Unknown, and this anomaly with `--map doubts=none`.
+    Doubted(Kind),
     Refused(&'static str),
 }
 
@@ -38,12 +40,22 @@ pub fn compare(name: &str, history: &History, want: Want) {
             let has_times = history.header().clock != "position";
             assert!(has_times || !text.contains("0.000000 s"), "{name}: the history has no times:\n{text}");
         }
+        Doubted(kind) => {
+            assert_eq!(report.verdict.name(), "unknown", "{name}:\n{text}");
+            assert!(
+                text.contains("--map doubts=none") && text.contains(&format!("{kind}: ")),
+                "{name}:\n{text}"
+            );
+        }
         Refused(_) => panic!("{name} was read:\n{text}"),
     }
 }
 
 pub fn judge(text: &str, want: Want) {
     judge_loaded(text, load(text), want);
+    if let Doubted(kind) = want {
+        crate::imported_mappings::judge(text, "doubts=none", Broken(kind));
+    }
 }
 
 pub fn judge_loaded(text: &str, loaded: Result<History, String>, want: Want) {

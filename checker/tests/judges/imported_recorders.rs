@@ -129,7 +129,7 @@ fn another_reading_that_explains_everything_is_a_doubt() {
     };
     judge(&order("push", "pop", "1", "2"), Unknown("choose it with --spec fifo-queue"));
     judge(&order("put", "get", "1", "2"), Unknown("choose it with --spec fifo-queue"));
-    judge(&order("push", "pop", "1", "3"), Broken(PhantomElement));
+    judge(&order("push", "pop", "1", "3"), Doubted(PhantomElement));
     let chosen = load(&order("put", "get", "1", "2")).expect("reads").with_scenario("fifo-queue");
     compare("chosen", &chosen, Valid);
 
@@ -146,7 +146,7 @@ fn another_reading_that_explains_everything_is_a_doubt() {
             (0, "fail", "write", &format!(r#""error":"{error}""#)),
         ]) + &calls(&[("write", &value("2"), &value("2")), ("read", "", &value("1"))])
     };
-    judge(&failed("request timed out"), Unknown("record them as `info`"));
+    judge(&failed("request timed out"), Unknown("--map 'outcome.info=request timed out'"));
     judge(&failed("refused"), Broken(FailedOpObserved));
 }
 
@@ -158,7 +158,7 @@ fn queues_have_many_names() {
     };
     for (put, take) in [("add", "remove"), ("offer", "poll"), ("send", "receive"), ("enqueue", "dequeue")] {
         judge_as(put, take, "1", Valid);
-        judge_as(put, take, "7", Broken(PhantomElement));
+        judge_as(put, take, "7", Doubted(PhantomElement));
     }
     let put = calls(&[
         ("enqueue", "\"value\":1", ""),
@@ -167,7 +167,7 @@ fn queues_have_many_names() {
     ]);
     let failed = events(&[(9, "invoke", "dequeue", ""), (9, "fail", "dequeue", "")]);
     judge(&(put.clone() + &failed), Unknown("although an element had not come out"));
-    judge(&(put + &failed.replace("\"fail\"", r#""fail","error":"no messages""#)), Broken(LostElement));
+    judge(&(put + &failed.replace("\"fail\"", r#""fail","error":"no messages""#)), Doubted(LostElement));
 }
 
 #[test]
@@ -273,7 +273,7 @@ fn answers_may_be_wrapped_and_nothing_may_have_a_value() {
         whole(&[(0, "enqueue", "\"value\":5"), (1, "dequeue", one), (1, "dequeue", &none)])
     };
     judge(&queue("-1"), Unknown("whether the answer `-1`"));
-    judge(&queue("7"), Broken(PhantomElement));
+    judge(&queue("7"), Doubted(PhantomElement));
     let batches = whole(&[
         (0, "enqueue", "\"value\":5"),
         (1, "dequeue", "\"result\":[5]"),
@@ -403,7 +403,8 @@ fn an_increment_may_name_its_amount() {
         ])
     };
     judge(&text(3), Valid);
-    judge(&text(4), Broken(WrongTotal));
+    judge(&text(2), Broken(WrongTotal));
+    judge(&text(4), Doubted(WrongTotal));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use checker::AnomalyKind::*;
 
 use crate::imported_histories::Want::*;
-use crate::imported_histories::{calls, judge};
+use crate::imported_histories::{calls, judge, load};
 
 /// A table of whole calls, one after the other: client, function, and the other columns.
 fn table(columns: &str, rows: &[&str]) -> String {
@@ -138,11 +138,12 @@ fn error_replies_and_zero_counts_accuse_no_store() {
     let text = |read: &str| table("key,value,result", &["1,SET,x,a,OK", read, "1,GET,x,,a"]);
     judge(&text("2,GET,x,,CLUSTERDOWN The cluster is down"), Unknown("are errors"));
     judge(&text("2,GET,x,,some garbage"), Broken(PhantomValue));
-    let text = |count: &str| {
-        calls(&[("0", "write", "1", "{:rows 1}"), ("0", "write", "2", count), ("1", "read", "nil", "1")])
+    let text = |count: u8| {
+        let second = format!("1,write,2,{{'rows': {count}}}");
+        table("value,result", &["1,write,1,{'rows': 1}", &second, "2,read,,1"])
     };
-    judge(&text("{:rows 0}"), Unknown("were refused"));
-    judge(&text("{:rows 1}"), Broken(NotLinearizable));
+    judge(&text(0), Unknown("were refused"));
+    judge(&text(1), Broken(NotLinearizable));
 }
 
 #[test]
@@ -202,10 +203,10 @@ fn objects_may_have_a_field_of_another_name() {
         let rows = ["1,set,eu,x,a", "2,set,us,x,b", "2,get,eu,x,a", last];
         table("bucket,key,value", &rows)
     };
-    judge(&buckets("2,get,us,x,b"), Unknown("make it a part of the `key`"));
+    judge(&buckets("2,get,us,x,b"), Unknown("--map key=bucket,key"));
     judge(&buckets("1,get,us,x,a"), Broken(NotLinearizable));
     let other = ["1,set,eu,x,a", "2,set,eu,x,b", "2,get,us,x,b"];
-    judge(&table("bucket,key,value", &other), Unknown("make it a part of the `key`"));
+    judge(&table("bucket,key,value", &other), Unknown("--map key=bucket,key"));
 }
 
 #[test]
@@ -254,7 +255,7 @@ fn fields_of_a_value_name_no_object() {
 #[test]
 fn a_success_is_no_total() {
     for [second, found, want] in
-        [["ok", "7", "valid"], ["7", "7", "valid"], ["4", "7", "wrong"], ["ok", "8", "wrong"]]
+        [["ok", "7", "valid"], ["7", "7", "valid"], ["4", "7", "wrong"], ["ok", "6", "wrong"]]
     {
         let first = if second == "ok" { "1,add,3,ok" } else { "1,add,3,3" };
         let rows = [first.to_owned(), format!("2,add,4,{second}"), format!("1,read,,{found}")];
@@ -281,7 +282,7 @@ fn functions_of_client_libraries_are_known() {
         let text =
             |found: &str| table("key,value", &[&format!("1,{put},q,a"), &format!("1,{take},q,{found}")]);
         judge(&text("a"), Valid);
-        judge(&text("b"), Broken(PhantomElement));
+        judge(&text("b"), Doubted(PhantomElement));
     }
     for [write, read] in [["setItem", "getItem"], ["upsert", "select"], ["insertOne", "findOne"]] {
         let text = |found: &str| {
@@ -360,7 +361,7 @@ fn a_failed_call_may_give_a_reason() {
         table("value,status,error", &["1,add,5,ok,", "1,add,2,fail,unavailable", &read])
     };
     judge(&text(5), Valid);
-    judge(&text(7), Broken(WrongTotal));
+    judge(&text(7), Doubted(WrongTotal));
 }
 
 #[test]
@@ -424,19 +425,22 @@ fn lasting_error_in_unknown_words_hides_no_loss() {
         format!("{start}\"invoke\"}}\n{start}{end}}}\n")
     };
     let [write, read] = ["write", "read"].map(|f| call(f, r#""ok""#));
+    let other_key = write.replace("\"x\"", "\"y\"");
     for kind in ["fail", "info"] {
-        for error in ["Sequence contains no elements", "redigo: nil returned", "Eintrag fehlt", "E4711"] {
+        for error in
+            ["Sequence contains no elements", "redigo: nil returned", "Eintrag fehlt", "E4711", "timeout"]
+        {
             let [failed_write, failed_read] =
                 ["write", "read"].map(|f| call(f, &format!(r#""{kind}","error":"{error}""#)));
-            let lost = format!("{write}{read}{failed_read}");
+            // The store may have been down at the end.
+            let last = format!("{write}{read}{failed_read}");
+            judge(&last, Valid);
+            assert!(load(&last).unwrap().origin().unjudged().concat().contains(error));
+            let lost = format!("{last}{other_key}");
             judge(&lost, Unknown("means that the key was absent"));
             judge(&format!("{lost}{read}"), Valid);
             judge(&format!("{lost}{failed_write}"), Valid);
             judge(&format!("{failed_read}{write}{read}"), Valid);
-        }
-        for outage in ["FATAL: the database system is starting up", "MySQL server has gone away"] {
-            let failed_read = call("read", &format!(r#""{kind}","error":"{outage}""#));
-            judge(&format!("{write}{read}{failed_read}"), Valid);
         }
     }
 }

@@ -9,6 +9,7 @@ mod extremes;
 mod final_evidence;
 mod imported_calls;
 mod imported_conditions;
+mod imported_doubts;
 mod imported_edn;
 mod imported_etcd_reports;
 mod imported_gaps;

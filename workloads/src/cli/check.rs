@@ -348,14 +348,16 @@ fn judge(
         verdict: Conclusion::Unknown,
         ..WorkloadResult::default()
     };
-    report::measure(&history, &mut result);
     let alive = Alive::new(format!("checking {}, {} operations", path.display(), history.operations().len()));
-    let report = match (recorded, &model, &run) {
-        (Some(recorded), ..) => runner::report_as_run(&history, &options, model.as_ref(), recorded),
-        (None, Some(model), _) => model.check(&history, &options),
-        (None, None, Some(run)) => run.check(&history, &options),
-        (None, None, None) => checker::check(&history, &options),
-    };
+    let report = thread::scope(|scope| {
+        scope.spawn(|| report::measure(&history, &mut result));
+        match (recorded, &model, &run) {
+            (Some(recorded), ..) => runner::report_as_run(&history, &options, model.as_ref(), recorded),
+            (None, Some(model), _) => model.check(&history, &options),
+            (None, None, Some(run)) => run.check(&history, &options),
+            (None, None, None) => checker::check(&history, &options),
+        }
+    });
     runner::conclude(&report, &mut result, None);
     if let Some(folder) = drawings.and_then(|all| tempfile::tempdir_in(all).ok()) {
         runner::draw(&report, &mut result, Path::new(""), &folder.keep());

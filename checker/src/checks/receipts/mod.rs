@@ -71,9 +71,13 @@ impl Doubt {
 }
 
 /// Makes the first result `unknown` if a receipt was due and is missing. Other missing receipts are only counted.
-pub(super) fn judge(context: Context<'_>, odd: &OddReads, results: &mut [CheckResult]) {
+pub(super) fn judge<'a>(
+    context: Context<'a>,
+    receipts: impl FnOnce() -> Receipts<'a>,
+    results: &mut [CheckResult],
+) {
     let Some(result) = results.first_mut().filter(|result| result.verdict.is_valid()) else { return };
-    let Receipts { writes, missing, doubt } = Receipts::of(context, odd);
+    let Receipts { writes, missing, doubt } = receipts();
     if let Some((_, doubt)) = doubt {
         result.verdict = not_observed(format!("whether writes were kept: {}", doubt.sentence()));
     } else if !missing.is_empty() && is_counted(context.history) {

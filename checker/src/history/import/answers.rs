@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::super::event::OpError;
 use super::super::{Json, Operation, Outcome};
+use super::hints::Author;
 use super::results::writes_zero;
 use super::words::{Named, READS, is_absence, letters, named};
 use super::workload::Survey;
@@ -15,7 +16,7 @@ const CONDITIONAL: [&str; 2] = ["acquire", "cas"];
 const HELD: [&str; 3] = ["locked", "held", "taken"];
 
 /// Finds out what answers mean that are words or flags. `seen` tells which passes over the operations are needed.
-pub(super) fn settle(operations: &mut [Operation], seen: &Survey) {
+pub(super) fn settle(operations: &mut [Operation], seen: &Survey, author: Author) {
     if seen.has_text_answers() {
         operations.iter_mut().for_each(read_flag);
     }
@@ -44,6 +45,7 @@ pub(super) fn settle(operations: &mut [Operation], seen: &Survey) {
         let error = OpError { kind: word, text: String::new() };
         match meaning {
             None => *value = Json::default(),
+            Some(_) if author == Author::Tool => {}
             Some(Named::Fail) => operations[at].outcome = Outcome::Fail { at: *end, error },
             Some(_) => operations[at].outcome = Outcome::Info { at: Some(*end), error: Some(error) },
         }

@@ -27,10 +27,13 @@ impl History {
         scenario.clone_into(&mut self.header.scenario);
         "it was asked for".clone_into(&mut self.origin_mut().workload_reason);
         if self.origin().is_foreign() {
-            Hints { workload_given: true, ..Hints::of(&self).clone() }.attach(&mut self);
             let spec = self.spec();
             self.operations_mut().iter_mut().for_each(|operation| normalize(operation, spec));
-            results::settle(self.operations_mut(), spec);
+            Hints::edit(&mut self, |hints, history| {
+                hints.workload_given = true;
+                results::settle(history.operations_mut(), spec, hints);
+                hints.rewrites.report(history.origin_mut());
+            });
             self.conventions.totals = totals::infer(&self);
             maelstrom::mark_final_reads(&mut self);
         }

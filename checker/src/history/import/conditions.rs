@@ -87,7 +87,7 @@ fn doubt(history: &History, condition: &Condition, findings: &Findings) -> Optio
             true,
         ),
         Condition::Answers(field) => {
-            (format!("what reads found; if `{field}` holds it, call that field `result`"), true)
+            (format!("what reads found; if `{field}` holds it, pass --map result={field}"), true)
         }
         Condition::Licence(_) => return None,
     };

@@ -6,6 +6,7 @@ use super::super::Origin;
 use super::super::text::short;
 use super::field_names::{Field, FieldNames};
 use super::mapping::{Mapping, ROLES, Role};
+use super::rewrites::SWITCH;
 use super::timeline::Timeline;
 
 /// Maximum number of words, and of fields, that are named in the output.
@@ -17,6 +18,9 @@ pub(super) struct Dialect {
     pub(super) timeline: Timeline,
     pub(super) notes: Notes,
     pub(super) is_verbatim: bool,
+    pub(super) has_exact_values: bool,
+    /// Whether Jepsen's types of events are taken at their word.
+    pub(super) is_of_tool: bool,
 }
 
 /// What the output says about a file.
@@ -28,6 +32,8 @@ pub(super) struct Notes {
     unread: BTreeSet<String>,
     /// The paths of the mapping that some event has.
     found: BTreeSet<String>,
+    /// The first answer that was taken for the wrapper of a value.
+    pub(super) wrapper: Option<String>,
 }
 
 impl Notes {
@@ -58,6 +64,7 @@ impl Dialect {
         Dialect {
             timeline: Timeline::new(mapping.times.clone()),
             is_verbatim: mapping.is_verbatim,
+            has_exact_values: mapping.has_exact_values,
             ..Dialect::default()
         }
     }
@@ -96,6 +103,8 @@ impl Dialect {
         }
         settings.extend(words.iter().map(|(setting, words)| format!("{setting}={}", words.join(","))));
         settings.extend(self.timeline.assumptions());
+        let wrapped = |answer| format!("answers such as {answer} only wrap a value {SWITCH}");
+        settings.extend(self.notes.wrapper.as_ref().map(wrapped));
         let absent = mapping
             .paths()
             .filter(|(role, path)| *role != Role::Ignored && !self.notes.found.contains(*path));

@@ -8,11 +8,10 @@ use std::io::{self, Read};
 
 use serde_json::Value;
 
+use super::event_limit::{EVENT_BYTES_MAX, TOO_LONG};
 use super::output::Output;
 use super::parse::{Field, Parser, shown, syntax};
 
-/// Maximum size of an element in bytes; larger ones would fill the memory.
-const ELEMENT_BYTES_MAX: usize = 64 << 20;
 /// Number of bytes that are read at once, unless an element is longer.
 const CHUNK_BYTES: usize = 1 << 18;
 
@@ -272,10 +271,10 @@ impl<R: Read> Elements<R> {
     fn read_more(&mut self) -> Result<(), ElementError> {
         self.chunk.drain(..self.at);
         self.at = 0;
-        if self.chunk.len() > ELEMENT_BYTES_MAX {
-            return Err(syntax(format!("an element is longer than {ELEMENT_BYTES_MAX} bytes")));
+        if self.chunk.len() > EVENT_BYTES_MAX {
+            return Err(syntax(TOO_LONG));
         }
-        let more = self.chunk.len().max(CHUNK_BYTES);
+        let more = self.chunk.len().max(CHUNK_BYTES).min(EVENT_BYTES_MAX + 1 - self.chunk.len());
         let read = self.input.by_ref().take(more as u64).read_to_end(&mut self.chunk)?;
         self.is_last = read < more;
         Ok(())

@@ -48,7 +48,7 @@ impl<'a, R: Read> EventReader<'a, R> {
         EventReader {
             elements: Elements::new(input, notation),
             mapping: Some(mapping).filter(|mapping| !mapping.is_empty()),
-            dialect: Dialect::new(mapping),
+            dialect: Dialect { is_of_tool: notation == Notation::Edn, ..Dialect::new(mapping) },
             ahead: VecDeque::new(),
             path,
             answer: None,
@@ -70,7 +70,9 @@ impl<'a, R: Read> EventReader<'a, R> {
             return Ok(Some(answer));
         }
         if self.irregular < IRREGULAR_MAX && self.mapping.is_none() && self.ahead.is_empty() {
-            if let Some((number, mut line)) = self.elements.try_next(standard::event) {
+            if let Some((number, mut line)) =
+                self.elements.try_next(|parser| standard::event(parser, self.dialect.is_verbatim))
+            {
                 self.irregular = 0;
                 self.dialect.names.has_invocations |= line.kind == Kind::Invoke;
                 if line.time > Some(time::whole(0)) {

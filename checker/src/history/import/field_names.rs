@@ -309,7 +309,7 @@ const UNITS: [&str; 20] = [
     "timems",
 ];
 /// Fields that only inform.
-const ASIDE: [&str; 15] = [
+const ASIDE: [&str; 12] = [
     "node",
     "host",
     "hostname",
@@ -318,9 +318,6 @@ const ASIDE: [&str; 15] = [
     "instance",
     "endpoint",
     "address",
-    "region",
-    "zone",
-    "datacenter",
     "pid",
     "debug",
     "clockoffsets",

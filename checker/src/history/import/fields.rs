@@ -30,6 +30,8 @@ pub(super) struct Fields<'a> {
     mapping: Option<&'a Mapping>,
     /// How the call ended, if a word of the mapping says it.
     pub(super) stated: Option<Kind>,
+    /// Whether that word means that there was nothing.
+    pub(super) is_absent: bool,
     pub(super) is_verbatim: bool,
 }
 
@@ -118,7 +120,8 @@ impl<'a> Fields<'a> {
                 Stated::Fail => Some(Kind::Fail),
                 Stated::Info => Some(Kind::Info),
             };
-            if *stated == Stated::Absent {
+            self.is_absent = *stated == Stated::Absent;
+            if self.is_absent {
                 self.known[Field::Answer as usize] = Some((0, NULL));
             }
         }

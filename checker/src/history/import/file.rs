@@ -10,9 +10,11 @@ use super::super::{Header, History, Reader};
 use super::dialect::Dialect;
 use super::elements::Notation;
 use super::events::EventReader;
+use super::hints::{Author, Hints};
 use super::line::Line;
 use super::mapping::Mapping;
 use super::pipeline::pipeline;
+use super::readings::{failures, unanswered_last_read};
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
 use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, unused, verbatim};
@@ -98,7 +100,8 @@ impl Mapping {
     pub fn read(&self, path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
         let file = path.metadata();
         if file.as_ref().is_ok_and(Metadata::is_dir) && is_etcd_report(path) {
-            return Ok((Form::Json, without_mapping(etcd::read(path, |file| open(file, budget))?, self)));
+            let history = without_mapping(etcd::read(path, |file| open(file, budget))?, self);
+            return Ok((Form::Json, with_choices(history, self)));
         }
         if path == Path::new(STDIN) || file.as_ref().is_ok_and(|file| !file.is_file() && !file.is_dir()) {
             // A pipe can be read only once.
@@ -157,8 +160,9 @@ impl Mapping {
             dialect = events.into_dialect();
         }
         let mut lines = lines.into_iter();
-        let history = jepsen::in_order(move || Ok(lines.next()), first, self)?;
-        Ok((first_form.unwrap_or(Form::Json), jepsen::with_notes(history, &dialect, first, self)?))
+        let form = first_form.unwrap_or(Form::Json);
+        let history = jepsen::in_order(move || Ok(lines.next()), first, self, notation(form))?;
+        Ok((form, with_choices(jepsen::with_notes(history, &dialect, first, self)?, self)))
     }
 }
 
@@ -332,12 +336,14 @@ fn read_text(
             Some(history)
         }
         Form::Edn | Form::Json => {
-            let mut events = EventReader::new(input, path, notation(form), mapping);
+            let notation = notation(form);
+            let mut events = EventReader::new(input, path, notation, mapping);
             let history = match lines {
-                Lines::AsTheyStand => {
-                    pipeline(|| events.next(), |lines| jepsen::as_it_stands(|| lines.next(), path, mapping))?
-                }
-                Lines::InAnyOrder => Some(jepsen::in_order(|| events.next(), path, mapping)?),
+                Lines::AsTheyStand => pipeline(
+                    || events.next(),
+                    |lines| jepsen::as_it_stands(|| lines.next(), path, mapping, notation),
+                )?,
+                Lines::InAnyOrder => Some(jepsen::in_order(|| events.next(), path, mapping, notation)?),
             };
             history
                 .map(|history| jepsen::with_notes(history, &events.into_dialect(), path, mapping))
@@ -350,12 +356,29 @@ fn read_text(
         Form::JepsenLog => Some(printed::read(input, path, mapping)?),
         Form::Sessions(style) => Some(without_mapping(sessions::read(input, path, style)?, mapping)),
     };
-    Ok(history.map(|history| (form, history)))
+    Ok(history.map(|history| (form, with_choices(history, mapping))))
+}
+
+/// Applies the settings that hold in every format.
+fn with_choices(mut history: History, mapping: &Mapping) -> History {
+    Hints::edit(&mut history, |hints, _| {
+        hints.has_no_doubts = mapping.has_no_doubts;
+        if hints.author == Author::Run {
+            hints.author = Author::Tool;
+        }
+    });
+    if mapping.has_exact_values {
+        history.tell_texts_from_numbers();
+    }
+    failures::apply(&mut history, mapping);
+    let unjudged = unanswered_last_read(&history);
+    history.origin_mut().unjudged.extend(unjudged);
+    history
 }
 
 /// Notes that the format of a history has no use for a mapping.
 fn without_mapping(mut history: History, mapping: &Mapping) -> History {
-    if !mapping.is_empty() {
+    if !mapping.suits_any_format() {
         history
             .origin_mut()
             .unjudged

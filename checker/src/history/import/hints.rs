@@ -1,11 +1,13 @@
 //! What the import learned about a file beyond its operations. Other readings start from it.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::super::History;
 use super::super::assemble::Opaque;
+use super::super::{History, OpId};
 use super::guards::Effect;
+use super::rewrites::Rewrites;
 
 /// The beginning of the error of a call whose status is a word that may well mean success.
 pub(super) const UNKNOWN_STATUS: &str = "unknown status";
@@ -13,6 +15,15 @@ pub(super) const UNKNOWN_STATUS: &str = "unknown status";
 /// The traits of a file that its operations no longer show.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hints {
+    pub(super) author: Author,
+    /// The calls whose outcome a word of the mapping has stated.
+    pub(super) stated: BTreeSet<OpId>,
+    /// `--map doubts=none` and `--map values=exact`.
+    pub(super) has_no_doubts: bool,
+    pub(super) has_exact_values: bool,
+    pub(super) rewrites: Rewrites,
+    /// The name of the field with the key.
+    pub(super) key_field: Option<String>,
     /// The fields that change what calls mean, in a way that no check knows.
     pub(super) conditions: Vec<Condition>,
     /// The fields with versions that the checks compare.
@@ -35,6 +46,12 @@ impl Opaque for Hints {}
 impl Hints {
     pub(super) fn of(history: &History) -> &Hints {
         static NONE: Hints = Hints {
+            author: Author::Run,
+            stated: BTreeSet::new(),
+            has_no_doubts: false,
+            has_exact_values: false,
+            rewrites: Rewrites::NONE,
+            key_field: None,
             conditions: Vec::new(),
             versions: Vec::new(),
             workload_given: false,
@@ -51,6 +68,29 @@ impl Hints {
     pub(super) fn attach(self, history: &mut History) {
         history.hints = Some(Arc::new(self));
     }
+
+    pub(super) fn edit(history: &mut History, change: impl FnOnce(&mut Hints, &mut History)) {
+        let mut hints = Hints::of(history).clone();
+        change(&mut hints, history);
+        hints.attach(history);
+    }
+}
+
+/// Returns what the file says of a call that the import has rewritten, as the rest of a sentence about that call.
+pub(crate) fn original(history: &History, call: OpId) -> Option<&str> {
+    Hints::of(history).rewrites.originals.get(&call).map(String::as_str)
+}
+
+/// The recorder of a history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Author {
+    /// The run that is being judged, so no flag of `assay check` applies.
+    #[default]
+    Run,
+    /// Assay, Jepsen, or another tool whose format defines the outcomes.
+    Tool,
+    /// A user's own program, even if it writes the same fields.
+    User,
 }
 
 /// The meaning of the answers to additions on counters. If calls differ, the last variant counts.
@@ -123,6 +163,12 @@ pub(super) struct Source {
     pub(super) is_whole: bool,
     /// Whether the file or the mapping says `info`, so that this outcome is no guess.
     pub(super) is_info: bool,
+    /// Whether a word of the mapping has stated the outcome.
+    pub(super) is_stated: bool,
+    /// Whether the type is another word than Jepsen's four, or is missing.
+    pub(super) has_own_type: bool,
+    /// What the file says, if the event has another value; see [`original`].
+    pub(super) original: Option<String>,
     /// The further fields at [`Place::Input`].
     pub(super) inputs: Vec<String>,
     /// The versions and flags that stood in the answer, beside its value.

@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use memchr::memchr_iter;
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::super::codes::whole;
@@ -11,6 +13,7 @@ use super::super::lint::{Problem, ProblemKind};
 use super::super::numbers::{exact_text, is_integer};
 use super::super::text::triple;
 use super::super::{History, Json, Operation};
+use super::rewrites::SWITCH;
 use crate::workloads::Spec;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +67,37 @@ pub(crate) fn mismatch(history: &History) -> Option<Problem> {
         let kind = ProblemKind::OtherKind { written: told(written), found: told(found) };
         Problem { line: None, kind }
     })
+}
+
+/// A quick test for a text that begins like a number, at any depth.
+#[inline]
+pub(super) fn has_quoted_digits(value: &Json) -> bool {
+    let is_number = |text: &[u8]| matches!(text, [b'0'..=b'9' | b'-', ..]);
+    match value.text() {
+        Some(text) => memchr_iter(b'"', text.as_bytes()).any(|at| is_number(&text.as_bytes()[at + 1..])),
+        None => value.as_str().is_some_and(|text| is_number(text.as_bytes())),
+    }
+}
+
+/// Returns the assumption about a value that the file has both as a number and as a text, if there is one.
+pub(super) fn text_for_number(history: &History) -> Option<String> {
+    fn add(value: &Value, seen: &mut FxHashMap<i64, bool>) -> Option<i64> {
+        match value {
+            Value::Array(parts) => parts.iter().find_map(|part| add(part, seen)),
+            Value::Object(fields) => fields.values().find_map(|part| add(part, seen)),
+            _ => whole(value)
+                .filter(|number| *seen.entry(*number).or_insert(value.is_string()) != value.is_string()),
+        }
+    }
+    let mut seen = FxHashMap::default();
+    let number = history.operations().iter().find_map(|call| {
+        [Some(&call.value), call.answer()].into_iter().flatten().find_map(|value| match &*value.read() {
+            // The keys of steps have become texts.
+            Value::Array(steps) if call.f == "txn" => steps.iter().find_map(|step| add(&step[2], &mut seen)),
+            value => add(value, &mut seen),
+        })
+    })?;
+    Some(format!("texts such as \"{number}\" stand for numbers {SWITCH}"))
 }
 
 fn kind(value: &Value) -> Option<JsonType> {

@@ -18,7 +18,8 @@ use super::mapping::Mapping;
 use super::outcome::{ended, kind, returned};
 use super::picked::Picked;
 use super::time::Time;
-use super::words::{Kind, Named, is_mismatch, named, named_type};
+use super::transaction::StepNames;
+use super::words::{Kind, Named, is_mismatch, is_refusal, named, named_type};
 use super::{endless, function};
 
 pub(super) const NO_TYPE: &str = "the event has no `type`, which is invoke, ok, fail or info; a line that describes a \
@@ -44,6 +45,8 @@ pub(super) struct Line {
     pub(super) f: Option<Cow<'static, str>>,
     pub(super) key: Option<String>,
     pub(super) value: Json,
+    /// Not empty if the value is a transaction in the form of the decoders.
+    pub(super) step_names: StepNames,
     /// The answer of a call that succeeded, if `value` may also hold the argument.
     pub(super) answer: Option<Box<Json>>,
     /// The error of a failed or indeterminate operation.
@@ -228,7 +231,11 @@ impl Fields<'_> {
             None => Cow::Owned(function::of(name, &self.others)),
         });
         self.name_item(f.as_deref().filter(|_| !self.is_verbatim).unwrap_or_default());
+        let has_own_type = !self.get(Field::Type).is_some_and(is_standard_type);
+        let is_absent_cas = self.is_absent && kind != Kind::Invoke && f.as_deref() == Some("cas");
         let (kind, refusal) = match kind {
+            _ if is_absent_cas => (Kind::Fail, None),
+            Kind::Ok if dialect.is_of_tool && !has_own_type => (self.stated.unwrap_or(kind), None),
             Kind::Ok => ended(self, f.as_deref().unwrap_or_default()),
             Kind::Invoke => (kind, None),
             kind => (self.stated.unwrap_or(kind), None),
@@ -240,9 +247,24 @@ impl Fields<'_> {
         let mut source = Source {
             is_whole: time != Field::Time,
             is_info: self.stated == Some(Kind::Info) || says_info(Field::Type) || says_info(Field::Status),
+            is_stated: self.stated.is_some(),
+            has_own_type,
+            original: None,
             inputs: self.inputs.clone(),
             unwrapped: Vec::new(),
         };
+        if has_own_type && let Some(error) = self.error().map(plain) {
+            let meaning = match kind {
+                Kind::Ok => Some("absent"),
+                Kind::Fail => is_refusal(&error).then_some("fail"),
+                Kind::Invoke | Kind::Info => None,
+            };
+            meaning
+                .filter(|_| !source.is_stated)
+                .into_iter()
+                .for_each(|meaning| dialect.notes.word(&error, "outcome", meaning));
+            source.original = (kind == Kind::Ok).then(|| format!("ended with the error `{}`", short(&error)));
+        }
         let time = self.time(time, dialect)?;
         let client = match self.get(Field::Client).map(|client| (client.parse(), client)) {
             Some((Ok(number), _)) => Client::Number(number),
@@ -252,7 +274,7 @@ impl Fields<'_> {
         let index =
             self.get(Field::Index).and_then(|index| index.parse().ok().or_else(|| whole(&tree(index))));
         let index = index.filter(|index| *index >= 0);
-        let (value, answer) = self.value_and_answer(kind, &mut dialect.notes, &mut source);
+        let (value, answer) = self.value_and_answer(kind, dialect, &mut source);
         let value = match &f {
             Some(f) if self.has_argument_list() && !self.is_verbatim => function::only_argument(f, value),
             _ => value,
@@ -265,13 +287,14 @@ impl Fields<'_> {
                     || function::has_amount(&self.others)
             }
         };
+        if kind == Kind::Invoke && !is_plain && function::is_decrement(&name) {
+            let amount =
+                if value.is_null() { String::new() } else { format!(" {}", short(&value.to_string())) };
+            source.original = Some(format!("is `{name}{amount}`"));
+        }
         let value = match kind {
             _ if is_plain => value,
             Kind::Invoke => function::argument(&name, value, &mut self.others),
-            // It repeats the argument, without the sign that the function implies.
-            Kind::Ok if !is_apart && !value.is_null() && function::is_decrement(&name) => {
-                function::argument(&name, value, &mut self.others)
-            }
             Kind::Ok => function::answer(&name, value, &mut self.others),
             Kind::Fail | Kind::Info => value,
         };
@@ -282,8 +305,10 @@ impl Fields<'_> {
             f,
             key: self.get(Field::Key).map(|key| plain(key).into_owned()),
             value,
+            step_names: 0,
             answer: answer.map(Box::new),
             error: match kind {
+                _ if is_absent_cas => Some(Box::new(error("\"key_does_not_exist\""))),
                 Kind::Fail | Kind::Info => Some(Box::new(match (self.error(), refusal) {
                     (None, Some(refusal)) => OpError { kind: refusal, text: String::new() },
                     (None, None) if self.is_verbatim || self.get(Field::Status).is_some_and(is_mismatch) => {
@@ -359,18 +384,24 @@ impl Fields<'_> {
     }
 
     /// Returns the value of an event, and the answer if it is uncertain which of the two the value is.
-    fn value_and_answer(&self, kind: Kind, notes: &mut Notes, source: &mut Source) -> (Json, Option<Json>) {
+    fn value_and_answer(
+        &self,
+        kind: Kind,
+        dialect: &mut Dialect,
+        source: &mut Source,
+    ) -> (Json, Option<Json>) {
         if self.is_verbatim {
             let json = |field| self.get(field).map(Json::from_text).unwrap_or_default();
             let is_whole = self.has(Field::Start) || self.has(Field::End);
             let has_answer = self.has(Field::Answer) || is_whole && self.has_only_argument();
             return (json(Field::Value), (kind == Kind::Ok && has_answer).then(|| json(Field::Answer)));
         }
-        let is_named = self.is_named(Field::Answer);
-        let mut unwrapped =
-            |text| if is_named { Json::from_text(text) } else { unwrapped(text, notes, source) };
-        let argument =
-            |text| if self.is_named(Field::Value) { Json::from_text(text) } else { argument(text) };
+        let [is_answer_whole, is_argument_whole] =
+            [Field::Answer, Field::Value].map(|field| self.is_named(field) || dialect.has_exact_values);
+        let mut unwrapped = |text| {
+            if is_answer_whole { Json::from_text(text) } else { unwrapped(text, &mut dialect.notes, source) }
+        };
+        let argument = |text| if is_argument_whole { Json::from_text(text) } else { argument(text) };
         let value = self.get(Field::Value);
         match (kind, self.get(Field::Answer)) {
             (Kind::Ok, answer) if self.has(Field::Answer) => {
@@ -436,6 +467,7 @@ impl Line {
             f: Some("description".into()),
             key: None,
             value: Json::default(),
+            step_names: 0,
             answer: None,
             error: None,
             index: None,
@@ -446,6 +478,10 @@ impl Line {
             source: Source::default(),
         }
     }
+}
+
+fn is_standard_type(word: &str) -> bool {
+    matches!(word, "\"invoke\"" | "\"ok\"" | "\"fail\"" | "\"info\"")
 }
 
 /// Returns whether the answer says more than that the call succeeded.
@@ -490,6 +526,10 @@ fn unwrapped(text: &str, notes: &mut Notes, source: &mut Source) -> Json {
         source.unwrapped.extend(beside.map(|(name, part)| (plain(name).into_owned(), part.to_owned())));
     }
     unread.into_iter().for_each(|name| notes.unread(&plain(name)));
+    if text != "{}" {
+        notes.wrapper.get_or_insert_with(|| short(text));
+        source.original = Some(format!("was answered {}", short(text)));
+    }
     match value.filter(|_| is_there) {
         Some(value) => Json::from_text(value),
         // An empty map may be a value.

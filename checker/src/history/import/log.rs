@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 
 use super::super::numbers;
 use super::elements::{Elements, Notation};
+use super::event_limit::read_text;
 use super::field_names::{Field, field};
 use super::mapping::Mapping;
 use super::table::JsonLines;
@@ -34,14 +35,11 @@ pub(super) fn json_lines(
     mut input: impl BufRead,
     mapping: &Mapping,
 ) -> JsonLines<impl FnMut(&mut Vec<u8>) -> io::Result<bool>> {
-    let mut text = String::new();
+    let mut buffer = Vec::new();
     JsonLines::new(move |line| {
-        text.clear();
-        if input.read_line(&mut text)? == 0 {
-            return Ok(false);
-        }
+        let Some(text) = read_text(&mut input, &mut buffer)? else { return Ok(false) };
         if !text.trim().is_empty() {
-            let event = event(&text, mapping).unwrap_or_else(|| other_line(mapping));
+            let event = event(text, mapping).unwrap_or_else(|| other_line(mapping));
             serde_json::to_writer(line, &event)?;
         }
         Ok(true)

@@ -27,8 +27,8 @@ pub(super) const ROLES: [(&str, Field); 14] = [
 /// The settings that name fields with one of several arguments: of a `cas`, a `transfer` or an `add`.
 const ARGUMENTS: [&str; 4] = ["expected", "from", "to", "amount"];
 /// The settings beside these, for a message.
-const OTHERS: &str = "version, ignore, function.NAME, outcome.NAME, result.absent, unit, duration-unit, decimal, thousands, \
-                      date, zone, zone.NAME";
+const OTHERS: &str = "version, ignore, function.NAME, outcome.NAME, result.absent, values, doubts, unit, duration-unit, \
+                      decimal, thousands, date, zone, zone.NAME";
 /// The functions that words may stand for. Calls of the last one are only counted.
 pub(super) const FUNCTIONS: [&str; 28] = [
     "read",
@@ -115,6 +115,10 @@ pub struct Mapping {
     /// Whether any names may be those of events, for a look into a file that was refused.
     pub(super) takes_any_names: bool,
     pub(super) is_verbatim: bool,
+    /// Whether no other reading of the file may make a verdict unknown.
+    pub(super) has_no_doubts: bool,
+    /// Whether answers are compared as they stand: no word means nothing or a refusal, and no text is a number.
+    pub(super) has_exact_values: bool,
 }
 
 impl Mapping {
@@ -160,6 +164,10 @@ impl Mapping {
                 Some(Zone::Offset(offset)) => self.times.zones.push((member.to_owned(), offset)),
                 Some(Zone::Name(_)) | None => return Err(wrong("an offset such as +01:00, or UTC")),
             },
+            ("doubts", "") if one == "none" => self.has_no_doubts = true,
+            ("doubts", "") => return Err(wrong("none")),
+            ("values", "") if one == "exact" => self.has_exact_values = true,
+            ("values", "") => return Err(wrong("exact")),
             ("version", "") => self.versions = words.collect(),
             (role, "") => self.set_fields(role, words.filter(|path| !path.is_empty()).collect())?,
             ("result", "absent") => self.absent.extend(words.map(|word| (word, ()))),
@@ -193,14 +201,22 @@ impl Mapping {
         Ok(())
     }
 
+    /// Returns whether it says nothing about fields, words and times.
     pub(super) fn is_empty(&self) -> bool {
-        *self == Mapping { is_verbatim: self.is_verbatim, ..Mapping::default() }
+        let Mapping { is_verbatim, has_no_doubts, has_exact_values, .. } = *self;
+        *self == Mapping { is_verbatim, has_no_doubts, has_exact_values, ..Mapping::default() }
+    }
+
+    /// Returns whether all settings apply to the operations, whatever the format: they only leave outcomes open.
+    pub(super) fn suits_any_format(&self) -> bool {
+        self.outcomes.iter().all(|(_, stated)| *stated == Stated::Info)
+            && Mapping { outcomes: Vec::new(), ..self.clone() }.is_empty()
     }
 
     /// Returns whether all settings also suit a format with fixed names, because they apply within values.
     pub(super) fn suits_fixed_names(&self) -> bool {
         self.fields.iter().all(|(role, _)| *role == Role::Ignored)
-            && Mapping { fields: Vec::new(), versions: Vec::new(), ..self.clone() }.is_empty()
+            && Mapping { fields: Vec::new(), versions: Vec::new(), ..self.clone() }.suits_any_format()
     }
 
     /// The same for a format whose functions may have any names.
@@ -271,6 +287,20 @@ pub(super) fn meaning<'a, T>(words: &'a [(String, T)], word: &str) -> Option<&'a
     exact
         .or_else(|| latest_first.find(|(known, _)| known.eq_ignore_ascii_case(word.trim())))
         .map(|(_, meaning)| meaning)
+}
+
+/// Formats the flag for a setting with one word, as a shell takes it.
+pub(super) fn flag(name: &str, word: &str) -> String {
+    let marks = if word.contains(',') { "\"" } else { "" };
+    format!("--map {}", quoted(&format!("{name}={marks}{word}{marks}")))
+}
+
+pub(super) fn quoted(argument: &str) -> String {
+    if argument.chars().all(|letter| letter.is_alphanumeric() || "=._-/@,".contains(letter)) {
+        argument.to_owned()
+    } else {
+        format!("'{}'", argument.replace('\'', "'\\''"))
+    }
 }
 
 fn unknown(name: &str) -> String {

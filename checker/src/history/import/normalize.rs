@@ -4,7 +4,6 @@
 
 use serde_json::{Value, json};
 
-use super::super::event::OpError;
 use super::super::json::JsonKind;
 use super::super::text::{NULL, fields, parts, plain, string, triple};
 use super::super::{Json, Operation, Outcome};
@@ -32,7 +31,6 @@ pub(super) fn normalize(operation: &mut Operation, spec: Spec) {
     }
     take_written(operation, spec);
     name_queue_functions(operation, spec);
-    take_refusal(operation, spec);
     match spec {
         Spec::Register => normalize_register(operation),
         Spec::Echo => take_echo(operation),
@@ -147,36 +145,6 @@ fn name_queue_functions(operation: &mut Operation, spec: Spec) {
     name.clone_into(&mut operation.f);
 }
 
-/// A change that was answered `false` was refused. What that means for the store depends on the function.
-fn take_refusal(operation: &mut Operation, spec: Spec) {
-    /// Marks the converted answers, which may mean something else if the user names another workload.
-    const ANSWERED: &str = "answered false";
-    if let Outcome::Fail { at, error } | Outcome::Info { at: Some(at), error: Some(error) } =
-        &operation.outcome
-        && error.text == ANSWERED
-    {
-        operation.outcome = Outcome::Ok { at: *at, value: Value::from(false).into(), rev: None };
-    }
-    let Outcome::Ok { at, value, .. } = &operation.outcome else { return };
-    if value.as_bool() != Some(false) || operation.value.as_bool() == Some(false) {
-        return;
-    }
-    let at = *at;
-    let error = OpError { kind: "refused".to_owned(), text: ANSWERED.to_owned() };
-    match operation.f.as_str() {
-        "acquire" | "release" if matches!(spec, Spec::Mutex | Spec::TryLock) => {
-            operation.outcome = Outcome::Fail { at, error }
-        }
-        "enqueue" | "push" | "transfer" => operation.outcome = Outcome::Fail { at, error },
-        "delete" if spec == Spec::Register => {}
-        // `false` may also mean that the value was there before.
-        "write" | "put" | "delete" | "add" | "append" if !matches!(spec, Spec::Members | Spec::Log) => {
-            operation.outcome = Outcome::Info { at: Some(at), error: Some(error) };
-        }
-        _ => {}
-    }
-}
-
 /// Takes the argument of a write from its response if only that has it, as Knossos does.
 fn take_written(operation: &mut Operation, spec: Spec) {
     if let Outcome::Ok { value, .. } = &operation.outcome
@@ -280,7 +248,7 @@ impl<'a> Arguments<'a> {
 }
 
 /// Converts the keys of a transaction's steps to text, and shortens the step names. `None` for another value.
-fn name_keys(value: &Json) -> Option<Json> {
+pub(super) fn name_keys(value: &Json) -> Option<Json> {
     let steps = steps(value)?;
     // Usually the exact length, so that the text is allocated only once.
     let unquoted = steps.iter().filter(|[_, key, _]| JsonKind::of(key) != JsonKind::String).count();

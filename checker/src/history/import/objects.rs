@@ -17,7 +17,7 @@ const OBJECTS: [&str; 18] = [
 const CONTAINERS: [&str; 8] =
     ["bucket", "table", "namespace", "database", "collection", "keyspace", "schema", "topic"];
 /// Words in names of fields that say something about a value or a request, not about an object.
-const OTHERS: [&str; 47] = [
+const OTHERS: [&str; 44] = [
     "version",
     "versionstamp",
     "revision",
@@ -52,9 +52,6 @@ const OTHERS: [&str; 47] = [
     "request",
     "correlation",
     "thread",
-    "dc",
-    "region",
-    "zone",
     "host",
     "node",
     "leader",

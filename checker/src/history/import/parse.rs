@@ -159,7 +159,7 @@ impl<'a> Parser<'a> {
 
     /// Copies bytes from the current position on.
     #[inline]
-    fn copy(&mut self, length: usize) {
+    pub(super) fn copy(&mut self, length: usize) {
         self.text.push_first(length, &self.bytes[self.at..]);
         self.at += length;
     }
@@ -457,7 +457,7 @@ const TOKENS: [u8; 256] = {
 /// Returns the length of the integer at the start of `bytes`, if it is one of 64 bits in the only form that JSON has
 /// for it, and ends there.
 #[inline]
-fn integer_length(bytes: &[u8]) -> Option<usize> {
+pub(super) fn integer_length(bytes: &[u8]) -> Option<usize> {
     const DIGITS_MAX: usize = 18;
     let sign = usize::from(bytes.first() == Some(&b'-'));
     let digits = bytes[sign..].iter().position(|byte| !byte.is_ascii_digit())?;

@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::super::event::{CLOCK_POSITION, Event, Header, OpError, ProcessId, What};
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Builder, History, Json};
+use super::event_limit::read_text;
 
 const KEY: &str = "r";
 /// The text before each event.
@@ -45,16 +46,12 @@ pub fn read(mut input: impl BufRead, path: &Path) -> Result<History, ReadError> 
     "it is a log of Jepsen's etcd test of 2014, on one register"
         .clone_into(&mut builder.origin_mut().workload_reason);
     let (mut i, mut others) = (0, 0);
-    let mut line = String::new();
+    let mut buffer = Vec::new();
     for number in 1.. {
-        line.clear();
-        if input
-            .read_line(&mut line)
-            .map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?
-            == 0
-        {
+        let line = read_text(&mut input, &mut buffer);
+        let Some(line) = line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))? else {
             break;
-        }
+        };
         // A search for the first letter needs no preparation, unlike one for the whole text.
         let Some(text) = line.match_indices('j').find_map(|(at, _)| line[at..].strip_prefix(LOGGER)) else {
             others += u64::from(!line.trim().is_empty());

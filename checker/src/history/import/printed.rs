@@ -13,6 +13,7 @@ use super::super::History;
 use super::super::file::{ReadError, ReadErrorKind};
 use super::dialect::Dialect;
 use super::elements::{Elements, Notation};
+use super::event_limit::read_line;
 use super::jepsen;
 use super::line::{Line, NO_TYPE, Parsed};
 use super::mapping::Mapping;
@@ -47,14 +48,19 @@ pub(super) fn is_printed(start: &str) -> bool {
 }
 
 /// Reads the events. Other lines are only counted.
-pub(super) fn read(input: impl BufRead, path: &Path, mapping: &Mapping) -> Result<History, ReadError> {
+pub(super) fn read(mut input: impl BufRead, path: &Path, mapping: &Mapping) -> Result<History, ReadError> {
     let refusal = |line, why: &str| ReadError::new(path, line, ReadErrorKind::Foreign(why.to_owned()));
-    let mut lines = (1..).zip(input.split(b'\n'));
+    let mut numbers = 1..;
+    let mut bytes = Vec::new();
     let mut others = 0;
     let mut has_operations = false;
     let next = || {
-        for (number, bytes) in lines.by_ref() {
-            let bytes = bytes.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?;
+        for number in numbers.by_ref() {
+            let has_line = read_line(&mut input, &mut bytes);
+            if !has_line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))? {
+                break;
+            }
+            bytes.pop_if(|last| *last == b'\n');
             // Other lines may have the output of any program.
             let line = String::from_utf8_lossy(&bytes);
             let Some(columns) = columns(&line) else {
@@ -72,7 +78,7 @@ pub(super) fn read(input: impl BufRead, path: &Path, mapping: &Mapping) -> Resul
         }
         if has_operations { Ok(None) } else { Err(refusal(0, NO_OPERATIONS)) }
     };
-    let mut history = jepsen::in_order(next, path, mapping)?;
+    let mut history = jepsen::in_order(next, path, mapping, Notation::Edn)?;
     history.count_others("log lines without an event", others);
     Ok(history)
 }
@@ -197,8 +203,12 @@ fn event(columns: &[String], mapping: &Mapping) -> Result<Line, String> {
     let mut elements = Elements::new(text.as_bytes(), Notation::Json);
     let event = elements.next_text().map_err(|broken| broken.to_string())?;
     let renames = (!mapping.functions.is_empty()).then_some(mapping);
-    let parsed = Parsed::new(event.ok_or("the event is empty")?, renames, &mut Dialect::new(mapping))
-        .map_err(|BadLine(why)| why)?;
+    let parsed = Parsed::new(
+        event.ok_or("the event is empty")?,
+        renames,
+        &mut Dialect { is_of_tool: true, ..Dialect::new(mapping) },
+    )
+    .map_err(|BadLine(why)| why)?;
     parsed.map(|parsed| parsed.line).ok_or_else(|| NO_TYPE.to_owned())
 }
 

@@ -7,7 +7,7 @@ use super::super::text::{NULL, fields, plain};
 use super::elements::{Elements, Notation};
 use super::field_names::{Field, field, is_time};
 use super::function;
-use super::mapping::{FUNCTIONS, Mapping, ROLES, Role, meaning};
+use super::mapping::{FUNCTIONS, Mapping, ROLES, Role, meaning, quoted};
 use super::words::{is_status, is_type};
 use crate::sort::SharedSort;
 
@@ -221,12 +221,4 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
         text.push_str(&format!("\nOther fields: {}", paths.join(", ")));
     }
     Some(text)
-}
-
-fn quoted(argument: &str) -> String {
-    if argument.chars().all(|letter| letter.is_alphanumeric() || "=._-/@".contains(letter)) {
-        argument.to_owned()
-    } else {
-        format!("'{}'", argument.replace('\'', "'\\''"))
-    }
 }

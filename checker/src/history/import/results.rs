@@ -2,13 +2,73 @@
 
 use serde_json::Value;
 
+use super::super::conventions::answered;
+use super::super::event::OpError;
 use super::super::{Json, OpId, Operation, Outcome};
+use super::hints::Hints;
 use super::line::tells_more;
 use super::words::{Named, named};
 use crate::workloads::Spec;
 
 /// Converts the answers of normalized operations to the form that the decoders of a workload expect.
-pub(super) fn settle(operations: &mut [Operation], spec: Spec) {
+pub(super) fn settle(operations: &mut [Operation], spec: Spec, hints: &mut Hints) {
+    if spec.is_counter() {
+        sign_repeated_amounts(operations);
+    }
+    if !hints.has_exact_values {
+        hints.rewrites.watch(operations, |operations| {
+            operations.iter_mut().for_each(|operation| take_refusal(operation, spec));
+            read_results(operations, spec);
+        });
+    }
+}
+
+/// The answer to a decrement may repeat its amount, which lacks the sign that the function implies. Any other answer stays as it is.
+fn sign_repeated_amounts(operations: &mut [Operation]) {
+    if operations
+        .iter()
+        .filter_map(answered)
+        .all(|(amount, answer)| answer == amount || Some(answer) == amount.checked_abs())
+    {
+        for call in operations.iter_mut().filter(|call| answered(call).is_some()) {
+            if let Outcome::Ok { value, .. } = &mut call.outcome {
+                value.clone_from(&call.value);
+            }
+        }
+    }
+}
+
+/// A change that was answered `false` was refused. What that means for the store depends on the function.
+fn take_refusal(operation: &mut Operation, spec: Spec) {
+    /// Marks the converted answers, which may mean something else if the user names another workload.
+    const ANSWERED: &str = "answered false";
+    if let Outcome::Fail { at, error } | Outcome::Info { at: Some(at), error: Some(error) } =
+        &operation.outcome
+        && error.text == ANSWERED
+    {
+        operation.outcome = Outcome::Ok { at: *at, value: Value::from(false).into(), rev: None };
+    }
+    let Outcome::Ok { at, value, .. } = &operation.outcome else { return };
+    if value.as_bool() != Some(false) || operation.value.as_bool() == Some(false) {
+        return;
+    }
+    let at = *at;
+    let error = OpError { kind: "refused".to_owned(), text: ANSWERED.to_owned() };
+    match operation.f.as_str() {
+        "acquire" | "release" if matches!(spec, Spec::Mutex | Spec::TryLock) => {
+            operation.outcome = Outcome::Fail { at, error }
+        }
+        "enqueue" | "push" | "transfer" => operation.outcome = Outcome::Fail { at, error },
+        "delete" if spec == Spec::Register => {}
+        // `false` may also mean that the value was there before.
+        "write" | "put" | "delete" | "add" | "append" if !matches!(spec, Spec::Members | Spec::Log) => {
+            operation.outcome = Outcome::Info { at: Some(at), error: Some(error) };
+        }
+        _ => {}
+    }
+}
+
+fn read_results(operations: &mut [Operation], spec: Spec) {
     match spec {
         Spec::Log if all_repeat(operations, "append") => change(operations, "append", |_| Json::default()),
         Spec::Members => {

@@ -7,6 +7,7 @@
 //! Sources: <https://github.com/lassemoldrup/AWDIT>, <https://github.com/dracoooooo/Plume>.
 
 use super::bad_line::BadLine;
+use super::event_limit::read_text;
 use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::path::Path;
@@ -61,11 +62,15 @@ fn is_border(line: &[u8]) -> bool {
 ///
 /// # Errors
 /// [`ReadError`] with the line, if a step cannot be parsed or another transaction interrupts a transaction.
-pub fn read(input: impl BufRead, path: &Path, style: Style) -> Result<History, ReadError> {
+pub fn read(mut input: impl BufRead, path: &Path, style: Style) -> Result<History, ReadError> {
     let mut sessions = Sessions::new();
     let (mut session, mut fresh) = (0, true);
-    for (number, line) in (1..).zip(input.lines()) {
-        let line = line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))?;
+    let mut buffer = Vec::new();
+    for number in 1.. {
+        let line = read_text(&mut input, &mut buffer);
+        let Some(line) = line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))? else {
+            break;
+        };
         let text = line.trim();
         let broken = |BadLine(why)| ReadError::new(path, number, ReadErrorKind::Foreign(why));
         match (style, text) {

@@ -8,12 +8,14 @@ use super::elements::Notation;
 use super::hints::{AdditionAnswers, Source};
 use super::line::{self, Client, Line};
 use super::parse::{Parser, is_token};
+use super::transaction::{self, StepNames};
 use super::words::{Kind, is_no_error};
 use super::{endless, time};
 
-/// Parses the element at the parser's position; `None` if it is no standard event, or incomplete.
+/// Parses the element at the parser's position; `None` if it is no standard event, or incomplete. Unless `is_verbatim`, a
+/// transaction may get the form of the decoders.
 #[inline]
-pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
+pub(super) fn event(parser: &mut Parser<'_>, is_verbatim: bool) -> Option<Line> {
     expect(parser, b'{')?;
     let mut kind = None;
     let mut f = None;
@@ -22,6 +24,7 @@ pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
     let mut time = None;
     let mut key = None;
     let mut value = Json::default();
+    let mut step_names = 0;
     let mut error = None;
     loop {
         skip_space(parser);
@@ -39,7 +42,9 @@ pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
             b"process" if process.is_none() => process = Some(natural(parser)?),
             b"index" => index = Some(natural(parser)?),
             b"time" => time = Some(time::whole(natural(parser).filter(|time| !endless::is_limit(*time))?)),
-            b"value" if value.is_null() => value = Json::from_text(text(parser)?),
+            b"value" if value.is_null() => {
+                (value, step_names) = content(parser, f == Some("txn") && !is_verbatim)?
+            }
             b"key" if key.is_none() => {
                 key = Some(plain(text(parser).filter(|key| *key != NULL)?).into_owned())
             }
@@ -58,6 +63,7 @@ pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
         f: Some(f.into()),
         key,
         value,
+        step_names,
         answer: None,
         error: has_error.then(|| Box::new(error.unwrap_or_else(|| line::error(NULL)))),
         index,
@@ -67,6 +73,16 @@ pub(super) fn event(parser: &mut Parser<'_>) -> Option<Line> {
         others: Vec::new(),
         source: Source { is_info: kind == Kind::Info, ..Source::default() },
     })
+}
+
+#[inline]
+fn content(parser: &mut Parser<'_>, is_transaction: bool) -> Option<(Json, StepNames)> {
+    let start = parser.at;
+    if is_transaction && let Some(parsed) = transaction::parse(parser) {
+        return Some(parsed);
+    }
+    parser.at = start;
+    Some((Json::from_text(text(parser)?), 0))
 }
 
 fn kind_named(name: &[u8]) -> Option<Kind> {
@@ -88,20 +104,20 @@ fn function(name: &[u8]) -> Option<&'static str> {
 }
 
 #[inline]
-fn skip_space(parser: &mut Parser<'_>) {
+pub(super) fn skip_space(parser: &mut Parser<'_>) {
     while let Some(b' ' | b',') = parser.bytes.get(parser.at) {
         parser.at += 1;
     }
 }
 
 #[inline]
-fn expect(parser: &mut Parser<'_>, byte: u8) -> Option<()> {
+pub(super) fn expect(parser: &mut Parser<'_>, byte: u8) -> Option<()> {
     (parser.bytes.get(parser.at) == Some(&byte)).then(|| parser.at += 1)
 }
 
 /// Parses a keyword or a string of lower-case letters.
 #[inline]
-fn word<'a>(parser: &mut Parser<'a>) -> Option<&'a [u8]> {
+pub(super) fn word<'a>(parser: &mut Parser<'a>) -> Option<&'a [u8]> {
     let (first, rest) = parser.bytes.get(parser.at..)?.split_first()?;
     let length = rest.iter().position(|byte| !byte.is_ascii_lowercase())?;
     parser.at += match (first, rest[length]) {
@@ -202,7 +218,7 @@ mod tests {
             let text = format!("{{}}\n{}", random_event(&mut ChaCha8Rng::seed_from_u64(seed), notation));
             let [mut direct, mut general] = [(); 2].map(|()| Elements::new(text.as_bytes(), notation));
             assert!(direct.next_text().is_ok() && general.next_text().is_ok());
-            let Some(found) = direct.try_next(event) else { continue };
+            let Some(found) = direct.try_next(|parser| event(parser, true)) else { continue };
             let element = general.next_text().expect(&text).expect(&text);
             let want = Parsed::new(element, None, &mut Dialect::default()).expect(&text).expect(&text);
             let want = format!("{:?}", (element.line, want.line));

@@ -7,6 +7,7 @@ use serde_json::{Number, Value};
 
 use super::super::numbers;
 use super::digits::{Digits, Marks};
+use super::event_limit::Limited;
 use super::field_names::Field;
 use super::mapping::Mapping;
 
@@ -91,10 +92,11 @@ pub(super) fn json_rows(
         .has_headers(false)
         .flexible(true)
         .trim(csv::Trim::All)
-        .from_reader(input);
+        .from_reader(Limited::new(input));
     let mut row = csv::StringRecord::new();
     let mut columns: Vec<Heading> = Vec::new();
     JsonLines::new(move |line| {
+        rows.get_mut().begin_event();
         if !rows.read_record(&mut row).map_err(io::Error::other)? {
             return Ok(false);
         }

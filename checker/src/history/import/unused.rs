@@ -100,8 +100,7 @@ pub(super) fn value(operations: &[Operation], spec: Spec, mapping: &Mapping) -> 
 pub(super) fn note_version(history: &mut History, mapping: &Mapping) {
     let Some(field) = mapping.versions.first().filter(|field| !field.is_empty()) else { return };
     if !history.spec().is_conditional() {
-        let mut hints = Hints::of(history).clone();
-        hints.conditions.push(Condition::Unused { setting: "version", field: field.clone(), f: None });
-        hints.attach(history);
+        let unused = Condition::Unused { setting: "version", field: field.clone(), f: None };
+        Hints::edit(history, |hints, _| hints.conditions.push(unused));
     }
 }

@@ -312,25 +312,6 @@ pub(super) fn may_be_absence(text: &str, key: &str) -> bool {
         .any(|phrase| tokens(phrase).len() > 1 && is_absence(phrase, key) || letters(phrase) == "cachemiss")
 }
 
-/// Returns whether an error is about the way to the store, or about its servers.
-pub(super) fn is_outage(text: &str, key: &str) -> bool {
-    const STEMS: &str = "timeout timed deadline cancel interrupt abort crash unavailable available unreachable temporar retry \
-        busy overload throttl conn econn disconnect refused reset closed pipe epipe eof socket network transport dial host \
-        getaddrinfo etimedout leader primary master quorum replica election clusterdown shutdown down session \
-        loading locked exceeded expired starting recovering away";
-    let key = tokens_of_key(key);
-    tokens(text).iter().filter(|token| !key.contains(token)).any(|token| {
-        STEMS.split(' ').any(|stem| token.starts_with(stem))
-            || matches!(token.parse(), Ok(408 | 429 | 500..=504))
-    })
-}
-
-/// Returns whether an error says no more than that the call failed.
-pub(super) fn is_vague(text: &str) -> bool {
-    const WORDS: [&str; 8] = ["fail", "failed", "failure", "err", "error", "exception", "info", "unknown"];
-    is_no_error(text) || tokens(text).iter().all(|token| WORDS.contains(&token.as_str()))
-}
-
 fn tokens_of_key(key: &str) -> Vec<String> {
     if key.is_empty() { Vec::new() } else { tokens(&plain(key)) }
 }

@@ -46,6 +46,11 @@ impl Format {
         Format::ALL.into_iter().filter(fits).collect()
     }
 
+    /// Whether the tool of the format defines what `fail` means.
+    pub fn defines_outcomes(self) -> bool {
+        matches!(self, Format::Assay | Format::Edn | Format::JepsenLog)
+    }
+
     pub fn marks_final_reads(self) -> bool {
         self != Format::JepsenLog
     }
@@ -203,7 +208,7 @@ fn edn(value: &Value) -> String {
 /// Jepsen's errors are keywords with hyphens.
 fn edn_field(name: &str, value: &Value) -> String {
     match value.as_str() {
-        Some(word) if name == "error" => format!(":{}", word.replace('_', "-")),
+        Some(word) if name == "error" && !word.contains(' ') => format!(":{}", word.replace('_', "-")),
         _ => edn(value),
     }
 }

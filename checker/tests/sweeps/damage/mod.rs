@@ -20,6 +20,7 @@ mod orders;
 mod quorum;
 mod reference;
 mod specs;
+mod spelling;
 mod subject;
 mod trial;
 mod witnesses;

@@ -42,6 +42,7 @@ pub fn levels(spec: &str) -> Vec<Option<&'static str>> {
 pub trait Definition {
     fn accepts(&self, ops: &[Op]) -> bool;
     fn file(&self, spec: &str, ops: &[Op]) -> String;
+    fn files(&self, spec: &str, ops: &[Op]) -> Vec<(Format, String)>;
     fn errors(&self, f: &str) -> &'static [&'static str];
 }
 
@@ -52,6 +53,11 @@ impl<R: Guarantee> Definition for R {
 
     fn file(&self, spec: &str, ops: &[Op]) -> String {
         Format::Assay.write(spec, self, ops)
+    }
+
+    fn files(&self, spec: &str, ops: &[Op]) -> Vec<(Format, String)> {
+        let formats = Format::all_for(self, ops).into_iter();
+        formats.map(|format| (format, format.write(spec, self, ops))).collect()
     }
 
     fn errors(&self, f: &str) -> &'static [&'static str] {

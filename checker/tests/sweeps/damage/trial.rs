@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use checker::budget::Budget;
+use checker::history::import::Mapping;
 use checker::history::import::file::read_plain;
 use checker::{History, Options, check, render};
 use serde_json::Value;
@@ -12,6 +14,8 @@ use super::evidence;
 use super::execution::{Mistake, execute};
 use super::formats::Format;
 use super::reference::Guarantee;
+
+const NO_DOUBTS: &str = "doubts=none";
 
 pub struct Trial {
     pub damage: String,
@@ -62,7 +66,12 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
     let lacks_evidence = is_allowed && evidence::is_missing(&reference, &ops);
     let judged = |format: Format| {
         let text = format.write(spec, &reference, &ops);
-        let (verdict, report) = judge(&text, spec, names_spec, initial.as_ref(), &options);
+        let judge = |setting| judge(&text, setting, spec, names_spec, initial.as_ref(), &options);
+        let (mut verdict, mut report) = judge(None);
+        // A user's own file accuses only under its mildest reading, and then names the flag that settles it.
+        if !is_allowed && !format.defines_outcomes() && report.contains(NO_DOUBTS) {
+            (verdict, report) = judge(Some(NO_DOUBTS));
+        }
         let right = if !is_allowed {
             "anomaly"
         } else if lacks_evidence && format.marks_final_reads() {
@@ -77,14 +86,25 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
 }
 
 /// Reads and checks a file as `assay check` does. It gets `--spec` if asked, or if it would assume another spec.
-fn judge(
+pub fn judge(
     text: &str,
+    setting: Option<&str>,
     spec: &str,
     names_spec: bool,
     initial: Option<&Value>,
     options: &Options,
 ) -> (&'static str, String) {
-    let history = match read_plain(text.as_bytes(), Path::new("damaged")) {
+    let read = match setting {
+        None => read_plain(text.as_bytes(), Path::new("damaged")),
+        Some(setting) => {
+            let mut mapping = Mapping::default();
+            mapping.set(setting).expect("a setting");
+            let file = tempfile::NamedTempFile::new().expect("a file");
+            std::fs::write(&file, text).expect("room on the disk");
+            mapping.read(file.path(), &Budget::endless())
+        }
+    };
+    let history = match read {
         Ok((_, history)) if names_spec || history.header().scenario != spec => history.with_scenario(spec),
         Ok((_, history)) => history,
         Err(error) => return ("unknown", error.to_string()),

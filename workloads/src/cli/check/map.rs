@@ -16,6 +16,9 @@ Words:
   function.read=GET,HEAD  and so for write, cas, delete, add, enqueue, ..., ignore
   outcome.ok=200          and so for invoke, return, fail, info, absent; * stands for all other outcomes
   result.absent=-1
+Readings:
+  values=exact            answers count as they stand: no word means nothing or a refusal, and no text is a number
+  doubts=none             no other reading of the file makes the verdict unknown
 Times:
   unit=ms  duration-unit=us  decimal=,  thousands=,  date=dmy  zone=+01:00  zone.CET=+01:00";
 

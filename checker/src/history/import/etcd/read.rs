@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use rustc_hash::FxHashMap;
 use serde_json::{Value, json};
 
+use super::super::event_limit::Limited;
 use super::leases::Leases;
 use super::report::ReportedCall;
 use crate::history::clients::unnamed;
@@ -50,7 +51,12 @@ pub(in crate::history::import) fn read<R: Read>(
 ) -> Result<History, ReadError> {
     let mut calls: Vec<ReportedCall> = Vec::new();
     for file in of_clients(folder, OPERATIONS) {
-        for call in serde_json::Deserializer::from_reader(BufReader::new(open(&file)?)).into_iter() {
+        let mut input = BufReader::new(Limited::new(open(&file)?));
+        loop {
+            input.get_mut().begin_event();
+            let Some(call) = serde_json::Deserializer::from_reader(&mut input).into_iter().next() else {
+                break;
+            };
             calls.push(call.map_err(|error| {
                 let line = error.line() as u64;
                 let kind = if error.is_io() {

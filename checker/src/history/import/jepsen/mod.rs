@@ -23,9 +23,10 @@ use super::completions;
 use super::dialect::Dialect;
 use super::elements::Notation;
 use super::events::EventReader;
+use super::field_names::Field;
 use super::hints::Hints;
 use super::line::Line;
-use super::mapping::Mapping;
+use super::mapping::{Mapping, Role};
 use super::order::{self, OrderCheck, Sorted};
 
 /// Reads a history, one element at a time.
@@ -35,7 +36,7 @@ use super::order::{self, OrderCheck, Sorted};
 pub fn read(input: impl Read, path: &Path, notation: Notation) -> Result<History, ReadError> {
     let mapping = Mapping::default();
     let mut events = EventReader::new(input, path, notation, &mapping);
-    let history = in_order(|| events.next(), path, &mapping)?;
+    let history = in_order(|| events.next(), path, &mapping, notation)?;
     with_notes(history, &events.into_dialect(), path, &mapping)
 }
 
@@ -50,6 +51,11 @@ pub(super) fn with_notes(
         return Err(foreign(path, 0, why));
     }
     dialect.report(mapping, history.origin_mut());
+    let named = mapping.paths().filter(|(role, _)| *role == Role::Field(Field::Key)).map(|(_, path)| path);
+    let key_fields: Vec<&str> = named.chain(dialect.names.used(Field::Key).into_iter().take(1)).collect();
+    if !key_fields.is_empty() && !Hints::of(&history).columns.is_empty() {
+        Hints::edit(&mut history, |hints, _| hints.key_field = Some(key_fields.join(",")));
+    }
     for name in Hints::of(&history).versions.clone() {
         history.origin_mut().unjudged.retain(|part| *part != format!("the field `{name}`"));
     }
@@ -61,8 +67,9 @@ pub(super) fn as_it_stands(
     mut next: impl FnMut() -> Result<Option<(u64, Line)>, ReadError>,
     path: &Path,
     mapping: &Mapping,
+    notation: Notation,
 ) -> Result<Option<History>, ReadError> {
-    let mut reading = JepsenReader::new(mapping);
+    let mut reading = JepsenReader::new(mapping, notation);
     let mut watch = OrderCheck::default();
     while let Some((number, line)) = next()? {
         if !watch.is_next(&line) || !reading.has_operations() && completions::request(&line).is_some() {
@@ -78,13 +85,14 @@ pub(super) fn in_order(
     mut next: impl FnMut() -> Result<Option<(u64, Line)>, ReadError>,
     path: &Path,
     mapping: &Mapping,
+    notation: Notation,
 ) -> Result<History, ReadError> {
     let mut lines = Vec::new();
     while let Some(line) = next()? {
         lines.push(line);
     }
     let sorted = order::sort(&mut lines).map_err(|(number, why)| foreign(path, number, why))?;
-    let mut reading = JepsenReader::new(mapping);
+    let mut reading = JepsenReader::new(mapping, notation);
     let has_only_completions = completions::add_invocations(&mut lines);
     if sorted == Sorted::ByCount || has_only_completions {
         for (number, line) in lines {

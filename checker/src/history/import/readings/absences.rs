@@ -2,27 +2,34 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::super::words::{is_absence, is_no_error, is_outage, is_vague, letters, may_be_absence};
+use super::super::hints::{Author, Hints};
+use super::super::mapping::flag;
+use super::super::words::{is_absence, is_no_error, letters, may_be_absence};
 use super::reading::Reading;
 use crate::history::event::OpError;
+use crate::history::text::short;
 use crate::history::{History, Json, Moment, Operation, Outcome};
 use crate::workloads::Spec;
 
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
-    let applies = has_foreign_registers(history)
-        && history.operations().iter().any(|call| unchecked_error(call).is_some());
+    let applies = history.operations().iter().any(|call| unchecked_error(history, call).is_some());
     let readings = applies.then_some([by_words, by_persistence]).into_iter().flatten();
     readings.filter_map(|reading| reading(history))
 }
 
 /// Returns whether one of these readings takes the error of a call at its word.
 pub(crate) fn is_checked_as_absence(history: &History, call: &Operation) -> bool {
-    has_foreign_registers(history)
-        && unchecked_error(call).is_some_and(|(_, error)| words_of_absence(call, error).is_some())
+    !Hints::of(history).has_no_doubts
+        && unchecked_error(history, call).is_some_and(|(_, error)| words_of_absence(call, error).is_some())
 }
 
-fn has_foreign_registers(history: &History) -> bool {
-    history.origin().is_foreign() && matches!(history.spec(), Spec::Register | Spec::Strings)
+/// Describes the error that ends the reads of a register. It may stand for an outage, but also for a lost key.
+pub(in crate::history::import) fn unanswered_last_read(history: &History) -> Option<String> {
+    let mut keys = FxHashSet::default();
+    let mut last_reads =
+        history.operations().iter().rev().filter(|call| is_read(call) && keys.insert(&call.key));
+    let (read, error) = last_reads.find_map(|read| Some((read, text(unchecked_error(history, read)?.1)?)))?;
+    Some(format!("the errors of last reads, such as `{}` of {}", short(error), read.id))
 }
 
 /// Errors such as `zk: node does not exist` are about the key. They may also be about a server or a session.
@@ -37,7 +44,7 @@ fn words_of_absence(call: &Operation, error: &OpError) -> Option<String> {
     [&error.text, &error.kind].into_iter().find(says_absent).cloned()
 }
 
-/// No list has the words of every library. But a lost key stays unreadable, with an error that no write gets.
+/// No list has the words of every library. But a lost key stays unreadable while the store serves other calls, and no write gets its error.
 fn by_persistence(history: &History) -> Option<Reading> {
     let mut last_answers = FxHashMap::default();
     let mut of_writes = FxHashSet::default();
@@ -50,37 +57,49 @@ fn by_persistence(history: &History) -> Option<Reading> {
             Outcome::Fail { error, .. } | Outcome::Info { error: Some(error), .. }
                 if !is_read(call) && call.f != "cas" =>
             {
-                of_writes.insert([&error.text, &error.kind]);
+                of_writes.extend(text(error).map(cause));
             }
             _ => {}
         }
     }
+    let last_served = history.operations().iter().rfind(|call| call.is_ok())?.invoked;
     as_absences(history, |call, error| {
-        let key = call.key.as_deref();
-        let texts = [&error.text, &error.kind];
         let is_suspect = is_read(call)
-            && last_answers.get(&key).copied() < unchecked_error(call).map(|(at, _)| at)
-            && !of_writes.contains(&texts)
-            && !texts.iter().any(|text| is_outage(text, key.unwrap_or_default()));
-        texts.into_iter().find(|text| is_suspect && !is_vague(text)).cloned()
+            && last_answers.get(&call.key.as_deref()).copied() < call.ended()
+            && call.ended() < Some(last_served);
+        text(error).filter(|text| is_suspect && !of_writes.contains(&cause(text))).map(str::to_owned)
     })
+}
+
+fn text(error: &OpError) -> Option<&str> {
+    [&*error.text, &error.kind].into_iter().find(|text| !is_no_error(text) && *text != "unknown")
+}
+
+/// The last clause of an error, without numbers. Libraries put the request and the address before the cause.
+fn cause(text: &str) -> String {
+    text.rsplit(':').next().unwrap_or(text).replace(|letter: char| !letter.is_alphabetic(), "")
 }
 
 fn is_read(call: &Operation) -> bool {
     matches!(call.f.as_str(), "read" | "get")
 }
 
-/// The end and the error of a call that looks at its key, unless the usual reading checks that error.
-fn unchecked_error(call: &Operation) -> Option<(Moment, &OpError)> {
-    match &call.outcome {
+/// The end and the error of a call that looks at a register, unless the usual reading checks that error or takes it at its word.
+fn unchecked_error<'a>(history: &History, call: &'a Operation) -> Option<(Moment, &'a OpError)> {
+    let unchecked = match &call.outcome {
         Outcome::Info { at: Some(at), error: Some(error) } if is_read(call) || call.f == "cas" => {
-            Some((*at, error))
+            (*at, error)
         }
         Outcome::Fail { at, error } if is_read(call) && letters(&error.kind) != "keydoesnotexist" => {
-            Some((*at, error))
+            (*at, error)
         }
-        _ => None,
-    }
+        _ => return None,
+    };
+    let Hints { author, stated, .. } = Hints::of(history);
+    // At its word, a failed final read would make the verdict unknown in any case.
+    let is_open = *author == Author::User || history.origin().is_foreign() && history.is_final(call);
+    (is_open && !stated.contains(&call.id) && matches!(history.spec(), Spec::Register | Spec::Strings))
+        .then_some(unchecked)
 }
 
 /// `words_of` returns the part of an error that may say that the key was absent.
@@ -89,7 +108,7 @@ fn as_absences(
     words_of: impl Fn(&Operation, &OpError) -> Option<String>,
 ) -> Option<Reading> {
     let absence = |call: &Operation| {
-        let (at, error) = unchecked_error(call)?;
+        let (at, error) = unchecked_error(history, call)?;
         Some((at, words_of(call, error)?))
     };
     let (_, example) = history.operations().iter().find_map(absence)?;
@@ -105,6 +124,6 @@ fn as_absences(
     Some(Reading {
         history: other,
         assumes: format!("`{example}` means that the key was absent"),
-        remedy: "record it as `key_does_not_exist`, or else as `unavailable`".to_owned(),
+        remedy: format!("pass {}", flag("outcome.absent", example.trim_start_matches("status "))),
     })
 }

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::super::hints::{AdditionAnswers, Hints};
+use super::super::mapping::flag;
 use super::super::words::{Named, named};
 use super::reading::Reading;
 use crate::history::conventions::Totals;
@@ -17,7 +18,6 @@ const REFUSALS_MAX: usize = 8;
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
     as_nothing(history)
         .chain(as_batches(history))
-        .chain(as_refusals(history))
         .chain(as_decoded(history))
         .chain(as_totals(history))
         .chain(as_acknowledgements(history))
@@ -98,7 +98,7 @@ fn as_nothing(history: &History) -> impl Iterator<Item = Reading> {
         Reading {
             history: other,
             assumes: format!("the answer `{nothing}` means that there was nothing"),
-            remedy: format!("record it as null, or pass --map 'result.absent={nothing}'"),
+            remedy: format!("pass {}", flag("result.absent", nothing)),
         }
     })
 }
@@ -134,7 +134,7 @@ fn as_batches(history: &History) -> impl Iterator<Item = Reading> {
 }
 
 /// An answer to some changes means that they were refused.
-fn as_refusals(history: &History) -> impl Iterator<Item = Reading> {
+pub(super) fn as_refusals(history: &History) -> impl Iterator<Item = Reading> {
     const CHANGES: [&str; 8] = ["write", "put", "append", "enqueue", "push", "delete", "acquire", "release"];
     let changes = |operation: &&Operation| CHANGES.contains(&operation.f.as_str());
     let answers = || history.operations().iter().filter(changes).filter_map(Operation::answer);

@@ -1,6 +1,7 @@
 //! Readings of what each call is about.
 
 use super::super::hints::{Column, Hints};
+use super::super::mapping::{flag, quoted};
 use super::super::normalize::ONLY_REGISTER;
 use super::super::objects;
 use super::reading::Reading;
@@ -31,10 +32,10 @@ fn by_column(history: &History, column: &Column) -> Reading {
     Reading {
         history: other,
         assumes: format!("the field `{}` names what each call is about", column.name),
-        remedy: if has_keys {
-            "make it a part of the `key`, or leave it out".to_owned()
-        } else {
-            "call the field `key`".to_owned()
+        remedy: match (has_keys, Hints::of(history).key_field.as_deref()) {
+            (false, _) => format!("pass {}", flag("key", &column.name)),
+            (true, Some(key)) => format!("pass --map {}", quoted(&format!("key={},{key}", column.name))),
+            (true, None) => "make it a part of the key".to_owned(),
         },
     }
 }
@@ -50,7 +51,7 @@ fn without_field(history: &History) -> impl Iterator<Item = Reading> {
         Reading {
             history: other,
             assumes: format!("the field `{}` means something else than the object of each call", column.name),
-            remedy: "leave it out".to_owned(),
+            remedy: "pass --map key=".to_owned(),
         }
     })
 }

@@ -3,49 +3,15 @@
 use rustc_hash::FxHashMap;
 
 use super::super::hints::UNKNOWN_STATUS;
+use super::super::mapping::flag;
 use super::super::words::{is_absence, letters};
 use super::reading::Reading;
 use crate::history::event::OpError;
 use crate::history::{History, Json, Operation, Outcome};
 use crate::workloads::Spec;
 
-pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
-    as_failed_timeouts(history).chain(as_reentrant(history)).chain(as_error_replies(history))
-}
-
-/// Calls that ended with a timeout took effect, although they were recorded as failed.
-fn as_failed_timeouts(history: &History) -> impl Iterator<Item = Reading> {
-    let is_timeout = |operation: &Operation| {
-        let Outcome::Fail { error, .. } = &operation.outcome else { return false };
-        let text = format!("{} {}", error.kind, error.text).to_ascii_lowercase();
-        ["timeout", "timed out", "timed-out", "time-out", "deadline"].iter().any(|name| text.contains(name))
-    };
-    history
-        .operations()
-        .iter()
-        .any(is_timeout)
-        .then(|| {
-            let mut other = history.clone();
-            for operation in other.operations_mut().iter_mut().filter(|operation| is_timeout(operation)) {
-                let Outcome::Fail { at, error } =
-                    std::mem::replace(&mut operation.outcome, Outcome::Info { at: None, error: None })
-                else {
-                    continue;
-                };
-                operation.outcome = Outcome::Info { at: Some(at), error: Some(error) };
-            }
-            Reading {
-                history: other,
-                assumes: "calls that timed out may have had an effect, although they are recorded as `fail`"
-                    .to_owned(),
-                remedy: "record them as `info`".to_owned(),
-            }
-        })
-        .into_iter()
-}
-
 /// Answers such as `LOADING the dataset` are errors: the protocols of Redis and memcached begin these with a code in capitals.
-fn as_error_replies(history: &History) -> Option<Reading> {
+pub(super) fn as_error_replies(history: &History) -> Option<Reading> {
     let is_reply = |value: &Json| {
         let code = value.as_str().and_then(|text| text.trim_start_matches('-').split_once(' '));
         code.is_some_and(|(code, _)| {
@@ -72,7 +38,7 @@ fn as_error_replies(history: &History) -> Option<Reading> {
 }
 
 /// A lock may be acquired again by its holder.
-fn as_reentrant(history: &History) -> impl Iterator<Item = Reading> {
+pub(super) fn as_reentrant(history: &History) -> impl Iterator<Item = Reading> {
     if history.spec() != Spec::Mutex {
         return None.into_iter();
     }
@@ -128,13 +94,13 @@ pub(super) fn as_mismatches(history: &History) -> Option<Reading> {
     Some(Reading {
         history: other,
         assumes: format!("`{word}` means that the expected version was wrong"),
-        remedy: "record the error as `precondition_failed`, or as `aborted`".to_owned(),
+        remedy: "record the error as `precondition_failed`".to_owned(),
     })
 }
 
 /// A `cas` that failed with 412, `swapped: false` or "not found" has compared the value. Some servers answer so without a look.
 pub(super) fn as_comparisons(history: &History) -> Option<Reading> {
-    if !history.origin().is_foreign() || history.spec() != Spec::Register {
+    if history.spec() != Spec::Register {
         return None;
     }
     let refusal = |call: &Operation| {
@@ -162,8 +128,7 @@ pub(super) fn as_comparisons(history: &History) -> Option<Reading> {
             "a `cas` that failed with an error such as `{}` found another value or none",
             example.text
         ),
-        remedy: "record its error as `precondition_failed` or `key_does_not_exist`, or else as `aborted`"
-            .to_owned(),
+        remedy: "record its error as `precondition_failed` or `key_does_not_exist`".to_owned(),
     })
 }
 
@@ -188,6 +153,6 @@ pub(super) fn as_success(history: &History) -> Option<Reading> {
     Some(Reading {
         history: other,
         assumes: format!("the status `{word}` means that a call succeeded"),
-        remedy: "record the type or status as `ok`, `fail` or `info`".to_owned(),
+        remedy: format!("pass {}", flag("outcome.ok", &word)),
     })
 }

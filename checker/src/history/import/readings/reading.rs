@@ -9,3 +9,14 @@ pub(crate) struct Reading {
     /// How the user can make it the usual one.
     pub(crate) remedy: String,
 }
+
+impl Reading {
+    /// Joins a reading of this one's history.
+    pub(crate) fn and(self, further: Reading) -> Reading {
+        Reading {
+            history: further.history,
+            assumes: format!("{}, and {}", self.assumes, further.assumes),
+            remedy: format!("{}, and {}", self.remedy, further.remedy),
+        }
+    }
+}

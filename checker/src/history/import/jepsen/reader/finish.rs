@@ -7,10 +7,13 @@ use crate::history::conventions::Totals;
 use crate::history::event::CLOCK_POSITION;
 use crate::history::file::ReadError;
 use crate::history::import::bad_line::foreign;
+use crate::history::import::hints::Hints;
 use crate::history::import::normalize::{normalize, take_key};
 use crate::history::import::time::NS_PER_S;
 use crate::history::import::words::READS;
-use crate::history::import::{answers, maelstrom, nemesis, objects, results, totals, unused, verbatim};
+use crate::history::import::{
+    answers, kinds, maelstrom, nemesis, objects, results, totals, unused, verbatim,
+};
 use crate::history::{History, Json, Operation};
 use crate::workloads::Spec;
 
@@ -53,7 +56,11 @@ impl JepsenReader {
         let keyed = self.seen.is_keyed() && !self.is_key_named;
         let mut guess = self.seen.guess();
         self.offsets.clear_answers(self.builder.operations_mut(), self.seen.knows("append"));
-        answers::settle(self.builder.operations_mut(), &self.seen);
+        let Hints { author, has_exact_values, rewrites, .. } = &mut self.hints;
+        if !*has_exact_values {
+            rewrites
+                .watch(self.builder.operations_mut(), |calls| answers::settle(calls, &self.seen, *author));
+        }
         if keyed {
             self.builder.operations_mut().iter_mut().for_each(take_key);
         }
@@ -75,7 +82,8 @@ impl JepsenReader {
                 normalize(operation, spec);
             }
         }
-        results::settle(self.builder.operations_mut(), spec);
+        results::settle(self.builder.operations_mut(), spec, &mut self.hints);
+        self.hints.rewrites.report(self.builder.origin_mut());
         guess.workload.clone_into(&mut self.builder.header_mut().scenario);
         let is_read = |operation: &&Operation| READS.contains(&operation.f.as_str());
         let mut found =
@@ -113,6 +121,10 @@ impl JepsenReader {
             history.origin_mut().workload_reason.push_str(", and additions return totals");
         }
         maelstrom::recognise(&mut history);
+        if self.has_quoted_digits && !self.mapping.has_exact_values {
+            let assumed = kinds::text_for_number(&history);
+            history.origin_mut().assumptions.extend(assumed);
+        }
         for (name, count) in
             self.columns.counts().filter(|(name, _)| judged.iter().all(|judged| judged != name))
         {

@@ -7,19 +7,21 @@ use rustc_hash::FxHashMap;
 use crate::history::assemble::{End, Invocation};
 use crate::history::event::{Event, Header, What};
 use crate::history::import::columns::Columns;
+use crate::history::import::elements::Notation;
 use crate::history::import::field_names::Field;
-use crate::history::import::hints::Hints;
+use crate::history::import::hints::{Author, Hints};
 use crate::history::import::line::{Client, Line, tells_more};
 use crate::history::import::mapping::Mapping;
 use crate::history::import::names::Names;
 use crate::history::import::normalize::normalize_txn;
 use crate::history::import::time::Clock;
+use crate::history::import::transaction::StepNames;
 use crate::history::import::unnamed::AnonymousCalls;
 use crate::history::import::unused::UnusedArguments;
 use crate::history::import::versions::CallParts;
 use crate::history::import::words::Kind;
 use crate::history::import::workload::Survey;
-use crate::history::import::{arguments, function, results, verbatim};
+use crate::history::import::{arguments, function, kinds, results, verbatim};
 use crate::history::{Builder, Json, Moment, OpId};
 
 pub(super) struct JepsenReader {
@@ -34,6 +36,8 @@ pub(super) struct JepsenReader {
     /// Whether the next event has the same position.
     pub(super) together: bool,
     hints: Hints,
+    /// Whether a value has a text that begins like a number.
+    has_quoted_digits: bool,
     /// Whether a mapping says which field is the key, or that there is none.
     is_key_named: bool,
     mapping: Mapping,
@@ -46,12 +50,16 @@ pub(super) struct JepsenReader {
     unused: UnusedArguments,
     /// The answer to the last `acquire` of each process and lock.
     tokens: FxHashMap<(u64, Option<String>), String>,
-    /// For each operation, whether it was converted at its completion.
+    /// Those of the transactions that the parser has converted. The survey needs only the first with each name.
+    step_names: StepNames,
+    /// For each operation, whether it has been converted already.
     is_normal: Vec<bool>,
 }
 
 impl JepsenReader {
-    pub(super) fn new(mapping: &Mapping) -> JepsenReader {
+    pub(super) fn new(mapping: &Mapping, notation: Notation) -> JepsenReader {
+        // Jepsen and Maelstrom write no JSON.
+        let author = if notation == Notation::Edn { Author::Tool } else { Author::User };
         let header = Header::new("", "unknown");
         JepsenReader {
             builder: Builder::foreign(header),
@@ -62,13 +70,15 @@ impl JepsenReader {
             has_events: false,
             at: None,
             together: false,
-            hints: Hints::default(),
+            hints: Hints { author, has_exact_values: mapping.has_exact_values, ..Hints::default() },
+            has_quoted_digits: false,
             is_key_named: mapping.names(Field::Key),
             mapping: mapping.clone(),
             finals: Vec::new(),
             offsets: results::Offsets::default(),
             columns: Columns::default(),
             tokens: FxHashMap::default(),
+            step_names: 0,
             is_normal: Vec::new(),
             versions: CallParts::new(&mapping.versions),
             unused: UnusedArguments::new(mapping),
@@ -114,7 +124,7 @@ impl JepsenReader {
         let another = open
             .is_some_and(|open| open.f != f || open.key.as_deref() != key)
             .then(|| (f.to_owned(), key.map(str::to_owned)));
-        let Line { kind, mut value, mut answer, error, mut others, source, .. } = line;
+        let Line { kind, mut value, step_names, mut answer, error, mut others, mut source, .. } = line;
         if !self.mapping.fields.is_empty() && !self.mapping.is_verbatim {
             others.retain(|(name, _)| !self.mapping.ignores(name));
             self.unused.take(f, kind == Kind::Invoke, &mut others);
@@ -182,14 +192,26 @@ impl JepsenReader {
             && !self.mapping.is_verbatim
         {
             self.versions.note(id, &source, call.is_some(), &others);
+            self.hints
+                .stated
+                .extend((source.is_stated && !matches!(kind, Kind::Invoke | Kind::Ok)).then_some(id));
+            self.hints.rewrites.originals.extend(source.original.take().map(|original| (id, original)));
         }
+        if source.has_own_type && !source.is_stated {
+            self.hints.author = Author::User;
+        }
+        self.has_quoted_digits =
+            self.has_quoted_digits || step_names == 0 && kinds::has_quoted_digits(&value);
         self.columns.add(call, f, &source, others);
         let at = Moment { i, t };
         let error = || error.map(|error| *error).unwrap_or_default();
         let end = match kind {
             Kind::Invoke => {
-                self.seen.invocation(f, &value);
-                self.is_normal.push(false);
+                if step_names == 0 || step_names & !self.step_names != 0 {
+                    self.seen.invocation(f, &value);
+                }
+                self.step_names |= step_names;
+                self.is_normal.push(step_names != 0);
                 let (f, key) = (f.to_owned(), key.map(str::to_owned));
                 self.builder.invoke(number, Invocation { at, client: p, node: None, f, key, value });
                 return Ok(());
@@ -204,7 +226,7 @@ impl JepsenReader {
         let is_txn = f == "txn" && another.is_none() && !self.mapping.is_verbatim;
         let id = self.builder.complete(number, at, p, end);
         // Its text is still in the processor's cache, and the parser keeps another core busy.
-        if is_txn && let Some(id) = id {
+        if is_txn && let Some(id) = id.filter(|id| step_names == 0 || !self.is_normal[id.index()]) {
             self.is_normal[id.index()] = normalize_txn(&mut self.builder.operations_mut()[id.index()]);
         }
         if let (Some(id), Some((f, key))) = (id, another) {
