@@ -66,13 +66,12 @@ pub(super) fn objects<'a>(
         let is_final = !takes_one && (history.is_final(operation) || finals.contains(&operation.id));
         let is_answered =
             operation.is_ok() || found_nothing(spec, operation) || absences.contains(&operation.id);
+        // Such a read of etcd's API may be old at any level.
+        let may_be_old = spec != Spec::Append && operation.value.mentions("\"serializable\":true");
         let note = |reads: &mut LastReads<'a>| match (is_final, is_answered) {
             (true, true) => reads.answered_final = Some(operation),
             (true, false) => reads.unanswered_final = Some(operation),
-            // Such a read of etcd's API may be old at any level.
-            (false, true) if !operation.value.mentions("\"serializable\":true") => {
-                reads.ordinary = Some(operation);
-            }
+            (false, true) if !may_be_old => reads.ordinary = Some(operation),
             (false, _) => {}
         };
         for (key, is_read) in keys(spec, operation) {
