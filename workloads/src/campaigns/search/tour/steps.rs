@@ -109,6 +109,11 @@ impl<'a> Writer<'a> {
         self.step(Request::new("any", "all").count(3).burst());
         self.step(Request::write("all").count(2).left_open().deadline_ms(OPEN_MS));
         self.hit(family, victim);
+        // A node that wakes would else hear of its successor before it reads the waiting requests.
+        let wakes_alone = family == Family::Pause && self.may_isolate_beside_a_fault("partition-one");
+        if wakes_alone {
+            self.step(Break::isolate(FIRST));
+        }
         let is_asked = family != Family::Kill;
         if is_asked {
             self.step(Request::write(FIRST).count(2).left_open().deadline_ms(OPEN_MS));
@@ -125,6 +130,9 @@ impl<'a> Writer<'a> {
         if is_asked {
             self.step(self.read_back(FIRST).left_open().deadline_ms(OPEN_MS));
             self.step(Request::new("any", FIRST).count(4).left_open().deadline_ms(OPEN_MS));
+            if wakes_alone {
+                self.step(Step::resume(FIRST));
+            }
             self.step(Step::sleep_ms(BESIDE_MS));
         }
     }
@@ -253,12 +261,16 @@ impl<'a> Writer<'a> {
         (self.space.members.len() - 1) / 2
     }
 
+    fn may_isolate_beside_a_fault(&self, partition: &str) -> bool {
+        self.space.allows(partition) && self.space.overlap_max > 1 && has_takeover(self.space)
+    }
+
     /// Has a bare majority with the witness acknowledge a write. Returns false if the promise does not allow what must follow: only
     /// the witness is to connect that majority with the next one, since the leader would repair it before any client looks.
     fn leave_minority_behind(&mut self, cast: &[String]) -> bool {
         let minority = self.minority();
-        let may_cut = self.space.allows(if minority > 1 { "partition-minority" } else { "partition-one" });
-        if minority == 0 || !may_cut || self.space.overlap_max == 1 || !has_takeover(self.space) {
+        let partition = if minority > 1 { "partition-minority" } else { "partition-one" };
+        if minority == 0 || !self.may_isolate_beside_a_fault(partition) {
             return false;
         }
         self.step(Break::isolate(cast[2..2 + minority].to_vec()));
