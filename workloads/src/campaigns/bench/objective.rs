@@ -9,7 +9,7 @@ use crate::output::{print, tell_ci};
 use crate::report::{self, Check, Conclusion};
 use crate::request::Format;
 use crate::request::bench::BenchArgs;
-use crate::run::runner::Evidence;
+use crate::run::runner::{Evidence, Started};
 use checker::sort::SharedSort;
 use cluster::task::WaitFor;
 use std::io::Write;
@@ -56,16 +56,55 @@ impl Session<'_> {
 
     /// Searches for the highest rate that meets the objective.
     pub(crate) fn objective(&self, slo: &Slo) -> Result<u8, Failure> {
+        let started = self.runtime.wait_for(self.first.start(&self.dir, &self.stop))?;
+        let name = self.first.name(&started);
+        let (found, failure) = self.search_rate(slo, &started);
+        self.remove_keys(&self.first);
+        let mut results = self.runtime.wait_for(started.end(Evidence::default()));
+        let json = serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?;
+        std::fs::write(self.dir.join("slo.json"), json)?;
+        if let Some(error) = failure {
+            return Err(error);
+        }
+        for reason in &results.reasons {
+            let _ = writeln!(std::io::stderr(), "INVALID    {}", report::inert_line(reason));
+        }
+        let command = self.slo_command(slo);
+        let search = report::Search {
+            target: &name,
+            slo: &slo.to_string(),
+            command: &command,
+            machine: &Machine::here(),
+            found: &found,
+        };
+        std::fs::write(self.dir.join("report.html"), report::judged_curve_html(&search, &results))?;
+        let text = told(&found, slo, &command, &self.dir);
+        results.add_check(check_of(&found, slo, &text));
+        write_junit(&self.dir, &results)?;
+        let summary =
+            format!("## Assay, bench: {}\n\n{}\n", results.verdict, report::fenced(text.trim_end()));
+        tell_ci(&summary);
+        std::fs::write(self.dir.join(report::SUMMARY), summary)?;
+        match self.args.format {
+            Format::Text => print(&text)?,
+            Format::Json => {
+                let json = serde_json::to_string_pretty(&found).map_err(std::io::Error::from)?;
+                print(&format!("{json}\n"))?;
+            }
+        }
+        Ok(results.verdict.exit_code())
+    }
+
+    /// Returns the attempts, and the failure that has ended them early.
+    fn search_rate(&self, slo: &Slo, started: &Started) -> (Found, Option<Failure>) {
         let Load::Open { shape: Shape::Constant { per_s: start }, arrivals } = self.load else {
             unreachable!("the flags of a search have a constant rate");
         };
-        let started = self.runtime.wait_for(self.first.start(&self.dir, &self.stop))?;
-        let name = self.first.name(&started);
         let mut failure = None;
         let mut route: Option<Route> = None;
         let mut probe = |rate, longer: bool| {
             // Each attempt logs in and looks for the leader anew. Adapters stay, since they may still owe answers.
-            let mut generator = self.generator(&self.first, &started)?;
+            let mut generator = self.generator(&self.first, started)?;
             let plan = &mut generator.bench.plan;
             Arc::make_mut(&mut plan.workload).preload &= route.is_none();
             plan.load = Load::Open { shape: Shape::Constant { per_s: rate }, arrivals };
@@ -73,7 +112,7 @@ impl Session<'_> {
                 plan.duration = self.args.warmup + PROBE.max(slo.time_needed(rate)).min(self.args.time_limit);
             }
             generator.route = route.get_or_insert(generator.route).clone();
-            generator.prepare(&started, None)?;
+            generator.prepare(started, None)?;
             let files = tempfile::tempdir_in(&self.dir)?;
             let mut measured = generator.generate(Some(files.path()))?;
             if measured.figures.partial {
@@ -99,46 +138,18 @@ impl Session<'_> {
                 None
             }
         });
-        self.remove_keys(&self.first);
-        let mut results = self.runtime.wait_for(started.end(Evidence::default()));
-        let json = serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?;
-        std::fs::write(self.dir.join("slo.json"), json)?;
-        if let Some(error) = failure {
-            return Err(error);
-        }
-        for reason in &results.reasons {
-            let _ = writeln!(std::io::stderr(), "INVALID    {}", report::inert_line(reason));
-        }
-        let command = self.slo_command(slo);
-        let search = report::Search {
-            target: &name,
-            slo: &slo.to_string(),
-            command: &command,
-            machine: &Machine::here(),
-            found: &found,
-        };
-        std::fs::write(self.dir.join("report.html"), report::judged_curve_html(&search, &results))?;
-        let text = told(&found, slo, &command, &self.dir);
-        let mut check = Check { name: slo.to_string(), ..Check::default() };
-        if found.rate.is_none() || !found.doubts().is_empty() {
-            check.verdict = Conclusion::Unknown;
-            check.reasons = text.lines().take(1).map(str::to_owned).chain(found.doubts()).collect();
-        }
-        results.add_check(check);
-        write_junit(&self.dir, &results)?;
-        let summary =
-            format!("## Assay, bench: {}\n\n{}\n", results.verdict, report::fenced(text.trim_end()));
-        tell_ci(&summary);
-        std::fs::write(self.dir.join(report::SUMMARY), summary)?;
-        match self.args.format {
-            Format::Text => print(&text)?,
-            Format::Json => {
-                let json = serde_json::to_string_pretty(&found).map_err(std::io::Error::from)?;
-                print(&format!("{json}\n"))?;
-            }
-        }
-        Ok(results.verdict.exit_code())
+        (found, failure)
     }
+}
+
+/// A search is valid if it has found a rate, and the server has bounded that. The first line of `text` is its result.
+fn check_of(found: &Found, slo: &Slo, text: &str) -> Check {
+    let mut check = Check { name: slo.to_string(), ..Check::default() };
+    if found.rate.is_none() || !found.doubts().is_empty() {
+        check.verdict = Conclusion::Unknown;
+        check.reasons = text.lines().take(1).map(str::to_owned).chain(found.doubts()).collect();
+    }
+    check
 }
 
 /// The result of a search, with its attempted rates: the curve of latency over throughput.
@@ -183,6 +194,21 @@ fn told(found: &Found, slo: &Slo, command: &str, dir: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn search_is_valid_only_with_a_rate_that_the_server_bounds() {
+        let slo: Slo = "p99<10ms".parse().unwrap_or_else(|_| panic!("an objective"));
+        for (rate, flaw, verdict) in [
+            (Some(900.0), None, Conclusion::Valid),
+            (None, None, Conclusion::Unknown),
+            (Some(900.0), Some("the generator was late"), Conclusion::Unknown),
+        ] {
+            let invalid = flaw.into_iter().map(Into::into).collect();
+            let probes = vec![Probe { rate: 1000.0, invalid, ..Probe::default() }];
+            let found = Found { rate, broken_at: Some(1000.0), probes };
+            assert_eq!(check_of(&found, &slo, "a result").verdict, verdict, "{rate:?} {flaw:?}");
+        }
+    }
 
     #[test]
     fn a_search_tells_its_bracket_its_curve_and_its_doubts() {

@@ -176,8 +176,7 @@ impl Survey<'_> {
     fn plain_runs(&mut self, habits: &mut Habits) -> Result<(Duration, Duration), Failure> {
         let guesses = self.space.guesses_workloads;
         let mut pool = Pool::new(self.width, self.stop);
-        // The run without a verdict that had the most answers: their number, its folder, and its description.
-        let mut failure: Option<(u64, PathBuf, String)> = None;
+        let mut failure: Option<Unserved> = None;
         let mut candidates: Vec<usize> = (0..if guesses { self.space.workloads.len() } else { 1 }).collect();
         for length in LENGTHS {
             if failure.is_some() {
@@ -210,24 +209,17 @@ impl Survey<'_> {
                     results.sentence(),
                     order.out.display()
                 );
-                // A program may end at the first request of another workload, but `echo` has none before its load.
-                let has_not_started = results.workloads.is_empty()
-                    && !has_doubt(&results, DoubtKind::Interrupted)
-                    && (!guesses || self.space.workloads[order.tag].name == "echo");
-                let is_malformed = !guesses && malformed(&results).is_some();
-                if (has_not_started || is_malformed) && !self.stop.is_stopped() {
+                let guess = guesses.then_some(&*self.space.workloads[order.tag].name);
+                if ends_the_search(&results, guess) && !self.stop.is_stopped() {
                     return Err(Failure::Unknown(text));
                 }
                 let answers = results.total().ok;
                 answered.extend((answers > 0).then_some(order.tag));
-                let worse = match &failure {
-                    Some((most, ..)) if *most > answers => Some(order.out),
-                    _ => failure.replace((answers, order.out, text)).map(|(_, folder, _)| folder),
-                };
-                worse.iter().for_each(|folder| trial::remove(folder));
+                let worse = Unserved { answers, folder: order.out, text }.replace_if_better(&mut failure);
+                worse.iter().for_each(|run| trial::remove(&run.folder));
             }
             if !served.is_empty() || self.stop.is_stopped() {
-                failure.iter().for_each(|(_, folder, _)| trial::remove(folder));
+                failure.iter().for_each(|run| trial::remove(&run.folder));
                 let reign = self.observe(&served, habits);
                 self.accept(served)?;
                 self.teach(reign.as_ref(), habits);
@@ -241,7 +233,7 @@ impl Survey<'_> {
                 }
             }
         }
-        let (.., text) = failure.expect("each run is served or a failure");
+        let Unserved { text, .. } = failure.expect("each run is served or a failure");
         Err(if guesses {
             Failure::Usage(format!(
                 "name a --workload; none got a verdict. With the one that got the most answers, {text}"
@@ -298,6 +290,33 @@ impl Survey<'_> {
     }
 }
 
+/// A calm run without a verdict.
+struct Unserved {
+    answers: u64,
+    folder: PathBuf,
+    text: String,
+}
+
+impl Unserved {
+    /// Keeps the run with the most answers, since it is the likeliest workload. Returns the other one.
+    fn replace_if_better(self, best: &mut Option<Unserved>) -> Option<Unserved> {
+        if best.as_ref().is_some_and(|best| best.answers > self.answers) {
+            Some(self)
+        } else {
+            best.replace(self)
+        }
+    }
+}
+
+/// Whether neither more time nor another workload can help after this run without a verdict. `guess` is its workload, if that was guessed.
+fn ends_the_search(results: &Results, guess: Option<&str>) -> bool {
+    // A program may end at the first request of another workload, but `echo` has none before its load.
+    let has_not_started = results.workloads.is_empty()
+        && !has_doubt(results, DoubtKind::Interrupted)
+        && guess.is_none_or(|workload| workload == "echo");
+    has_not_started || guess.is_none() && malformed(results).is_some()
+}
+
 /// Whether the store speaks the workload of this run, rightly or not.
 fn is_served(results: &Results, is_guess: bool) -> bool {
     // A program for another workload may answer the reads of this one.
@@ -323,4 +342,37 @@ fn has_data(run: &Path) -> bool {
     entries(&run.join("nodes")).any(|path| {
         path.extension().is_some_and(|ending| ending == "data") && entries(&path).next().is_some()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::{Doubt, WorkloadResult};
+
+    #[test]
+    fn only_a_hopeless_calm_run_ends_the_search() {
+        for (kind, has_load, guess, ends) in [
+            (DoubtKind::NoStore, false, None, true),
+            (DoubtKind::NoStore, false, Some("echo"), true),
+            (DoubtKind::NoStore, false, Some("lin-kv"), false),
+            (DoubtKind::Interrupted, false, None, false),
+            (DoubtKind::HardlyServed, true, None, false),
+            (DoubtKind::MalformedAnswers, true, None, true),
+            (DoubtKind::MalformedAnswers, true, Some("lin-kv"), false),
+        ] {
+            let mut results = Results::default();
+            results.doubt(Doubt::new(kind, ""));
+            results.workloads.extend(has_load.then(WorkloadResult::default));
+            assert_eq!(ends_the_search(&results, guess), ends, "{kind} {guess:?}");
+        }
+    }
+
+    #[test]
+    fn run_with_the_most_answers_explains_the_failure() {
+        let mut best = None;
+        let run = |answers| Unserved { answers, folder: PathBuf::new(), text: String::new() };
+        let dropped =
+            [3, 9, 5].map(|answers| run(answers).replace_if_better(&mut best).map(|run| run.answers));
+        assert_eq!((dropped, best.map(|run| run.answers)), ([None, Some(3), Some(5)], Some(9)));
+    }
 }

@@ -80,7 +80,10 @@ pub(super) fn causes(
             program::read_journal(&dir.join("nodes"), |us| is_near(since_start(us))).unwrap_or_default();
     }
     let cause = |foci: &[Focus<'_>], lines: Vec<LogLine>, anomaly: &Anomaly| {
-        let mut events = anomaly.span_s.map_or_else(Vec::new, |span| of_cluster(span, foci, results, roles));
+        // The leader of a program is only guessed from its traffic.
+        let knows_leader = messages.is_empty();
+        let mut events =
+            anomaly.span_s.map_or_else(Vec::new, |span| of_cluster(span, foci, results, roles, knows_leader));
         let prelude_end_s = results.faults.first().map_or(f64::NEG_INFINITY, |fault| {
             foci.iter().map(|focus| focus.from).fold(fault.act_s(), f64::min) - PRELUDE_MARGIN_S
         });
@@ -122,7 +125,13 @@ fn begin_and_end(&Focus { operation, from, to, .. }: &Focus<'_>, foci: &[Focus<'
 }
 
 /// The faults and elections from shortly before a span to its end that are nearest to its operations, and the last election before it.
-fn of_cluster([from, to]: [f64; 2], foci: &[Focus<'_>], results: &Results, roles: &Roles) -> Vec<Event> {
+fn of_cluster(
+    [from, to]: [f64; 2],
+    foci: &[Focus<'_>],
+    results: &Results,
+    roles: &Roles,
+    knows_leader: bool,
+) -> Vec<Event> {
     // In µs.
     let distance = |start: f64, end: f64| {
         let each = foci.iter().map(|focus| (focus.from - end).max(start - focus.to).max(0.0));
@@ -138,7 +147,13 @@ fn of_cluster([from, to]: [f64; 2], foci: &[Focus<'_>], results: &Results, roles
     let mut events = Vec::new();
     for (_, fault) in faults.events {
         let name = describe(&fault.f, &fault.value);
-        events.push(Event { at: fault.act_s(), what: What::Fault, text: format!("fault begins: {name}") });
+        let leader = fault.value["leader"].as_str().filter(|_| knows_leader);
+        let leads = leader.map(|leader| format!("; {leader} leads")).unwrap_or_default();
+        events.push(Event {
+            at: fault.act_s(),
+            what: What::Fault,
+            text: format!("fault begins: {name}{leads}"),
+        });
         let end = fault.end_s.filter(|end| *end <= to);
         let text = format!("fault is healed: {name}");
         events.extend(end.map(|at| Event { at, what: What::Fault, text }));
