@@ -50,15 +50,16 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
             Err(found) => problems = found,
         }
     }
+    let mut is_acquitted = false;
     if problems.is_empty() {
         let acquittal = imported::acquittal(context, &mut results);
+        is_acquitted = acquittal.is_some();
         outlook::allow_for_lag(context, &mut results);
         explain(context, &mut results);
-        let is_acquitted = acquittal.is_some();
         imported::review(context, &mut results, acquittal);
-        if !is_acquitted {
-            imported::tell_verdict_with_start(context, &mut results, check);
-        }
+    }
+    if !is_acquitted {
+        results.extend(imported::verdict_with_start(context, &problems, &results, check));
     }
     // An anomaly counts even in a small history; the absence of anomalies does not.
     if problems.is_empty() {

@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use crate::checks::{self, Context, OddReads, ResultBuilder};
-use crate::history::History;
 use crate::history::import::conditions::{self, Doubt, Findings};
 use crate::history::import::readings::{self, Reading, failures};
 use crate::history::import::{kinds, original};
-use crate::history::lint::{self, Problem};
+use crate::history::lint::{self, Problem, ProblemKind};
+use crate::history::{History, OpId};
 use crate::options::Options;
 use crate::render;
 use crate::verdict::{Anomaly, AnomalyKind, CheckReport, CheckResult, Verdict, Why};
@@ -45,25 +45,55 @@ pub(crate) fn acquittal(context: Context<'_>, results: &mut Vec<CheckResult>) ->
     if let Some(reading) = other_meaning(context) {
         return Some(reading);
     }
-    let Some((mildest, doubts)) = readings::mildest(history) else { return other_start(context) };
+    let Some((mildest, doubts)) = readings::mildest(history) else {
+        return other_start(context, history, results);
+    };
     let mild = Context { history: &mildest.history, ..context };
     let mut remaining = checked(mild).ok()?;
     if !remaining.iter().any(is_anomaly) {
         let single = (doubts > 1).then(|| readings::mild(history).find(|one| has_no_anomaly(context, one)));
         return single.flatten().or(Some(mildest));
     }
-    if let Some(further) = other_meaning(mild).or_else(|| other_start(mild)) {
+    if let Some(further) = other_meaning(mild).or_else(|| other_start(mild, history, &mut remaining)) {
         return Some(mildest.and(further));
     }
-    let culprits =
-        |results: &[CheckResult]| anomalies(results).next().map(|first| first.witness.culprits.clone());
-    if culprits(results) != culprits(&remaining) {
-        for call in anomalies_mut(&mut remaining).flat_map(|anomaly| &mut anomaly.witness.operations) {
-            call.clone_from(history.operation(call.id));
-        }
-        *results = remaining;
+    if first_culprit(results) != first_culprit(&remaining) {
+        *results = as_recorded(remaining, history);
     }
     None
+}
+
+/// Returns the start of a counter that explains the anomalies. Failing that, the start that explains the most answers gives the results.
+fn other_start(context: Context<'_>, recorded: &History, results: &mut Vec<CheckResult>) -> Option<Reading> {
+    let mut best = None;
+    let mut latest = first_culprit(results);
+    for reading in readings::with_counter_starts(context.history) {
+        let mut remaining = checked(Context { history: &reading.history, ..context }).ok()?;
+        if !remaining.iter().any(is_anomaly) {
+            return Some(reading);
+        }
+        if first_culprit(&remaining) > latest {
+            latest = first_culprit(&remaining);
+            let note = format!("the earlier answers show that {}", reading.assumes);
+            anomalies_mut(&mut remaining).for_each(|anomaly| anomaly.witness.because.push(note.clone()));
+            best = Some(remaining);
+        }
+    }
+    best.into_iter().for_each(|best| *results = as_recorded(best, recorded));
+    None
+}
+
+/// The last operation that the first anomaly blames.
+fn first_culprit(results: &[CheckResult]) -> Option<OpId> {
+    anomalies(results).next()?.witness.culprits.iter().max().copied()
+}
+
+/// Gives the witnesses of another reading the operations as the file has them.
+fn as_recorded(mut results: Vec<CheckResult>, history: &History) -> Vec<CheckResult> {
+    for call in anomalies_mut(&mut results).flat_map(|anomaly| &mut anomaly.witness.operations) {
+        call.clone_from(history.operation(call.id));
+    }
+    results
 }
 
 /// Replaces the results that another reading of the file would change by unknown ones. Their witnesses must be complete.
@@ -105,27 +135,35 @@ pub(crate) fn review(context: Context<'_>, results: &mut Vec<CheckResult>, acqui
     }
 }
 
-/// Adds the verdict that the likely initial value would give, if only that value is missing. `check` judges a whole history.
-pub(crate) fn tell_verdict_with_start(
+/// Tells the verdict that the likely initial value would give, if only that value is missing. `check` judges a whole history.
+pub(crate) fn verdict_with_start(
     Context { history, options, .. }: Context<'_>,
-    results: &mut [CheckResult],
+    problems: &[Problem],
+    results: &[CheckResult],
     check: impl FnOnce(&History, &Options) -> CheckReport,
-) {
-    if results.iter().any(is_anomaly) {
-        return;
+) -> Option<CheckResult> {
+    let lacks_something = |result: &CheckResult| matches!(&result.verdict, Verdict::Unknown(whys) if matches!(whys.first(), Some(Why::NotObserved { .. })));
+    let is_filled = problems.iter().any(|problem| matches!(problem.kind, ProblemKind::StartsNonEmpty { .. }));
+    if results.iter().any(is_anomaly) || !is_filled && !results.iter().any(lacks_something) {
+        return None;
     }
-    let mut doubts = results.iter_mut().filter_map(|result| match &mut result.verdict {
-        Verdict::Unknown(whys) if matches!(whys.first(), Some(Why::NotObserved { .. })) => Some(whys),
-        Verdict::Unknown(_) | Verdict::Valid | Verdict::Anomaly(_) => None,
-    });
-    let Some(whys) = doubts.next() else { return };
-    let Some((other, flag)) = readings::with_likely_start(history) else { return };
-    let what = match check(&other, options).verdict {
-        Verdict::Valid => format!("with {flag}, the verdict is `valid`"),
-        Verdict::Anomaly(found) => format!("with {flag}, the verdict is `anomaly`: {}", found[0].sentence),
-        Verdict::Unknown(_) => return,
+    let what = match &readings::likely_starts(history)[..] {
+        [] => return None,
+        [start] => {
+            let flag = readings::flag_for_start(start);
+            match check(&history.clone().with_initial(start.clone()), options).verdict {
+                Verdict::Valid => format!("with {flag}, the verdict is `valid`"),
+                Verdict::Anomaly(found) => {
+                    format!("with {flag}, the verdict is `anomaly`: {}", found[0].sentence)
+                }
+                Verdict::Unknown(_) => return None,
+            }
+        }
+        [one, other, ..] => format!(
+            "no single initial value fits, since one register began with {one} and another with {other}; record a first write of each"
+        ),
     };
-    whys.insert(1, Why::EngineCannot { what });
+    Some(ResultBuilder::new("start").end("nothing", Verdict::unknown(Why::EngineCannot { what })))
 }
 
 fn is_anomaly(result: &CheckResult) -> bool {
@@ -160,10 +198,6 @@ fn other_meaning(context: Context<'_>) -> Option<Reading> {
     readings::likely(context.history)
         .find(|reading| has_no_anomaly(context, reading))
         .or_else(|| readings::possible(context.history).find(|reading| is_valid(context, reading)))
-}
-
-fn other_start(context: Context<'_>) -> Option<Reading> {
-    readings::with_counter_start(context.history).filter(|reading| has_no_anomaly(context, reading))
 }
 
 /// Adds the file's own words for the operations of each witness that the import has rewritten.

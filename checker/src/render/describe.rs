@@ -162,6 +162,7 @@ fn found(operation: &Operation, value: &Value) -> String {
     }
     match value {
         Value::Null if matches!(operation.f.as_str(), "read" | "get") => "absent".to_owned(),
+        Value::Null if matches!(operation.f.as_str(), "dequeue" | "pop") => "empty".to_owned(),
         Value::Null => "ok".to_owned(),
         Value::Object(fields) => match (fields.get("value"), fields.get("swapped")) {
             (Some(value), _) => {

@@ -18,6 +18,8 @@ use crate::history::{Fault, History, OpId, Operation};
 use crate::render::moment;
 use crate::verdict::{Anomaly, Witness};
 
+const NO_FAULT: &str = "no fault active";
+
 /// Builds the evidence from the given operations. It includes the faults that were active meanwhile, and marks the
 /// culprits.
 pub fn witness(history: &History, ids: &[OpId], culprits: &[OpId], because: Vec<String>) -> Witness {
@@ -98,7 +100,7 @@ fn after(faults: &[Fault], t: u64) -> String {
     let has_hit = |fault: &Fault| took_effect(fault) && fault.proof["missed"].is_null();
     let earlier: Vec<&Fault> = faults.iter().filter(|fault| fault.start.t < t && has_hit(fault)).collect();
     match earlier.as_slice() {
-        [] => "no fault active".to_owned(),
+        [] => NO_FAULT.to_owned(),
         [.., last] if earlier.iter().all(|fault| fault.f == last.f) => {
             format!("after the {} (fault {})", last.f, last.number)
         }
@@ -108,7 +110,11 @@ fn after(faults: &[Fault], t: u64) -> String {
 
 /// Returns [`circumstances`] with a leading space, for use inside a sentence.
 pub(crate) fn when(history: &History, operation: &Operation) -> String {
-    spaced(&circumstances(history, operation), "", "")
+    match circumstances(history, operation) {
+        // The history has no times.
+        text if text == NO_FAULT => spaced(&text, "with ", ""),
+        text => spaced(&text, "", ""),
+    }
 }
 
 /// Returns [`circumstances`] in parentheses with a leading space.

@@ -76,8 +76,9 @@ fn judged(text: &str, flags: &[(String, String)]) -> (&'static str, String) {
     std::fs::write(&file, text).unwrap();
     let (_, history) = mapping.read(file.path(), &Budget::endless()).unwrap();
     let history = values("--spec").fold(history, |history, spec| history.with_scenario(spec));
-    let history =
-        values("--initial").map(|value| value.parse().unwrap()).fold(history, History::with_initial);
+    let history = values("--initial")
+        .map(|value| value.parse().unwrap_or_else(|_| value.as_str().into()))
+        .fold(history, History::with_initial);
     let report = check(&history, &Options { ok_min: 0, ..Options::default() });
     (report.verdict.name(), render::report(&report))
 }
@@ -158,6 +159,9 @@ fn flags_of_an_unknown_verdict_decide_it() {
     for (columns, rows, verdicts) in [
         ("value", &["add,5", "read,105"][..], &explained[..]),
         ("value", &["push,1", "push,2", "pop,1"], &explained),
+        ("value", &["enqueue,1", "dequeue,9", "dequeue,1"], &explained),
+        ("value", &["add,1", "read,\"[1,9]\""], &explained),
+        ("value", &["read,[9]", "add,1", "read,\"[1,9]\""], &["unknown", "valid"]),
         ("value", &["write,5", "delete,", "read,-1"], &explained),
         ("zone,value", &["write,eu,1", "write,us,2", "read,eu,1"], &explained),
         ("shelf,name,value", &["write,a,x,1", "write,b,x,2", "read,a,x,1"], &explained),
@@ -181,6 +185,26 @@ fn missing_initial_value_comes_with_its_verdict() {
         calls(&[("0", "txn", "[[:r :x nil] [:w :x 1]]", steps), ("1", "txn", "[[:r :x nil]]", "[[:r :x 1]]")])
     };
     judge(&txn("[[:r :x 0] [:w :x 1]]"), Unknown("with --initial 0, the verdict is `valid`"));
+}
+
+#[test]
+fn registers_with_different_starts_get_no_flag() {
+    let rows = ["read,x,1", "read,y,2", "write,x,3", "read,x,3"];
+    judge(&table("key,value", &rows), Unknown("no single initial value fits"));
+}
+
+#[test]
+fn start_of_a_counter_is_found_among_concurrent_calls() {
+    let text = |last: u16| {
+        let rows = format!("a,INCRBY,5,503,1,4\nb,DECRBY,2,498,2,5\na,GET,,503,6,7\na,GET,,{last},8,9");
+        format!("client,op,value,result,start,end\n{rows}")
+    };
+    assert_flags(&text(503), &["unknown", "anomaly", "valid"]);
+    let (verdict, output) = judged(&text(498), &[]);
+    assert!(
+        verdict == "anomaly" && output.contains("read 498") && output.contains("began at 500"),
+        "{output}"
+    );
 }
 
 #[test]

@@ -48,7 +48,7 @@ pub(super) struct CheckArgs {
     /// The meaning of fields and words, and the format of times: NAME=VALUE, or a file of such lines.
     #[arg(long, value_name = "SETTING|FILE", long_help = map::HELP)]
     map: Vec<String>,
-    /// Initial value of every register or counter, such as 0 or "a" [default: registers are absent, counters are 0].
+    /// Initial value of every register or counter, such as 0 or "a". For sets and queues: a list, or `any` [default: registers are absent, counters are 0].
     #[arg(long, value_name = "VALUE", value_parser = initial, allow_hyphen_values = true)]
     initial: Option<serde_json::Value>,
     /// Consistency level to check against, such as serializable or read-after-write. --explain describes the levels

@@ -16,6 +16,9 @@ use std::path::Path;
 
 /// Maximum number of lines per witness; the report has all.
 const WITNESS_LINES: usize = 40;
+/// The errors of other tools are whole sentences, and each may differ.
+const ERRORS_SHOWN: usize = 12;
+const ERROR_CHARS: usize = 120;
 
 /// Width of the column with a fault's name and targets, enough for most faults.
 const FAULT_WIDTH: usize = 44;
@@ -193,8 +196,10 @@ fn write_anomaly(out: &mut String, workload: &str, check: &Check, anomaly: &Anom
 fn by_count(errors: &BTreeMap<String, u64>) -> String {
     let mut all: Vec<(&String, &u64)> = errors.iter().collect();
     all.shared_sort_by(|a, b| b.1.cmp(a.1).then(a.0.cmp(b.0)));
-    let all: Vec<String> = all.into_iter().map(|(kind, count)| format!("{count} {kind}")).collect();
-    all.join(", ")
+    let (shown, others) = all.split_at(all.len().min(ERRORS_SHOWN));
+    let others: u64 = others.iter().map(|(_, count)| **count).sum();
+    let shown = shown.iter().map(|(kind, count)| format!("{count} {kind:.ERROR_CHARS$}"));
+    shown.chain((others > 0).then(|| format!("{others} others"))).collect::<Vec<_>>().join(", ")
 }
 
 pub(crate) fn paint(verdict: Conclusion, colour: bool) -> String {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::super::{History, Operation};
 use super::hints::Hints;
 use super::normalize::normalize;
-use super::{maelstrom, results, totals};
+use super::{maelstrom, readings, results, totals};
 use crate::workloads::{ALIASES, Spec};
 
 impl History {
@@ -41,8 +41,15 @@ impl History {
     }
 
     /// Sets the initial `value` of every register or counter. By default, registers are absent and counters are 0.
+    ///
+    /// For the sets and queues of another tool, it is a list of the initial elements, or `"any"` for all that no call has added.
     #[must_use]
     pub fn with_initial(mut self, value: Value) -> History {
+        if let Some(other) =
+            self.origin().is_foreign().then(|| readings::with_elements(&self, &value)).flatten()
+        {
+            return other;
+        }
         self.initial = Some(value);
         if self.origin().is_foreign() {
             self.conventions.totals = totals::infer(&self);

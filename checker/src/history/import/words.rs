@@ -318,7 +318,7 @@ fn tokens_of_key(key: &str) -> Vec<String> {
 
 /// Returns the letters and digits of a text in lower case.
 pub(super) fn letters(text: &str) -> String {
-    text.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
+    text.chars().filter(|letter| letter.is_alphanumeric()).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
 /// Returns the words of a text in lower case; a capital letter after a small one begins a word.
@@ -327,10 +327,10 @@ pub(super) fn tokens(text: &str) -> Vec<String> {
     let (mut token, mut last) = (String::new(), ' ');
     for letter in text.chars() {
         let begins = last.is_ascii_lowercase() && letter.is_ascii_uppercase();
-        if (begins || !letter.is_ascii_alphanumeric()) && !token.is_empty() {
+        if (begins || !letter.is_alphanumeric()) && !token.is_empty() {
             tokens.push(std::mem::take(&mut token));
         }
-        if letter.is_ascii_alphanumeric() {
+        if letter.is_alphanumeric() {
             token.push(letter.to_ascii_lowercase());
         }
         last = letter;
@@ -360,7 +360,7 @@ mod tests {
             assert_eq!(named(text), want, "{text}");
         }
         assert!(["-", "<nil>", "Ok", "no error"].into_iter().all(is_no_error));
-        assert!(!["timeout", "not leader"].into_iter().any(is_no_error));
+        assert!(!["timeout", "not leader", "连接超时"].into_iter().any(is_no_error));
         assert!(is_refusal("ERROR: could not serialize access (SQLSTATE 40001)") && !is_refusal("conflict?"));
     }
 

@@ -12,7 +12,7 @@ use super::trial::judge;
 use crate::support::random_histories::variable;
 
 const SEEDS: u64 = 2;
-const SPELLINGS: [&str; 4] = ["timeout", "ECONNRESET", "socket hang up", "Verbindung getrennt"];
+const SPELLINGS: [&str; 4] = ["timeout", "ECONNRESET", "socket hang up", "连接超时"];
 /// Above the processes of every drawn history.
 const NEW_PROCESS: usize = 100;
 

@@ -22,7 +22,8 @@ pub(crate) use self::absences::is_checked_as_absence;
 pub(super) use self::absences::unanswered_last_read;
 pub(crate) use self::reading::Reading;
 pub(crate) use self::scans::scans;
-pub(crate) use self::start::with_likely_start;
+pub(super) use self::start::with_elements;
+pub(crate) use self::start::{flag_for_start, likely_starts};
 use super::hints::{Author, Hints};
 use crate::history::History;
 
@@ -61,9 +62,9 @@ pub(crate) fn mildest(history: &History) -> Option<(Reading, usize)> {
     })
 }
 
-/// Returns the reading with another start of a counter. That is no mere doubt, since it also forbids totals that were right before.
-pub(crate) fn with_counter_start(history: &History) -> Option<Reading> {
-    is_of_user(history).then(|| start::as_counted(history)).flatten()
+/// Returns the readings with other starts of a counter. These are no mere doubts, since each also forbids totals that were right before.
+pub(crate) fn with_counter_starts(history: &History) -> impl Iterator<Item = Reading> {
+    is_of_user(history).then(|| start::as_counted(history)).into_iter().flatten()
 }
 
 /// Returns the readings that are as likely as the usual one. It is enough that one of them shows no anomaly.

@@ -1,5 +1,7 @@
 //! Readings in which the store did not begin empty. The checks of registers infer their initial values themselves.
 
+use std::cmp::Reverse;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
@@ -12,38 +14,68 @@ use crate::history::{History, Operation, Outcome};
 use crate::sort::SharedSort;
 use crate::workloads::Spec;
 
+/// As the initial value of sets and queues, it stands for all elements that no call has added.
+const ANY: &str = "any";
+/// Maximum number of starts of a counter that are tried.
+const STARTS_MAX: usize = 8;
+
 /// A collection had elements at the start.
 pub(super) fn as_filled(history: &History) -> Option<Reading> {
-    match history.spec() {
-        _ if history.is_start_known() => None,
-        Spec::Set | Spec::GSet => of_sets(history),
-        spec if spec.is_queue() || spec == Spec::Stack => of_queues(history),
-        _ => None,
+    if history.is_start_known() {
+        return None;
     }
+    let (other, example) = without_initial(history, |_| true)?;
+    Some(Reading {
+        assumes: format!("the store held elements such as {} from the start", example?),
+        remedy: format!("pass --initial {ANY}"),
+        history: other,
+    })
 }
 
-/// A counter had a value at the start. A negative one would explain lost additions, and no test begins so.
-pub(super) fn as_counted(history: &History) -> Option<Reading> {
+/// A counter had a value at the start; the likeliest comes first. A negative one would explain lost additions, and no test begins so.
+pub(super) fn as_counted(history: &History) -> impl Iterator<Item = Reading> {
     let is_open = history.spec().is_counter() && !history.is_start_known();
-    let start = is_open.then(|| of_counter(history)).flatten().filter(|start| *start > 0)?;
-    Some(Reading {
+    let starts = if is_open { of_counter(history) } else { Vec::new() };
+    starts.into_iter().filter(|start| *start > 0).map(|start| Reading {
         history: history.clone().with_initial(start.into()),
         assumes: format!("the counter began at {start}"),
         remedy: format!("pass --initial {start}"),
     })
 }
 
-/// The history with the initial value that its first answers suggest, and the flag that sets this value.
-pub(crate) fn with_likely_start(history: &History) -> Option<(History, String)> {
+/// The values for `--initial` that the first answers suggest. There are several if the objects seem to have begun differently.
+pub(crate) fn likely_starts(history: &History) -> Vec<Value> {
     use Spec::*;
-    let start = match history.spec() {
-        _ if history.is_start_known() => None,
+    match history.spec() {
+        _ if history.is_start_known() => Vec::new(),
         Register | Txn | RwRegister | MultiRegister | VersionedRegister | EtagRegister => unwritten(history),
-        spec if spec.is_counter() => of_counter(history).filter(|start| *start != 0).map(Value::from),
-        _ => None,
-    }?;
-    let flag = format!("--initial {}", quoted(&start.to_string()));
-    Some((history.clone().with_initial(start), flag))
+        spec if spec.is_counter() => {
+            of_counter(history).into_iter().take(1).filter(|start| *start != 0).map(Value::from).collect()
+        }
+        _ => as_filled(history).map(|_| ANY.into()).into_iter().collect(),
+    }
+}
+
+pub(crate) fn flag_for_start(start: &Value) -> String {
+    format!("--initial {}", if *start == ANY { ANY.to_owned() } else { quoted(&start.to_string()) })
+}
+
+/// Removes the initial elements from the answers of sets or queues: those in a list, or with [`ANY`] all that no call has added.
+/// Returns `None` for another spec or value.
+pub(in crate::history::import) fn with_elements(history: &History, initial: &Value) -> Option<History> {
+    let listed: Option<FxHashSet<i64>> = match initial {
+        Value::Array(elements) => {
+            Some(elements.iter().map(|element| history.codes().number(element)).collect())
+        }
+        any if *any == ANY => None,
+        _ => return None,
+    };
+    let is_listed = |element| listed.as_ref().is_none_or(|listed| listed.contains(&element));
+    let (mut other, _) = without_initial(history, is_listed)?;
+    let origin = other.origin_mut();
+    origin.start_known = true;
+    origin.unjudged.push("whether the initial elements were kept".to_owned());
+    Some(other)
 }
 
 /// Without appends, texts are registers.
@@ -51,39 +83,44 @@ pub(super) fn of_texts(history: &History) -> Option<Reading> {
     if history.spec() != Spec::Strings || history.operations().iter().any(|call| call.f == "append") {
         return None;
     }
-    let first = unwritten(history)?;
+    let first = unwritten(history).into_iter().next()?;
     Some(Reading {
         assumes: format!("the initial value was {first}"),
-        remedy: format!("pass --spec register --initial {}", quoted(&first.to_string())),
+        remedy: format!("pass --spec register {}", flag_for_start(&first)),
         history: history.clone().with_scenario("register").with_initial(first),
     })
 }
 
-/// The first value that a register showed before any write of it had begun.
-fn unwritten(history: &History) -> Option<Value> {
+/// The first value that each register showed, if no write of it had begun; without repetitions.
+fn unwritten(history: &History) -> Vec<Value> {
     let mut begins = FxHashMap::default();
-    for call in history.operations() {
+    for call in history.operations().iter().filter(|call| !call.is_fail()) {
         for (key, value) in accesses::writes(call) {
             begins.entry((key, history.codes().number(&value))).or_insert(call.invoked.i);
         }
     }
-    history.operations().iter().find_map(|call| {
-        let returned = call.returned()?.i;
+    let mut keys = FxHashSet::default();
+    let mut codes = FxHashSet::default();
+    let mut starts = Vec::new();
+    for (call, returned) in history.operations().iter().filter_map(|call| Some((call, call.returned()?.i))) {
         let swapped = (call.f == "cas" && call.is_ok() && !accesses::writes(call).is_empty())
             .then(|| (call.key.clone().unwrap_or_default(), call.value.read()[0].clone()));
-        let mut found = accesses::reads(call).into_iter().chain(swapped);
-        let is_unwritten = |(key, value): &(String, Value)| {
-            let begun = begins.get(&(key.clone(), history.codes().number(value)));
-            !value.is_null() && *value != "" && begun.is_none_or(|at| returned < *at)
-        };
-        found.find(is_unwritten).map(|(_, value)| value)
-    })
+        for (key, value) in accesses::reads(call).into_iter().chain(swapped) {
+            let code = history.codes().number(&value);
+            let is_unwritten = begins.get(&(key.clone(), code)).is_none_or(|begun| returned < *begun);
+            if !value.is_null() && value != "" && is_unwritten && keys.insert(key) && codes.insert(code) {
+                starts.push(value);
+            }
+        }
+    }
+    starts
 }
 
-/// The highest start at which no total of the first counter is below the sum of the additions before it.
-fn of_counter(history: &History) -> Option<i64> {
-    let key = &history.operations().first()?.key;
-    let calls = || history.operations().iter().filter(|call| call.key == *key && call.is_ok());
+/// The starts of the first counter that its totals suggest. A total less the additions that had ended before is the start, unless other
+/// additions took effect meanwhile. So the first calls give the candidates, and those that more calls agree with come first.
+fn of_counter(history: &History) -> Vec<i64> {
+    let key = history.operations().first().map(|first| &first.key);
+    let calls = || history.operations().iter().filter(|call| Some(&call.key) == key && call.is_ok());
     let amount = |call: &Operation| whole(&call.value.read()).filter(|_| call.f == "add");
     let mut sums: Vec<(u64, i64)> =
         calls().filter_map(|call| Some((call.returned()?.i, amount(call)?))).collect();
@@ -99,55 +136,57 @@ fn of_counter(history: &History) -> Option<i64> {
         let before = &sums[..sums.partition_point(|(end, _)| *end < call.invoked.i)];
         found.checked_sub(before.last().map_or(0, |(_, sum)| *sum))
     };
+    let all: Vec<i64> = calls().filter_map(start).collect();
     // Earlier reads of an eventual counter may lag.
-    if history.spec() == Spec::GCounter {
-        calls().rev().find_map(start)
-    } else {
-        calls().filter_map(start).min()
-    }
+    let mut starts = match history.spec() {
+        Spec::GCounter => all.last().copied().into_iter().collect(),
+        _ => all[..all.len().min(4 * STARTS_MAX)].to_vec(),
+    };
+    starts.shared_sort_by_key(|start| (Reverse(all.iter().filter(|other| *other == start).count()), *start));
+    starts.dedup();
+    starts.truncate(STARTS_MAX);
+    starts
 }
 
-/// The elements that no call has added, and that every read of their set shows.
-fn of_sets(history: &History) -> Option<Reading> {
-    let added = added(history);
-    let mut initial: FxHashMap<&Option<String>, FxHashSet<i64>> = FxHashMap::default();
+/// Removes the elements that `may_be_initial` and that no call has added from the answers of sets or queues, and returns the first of them
+/// too. All reads of a set must show such an element, and it may leave a queue once. Returns `None` for other specs.
+fn without_initial(
+    history: &History,
+    may_be_initial: impl Fn(i64) -> bool,
+) -> Option<(History, Option<Value>)> {
+    let spec = history.spec();
+    if !matches!(spec, Spec::Set | Spec::GSet | Spec::Stack) && !spec.is_queue() {
+        return None;
+    }
+    let code = |element: &Value| history.codes().number(element);
+    let additions =
+        history.operations().iter().filter(|call| matches!(&*call.f, "add" | "write" | "enqueue" | "push"));
+    let mut explained: FxHashSet<i64> = additions.map(|call| code(&call.value.read())).collect();
+    let mut in_all_reads: FxHashMap<&Option<String>, FxHashSet<i64>> = FxHashMap::default();
     for read in history.operations().iter().filter(|call| call.f == "read") {
         let Some(answer) = read.answer() else { continue };
-        let answer = answer.read();
-        let found = elements(&answer).iter().map(|element| history.codes().number(element));
-        let found: FxHashSet<i64> = found.filter(|element| !added.contains(element)).collect();
-        initial
+        let found: FxHashSet<i64> =
+            elements(&answer.read()).iter().map(code).filter(|one| !explained.contains(one)).collect();
+        in_all_reads
             .entry(&read.key)
             .and_modify(|common| common.retain(|one| found.contains(one)))
             .or_insert(found);
     }
-    without_initial(history, &["read"], |key, element| initial[key].contains(&element))
-}
-
-/// The elements that no call has added. Each may come out once.
-fn of_queues(history: &History) -> Option<Reading> {
-    let mut seen = added(history);
-    without_initial(history, &["dequeue", "pop", "drain"], |_, element| seen.insert(element))
-}
-
-fn added(history: &History) -> FxHashSet<i64> {
-    let additions =
-        history.operations().iter().filter(|call| matches!(&*call.f, "add" | "write" | "enqueue" | "push"));
-    additions.map(|call| history.codes().number(&call.value.read())).collect()
-}
-
-/// Removes the initial elements from the answers to these functions.
-fn without_initial(
-    history: &History,
-    functions: &[&str],
-    mut is_initial: impl FnMut(&Option<String>, i64) -> bool,
-) -> Option<Reading> {
     let mut other = history.clone();
     let mut example = None;
-    for call in other.operations_mut().iter_mut().filter(|call| functions.contains(&&*call.f)) {
+    for call in other
+        .operations_mut()
+        .iter_mut()
+        .filter(|call| matches!(&*call.f, "read" | "dequeue" | "pop" | "drain"))
+    {
         let Outcome::Ok { at, value, .. } = &mut call.outcome else { continue };
         let mut stays = |element: &Value| {
-            let is_initial = !element.is_null() && is_initial(&call.key, history.codes().number(element));
+            let is_initial = !element.is_null()
+                && may_be_initial(code(element))
+                && match &*call.f {
+                    "read" => in_all_reads[&call.key].contains(&code(element)),
+                    _ => explained.insert(code(element)),
+                };
             if is_initial {
                 example.get_or_insert_with(|| element.clone());
             }
@@ -160,9 +199,5 @@ fn without_initial(
             call.outcome = Outcome::Fail { at: *at, error };
         }
     }
-    Some(Reading {
-        assumes: format!("the store held elements such as {} from the start", example?),
-        remedy: "record their additions before the other calls".to_owned(),
-        history: other,
-    })
+    Some((other, example))
 }
