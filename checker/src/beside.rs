@@ -3,14 +3,16 @@
 use std::panic::resume_unwind;
 use std::thread;
 
-use crate::checks::Context;
+use crate::history::History;
+use crate::options::Options;
 
 /// Number of operations that pay for another thread.
 const OPERATIONS_MIN: usize = 50_000;
 
 /// Returns the result of `main`, and that of `other` if the history is long enough to compute it meanwhile.
 pub(crate) fn beside<M, O: Send>(
-    Context { history, options, .. }: Context<'_>,
+    history: &History,
+    options: &Options,
     other: impl FnOnce() -> O + Send,
     main: impl FnOnce() -> M,
 ) -> (M, Option<O>) {

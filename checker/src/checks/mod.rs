@@ -87,7 +87,7 @@ pub(crate) fn all(context: Context<'_>, odd: &OddReads) -> Result<Vec<CheckResul
         None => of_spec(context),
     };
     let find_receipts = || Receipts::of(context, odd);
-    let (results, receipts) = beside(context, find_receipts, of_level);
+    let (results, receipts) = beside(context.history, context.options, find_receipts, of_level);
     let mut results = results?;
     later_writes::acquit(context, &mut results);
     receipts::judge(context, || receipts.unwrap_or_else(find_receipts), &mut results);

@@ -62,7 +62,8 @@ fn compact_step(text: &str) -> Option<([&str; 3], &str)> {
         let length = content.iter().position(|byte| matches!(byte, b'"' | b'\\'))?;
         content[length..].starts_with(b"\",").then_some(start + length + 3)
     };
-    let key = after_string(1).filter(|_| bytes[0] == b'[')?;
+    after(text, b'[')?;
+    let key = after_string(1)?;
     let argument = after_string(key)?;
     let length = match &bytes[argument..] {
         [b'[', rest @ ..] => memchr3(b']', b'[', b'"', rest).filter(|at| rest[*at] == b']')? + 2,

@@ -187,7 +187,7 @@ fn functions_and_steps_have_synonyms() {
     let number =
         |found: &str| calls(&[("increment", "", "\"value\":1"), ("read", "", &format!("\"value\":{found}"))]);
     judge(&number("1"), Valid);
-    judge(&number("2"), Broken(WrongTotal));
+    judge(&number("0"), Broken(WrongTotal));
     let list = |found: &str| {
         calls(&[
             ("transaction", r#""value":[["append","x",1]]"#, r#""value":[["append","x",1]]"#),

@@ -73,7 +73,9 @@ fn history(text: &str, lists: bool) -> History {
         let end = if words.contains(&"fail") { "fail" } else { "ok" };
         let steps: Value = words.iter().filter_map(step).collect();
         let kind = if is_answer { end } else { "invoke" };
-        json!({"process": words[0].as_bytes()[0], "type": kind, "f": "txn", "value": steps}).to_string()
+        let error = (kind == "fail").then_some("aborted");
+        json!({"process": words[0].as_bytes()[0], "type": kind, "f": "txn", "value": steps, "error": error})
+            .to_string()
             + "\n"
     };
     let mut events = String::new();

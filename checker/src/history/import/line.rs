@@ -259,10 +259,11 @@ impl Fields<'_> {
                 Kind::Fail => is_refusal(&error).then_some("fail"),
                 Kind::Invoke | Kind::Info => None,
             };
-            meaning
-                .filter(|_| !source.is_stated)
-                .into_iter()
-                .for_each(|meaning| dialect.notes.word(&error, "outcome", meaning));
+            if let Some(meaning) = meaning
+                && !source.is_stated
+            {
+                dialect.notes.word(&error, "outcome", meaning);
+            }
             source.original = (kind == Kind::Ok).then(|| format!("ended with the error `{}`", short(&error)));
         }
         let time = self.time(time, dialect)?;

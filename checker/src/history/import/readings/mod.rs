@@ -29,8 +29,13 @@ use crate::history::History;
 
 /// Maximum number of operations for [`possible`], since each reading is a copy of the history.
 const OPERATIONS_MAX: usize = 1_000_000;
+
+type Doubt = fn(&History) -> Option<Reading>;
+
 /// Each only allows more, so they can be granted together.
-const DOUBTS: [fn(&History) -> Option<Reading>; 3] = [failures::as_open, finals::as_polls, start::as_filled];
+fn doubts(history: &History) -> &'static [Doubt] {
+    if is_of_user(history) { &[failures::as_open, finals::as_polls, start::as_filled] } else { &[] }
+}
 
 /// Returns whether the user has ruled out all other readings.
 pub(crate) fn are_ruled_out(history: &History) -> bool {
@@ -48,12 +53,12 @@ fn is_of_user(history: &History) -> bool {
 
 /// Returns the readings that each grant one doubt.
 pub(crate) fn mild(history: &History) -> impl Iterator<Item = Reading> {
-    DOUBTS.iter().filter(|_| is_of_user(history)).filter_map(|doubt| doubt(history))
+    doubts(history).iter().filter_map(|doubt| doubt(history))
 }
 
 /// Returns the reading that grants all doubts, and their number.
 pub(crate) fn mildest(history: &History) -> Option<(Reading, usize)> {
-    DOUBTS.iter().filter(|_| is_of_user(history)).fold(None, |granted, doubt| match granted {
+    doubts(history).iter().fold(None, |granted, doubt| match granted {
         None => doubt(history).map(|reading| (reading, 1)),
         Some((reading, count)) => Some(match doubt(&reading.history) {
             Some(further) => (reading.and(further), count + 1),

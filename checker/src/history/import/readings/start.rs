@@ -121,7 +121,7 @@ fn unwritten(history: &History) -> Vec<Value> {
 fn of_counter(history: &History) -> Vec<i64> {
     let key = history.operations().first().map(|first| &first.key);
     let calls = || history.operations().iter().filter(|call| Some(&call.key) == key && call.is_ok());
-    let amount = |call: &Operation| whole(&call.value.read()).filter(|_| call.f == "add");
+    let amount = |call: &Operation| if call.f == "add" { whole(&call.value.read()) } else { None };
     let mut sums: Vec<(u64, i64)> =
         calls().filter_map(|call| Some((call.returned()?.i, amount(call)?))).collect();
     sums.shared_sort();
@@ -136,13 +136,15 @@ fn of_counter(history: &History) -> Vec<i64> {
         let before = &sums[..sums.partition_point(|(end, _)| *end < call.invoked.i)];
         found.checked_sub(before.last().map_or(0, |(_, sum)| *sum))
     };
-    let all: Vec<i64> = calls().filter_map(start).collect();
     // Earlier reads of an eventual counter may lag.
-    let mut starts = match history.spec() {
-        Spec::GCounter => all.last().copied().into_iter().collect(),
-        _ => all[..all.len().min(4 * STARTS_MAX)].to_vec(),
+    let suggested: Vec<i64> = match history.spec() {
+        Spec::GCounter => calls().rev().find_map(start).into_iter().collect(),
+        _ => calls().filter_map(start).take(2 * STARTS_MAX).collect(),
     };
-    starts.shared_sort_by_key(|start| (Reverse(all.iter().filter(|other| *other == start).count()), *start));
+    let mut starts = suggested.clone();
+    starts.shared_sort_by_key(|start| {
+        (Reverse(suggested.iter().filter(|other| *other == start).count()), *start)
+    });
     starts.dedup();
     starts.truncate(STARTS_MAX);
     starts
