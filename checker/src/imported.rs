@@ -63,15 +63,15 @@ pub(crate) fn acquittal(context: Context<'_>, results: &mut Vec<CheckResult>) ->
     None
 }
 
-/// Returns the start of a counter that explains the anomalies. Failing that, the likeliest start that explains more answers gives the results.
+/// Returns the start of a counter that explains the anomalies. Failing that, the start that explains the most answers gives the results.
 fn other_start(context: Context<'_>, recorded: &History, results: &mut Vec<CheckResult>) -> Option<Reading> {
-    let mut best = None;
+    let mut best: Option<Vec<CheckResult>> = None;
     for reading in readings::with_counter_starts(context.history) {
         let mut remaining = checked(Context { history: &reading.history, ..context }).ok()?;
         if !remaining.iter().any(is_anomaly) {
             return Some(reading);
         }
-        if best.is_none() && first_culprit(&remaining) > first_culprit(results) {
+        if first_culprit(&remaining) > first_culprit(best.as_ref().unwrap_or(results)) {
             let note = format!("the earlier answers suggest that {}", reading.assumes);
             anomalies_mut(&mut remaining).for_each(|anomaly| anomaly.witness.because.push(note.clone()));
             best = Some(remaining);
