@@ -104,7 +104,7 @@ pub(crate) fn review(context: Context<'_>, results: &mut Vec<CheckResult>, acqui
         for result in results.iter_mut() {
             let Some(anomaly) = result.verdict.anomalies().first() else { continue };
             let what = format!(
-                "whether {assumes}. If not, {NO_DOUBTS} gives the anomaly below. If so, {then}: {remedy}"
+                "whether {assumes}. If so, {then}: {remedy}. Otherwise {NO_DOUBTS} gives this anomaly:"
             );
             let witness = render::anomaly(anomaly);
             let lines = witness.lines().map(|line| Why::EngineCannot { what: line.to_owned() });

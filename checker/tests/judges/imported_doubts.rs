@@ -122,7 +122,7 @@ fn no_text_overrules_the_ok_of_jepsen() {
 #[test]
 fn failure_in_a_file_of_a_user_may_have_taken_effect() {
     for error in ["timeout", "EOF", "socket hang up", "read tcp 10.0.0.1:80: reset, twice", ""] {
-        assert_flags(&failed_write(json, error), &["unknown", "anomaly", "valid"]);
+        assert_flags(&failed_write(json, error), &["unknown", "valid", "anomaly"]);
     }
     for refusal in ["aborted", "precondition_failed", "409"] {
         judge(&failed_write(json, refusal), Broken(FailedOpObserved));
@@ -154,21 +154,20 @@ fn anomaly_that_no_doubt_explains_is_reported_in_place_of_the_others() {
 
 #[test]
 fn flags_of_an_unknown_verdict_decide_it() {
-    let explained = ["unknown", "anomaly", "valid"];
-    let suspected = ["unknown", "valid", "anomaly"];
+    let settled = ["unknown", "valid", "anomaly"];
     for (columns, rows, verdicts) in [
-        ("value", &["add,5", "read,105"][..], &explained[..]),
-        ("value", &["push,1", "push,2", "pop,1"], &explained),
-        ("value", &["enqueue,1", "dequeue,9", "dequeue,1"], &explained),
-        ("value", &["add,1", "read,\"[1,9]\""], &explained),
+        ("value", &["add,5", "read,105"][..], &settled[..]),
+        ("value", &["push,1", "push,2", "pop,1"], &settled),
+        ("value", &["enqueue,1", "dequeue,9", "dequeue,1"], &settled),
+        ("value", &["add,1", "read,\"[1,9]\""], &settled),
         ("value", &["read,[9]", "add,1", "read,\"[1,9]\""], &["unknown", "valid"]),
-        ("value", &["write,5", "delete,", "read,-1"], &explained),
-        ("zone,value", &["write,eu,1", "write,us,2", "read,eu,1"], &explained),
-        ("shelf,name,value", &["write,a,x,1", "write,b,x,2", "read,a,x,1"], &explained),
+        ("value", &["write,5", "delete,", "read,-1"], &settled),
+        ("zone,value", &["write,eu,1", "write,us,2", "read,eu,1"], &settled),
+        ("shelf,name,value", &["write,a,x,1", "write,b,x,2", "read,a,x,1"], &settled),
         ("key,value", &["write,x,5", "read,x,\"{\"\"n\"\":5,\"\"id\"\":1}\""], &["unknown", "anomaly"]),
-        ("value,status", &["write,1,ok", "write,2,queued", "read,1,ok"], &suspected),
-        ("key,value,error", &["write,x,1,", "read,x,1,", "read,x,,Eintrag fehlt", "write,y,2,"], &suspected),
-        ("key,value,error", &["write,x,1,", "read,x,1,", "read,x,,zk: node does not exist"], &suspected),
+        ("value,status", &["write,1,ok", "write,2,queued", "read,1,ok"], &settled),
+        ("key,value,error", &["write,x,1,", "read,x,1,", "read,x,,Eintrag fehlt", "write,y,2,"], &settled),
+        ("key,value,error", &["write,x,1,", "read,x,1,", "read,x,,zk: node does not exist"], &settled),
     ] {
         assert_flags(&table(columns, rows), verdicts);
     }
@@ -199,7 +198,7 @@ fn start_of_a_counter_is_found_among_concurrent_calls() {
         let rows = format!("a,INCRBY,5,503,1,4\nb,DECRBY,2,498,2,5\na,GET,,503,6,7\na,GET,,{last},8,9");
         format!("client,op,value,result,start,end\n{rows}")
     };
-    assert_flags(&text(503), &["unknown", "anomaly", "valid"]);
+    assert_flags(&text(503), &["unknown", "valid", "anomaly"]);
     let (verdict, output) = judged(&text(498), &[]);
     assert!(
         verdict == "anomaly" && output.contains("read 498") && output.contains("began at 500"),
