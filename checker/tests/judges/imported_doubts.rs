@@ -289,3 +289,20 @@ fn large_value_is_not_printed_whole() {
         assert!(verdict != "valid" && output.len() < 20_000, "{verdict}: {} bytes", output.len());
     }
 }
+
+#[test]
+fn release_that_the_store_refused_does_not_explain_a_second_holder() {
+    let two_holders = |error: &str| {
+        let calls = [(0, "acquire", "ok", ""), (0, "release", "fail", error), (1, "acquire", "ok", "")];
+        let events = calls.map(|(process, f, kind, error)| {
+            format!("{}\n{}\n", json(process, "invoke", f, "", ""), json(process, kind, f, "", error))
+        });
+        judged(&events.concat(), &[]).0
+    };
+    for error in ["not-held", "NotLocked", "lock is not held"] {
+        assert_eq!(two_holders(error), "anomaly", "{error}");
+    }
+    for error in ["ECONNRESET", "timeout", "withheld"] {
+        assert_eq!(two_holders(error), "unknown", "{error}");
+    }
+}

@@ -7,13 +7,11 @@ use super::super::event::OpError;
 use super::super::{Json, Operation, Outcome};
 use super::hints::Author;
 use super::results::writes_zero;
-use super::words::{Named, READS, is_absence, letters, named};
+use super::words::{HELD, Named, READS, is_absence, letters, named};
 use super::workload::Survey;
 
 /// Functions that do nothing if they are refused, and whose answer tells whether they were.
 const CONDITIONAL: [&str; 2] = ["acquire", "cas"];
-/// Words for a lock that another client holds, or that the caller has got.
-const HELD: [&str; 3] = ["locked", "held", "taken"];
 
 /// Finds out what answers mean that are words or flags. `seen` tells which passes over the operations are needed.
 pub(super) fn settle(operations: &mut [Operation], seen: &Survey, author: Author) {

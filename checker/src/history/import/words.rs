@@ -196,6 +196,14 @@ pub(super) fn is_refusal(text: &str) -> bool {
     REFUSALS.iter().any(|known| letters.contains(known)) || letters == "keydoesnotexist"
 }
 
+/// Words for a lock that another client holds, or that the caller has got.
+pub(super) const HELD: [&str; 3] = ["locked", "held", "taken"];
+
+/// Returns whether an error states a lock's state, as in `already-held` or `NotLocked`. Only the store can know that.
+pub(super) fn is_state_of_lock(text: &str) -> bool {
+    tokens(text).last().is_some_and(|word| HELD.contains(&word.as_str()))
+}
+
 /// Returns whether an error says that the expected version was wrong.
 pub(super) fn is_mismatch(text: &str) -> bool {
     const PARTS: &str = "errversion badversion wrongversion wrongexpected versionconflict versionmismatch revisionmismatch \

@@ -2,7 +2,7 @@
 
 use super::super::hints::{Author, Hints};
 use super::super::mapping::{Mapping, Stated, flag, meaning};
-use super::super::words::{Named, is_absence, is_mismatch, is_refusal, named};
+use super::super::words::{Named, is_absence, is_mismatch, is_refusal, is_state_of_lock, named};
 use super::reading::Reading;
 use crate::history::clients::only_reads;
 use crate::history::event::OpError;
@@ -75,4 +75,5 @@ fn is_answer(call: &Operation, error: &OpError) -> bool {
         || named(word) == Some(Named::Fail) && !word.eq_ignore_ascii_case(FAIL)
         || is_absence(word, call.key.as_deref().unwrap_or_default())
         || [word, &error.text].into_iter().any(|text| is_refusal(text) || is_mismatch(text))
+        || matches!(&*call.f, "acquire" | "release") && is_state_of_lock(word)
 }
