@@ -13,9 +13,9 @@ pub(crate) struct Findings {
     pub(crate) culprits: Vec<OpId>,
 }
 
-/// What a history does not show.
+/// A fact that the history lacks.
 pub(crate) struct Doubt {
-    /// An object of "nothing shows".
+    /// Completes the sentence "nothing shows ...".
     pub(crate) what: String,
     /// Whether it may explain the anomalies.
     pub(crate) explains: bool,

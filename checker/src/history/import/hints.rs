@@ -16,7 +16,7 @@ pub(super) const UNKNOWN_STATUS: &str = "unknown status";
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hints {
     pub(super) author: Author,
-    /// The calls whose outcome a word of the mapping has stated.
+    /// The calls whose outcome was set by `--map`.
     pub(super) stated: BTreeSet<OpId>,
     /// `--map doubts=none` and `--map values=exact`.
     pub(super) has_no_doubts: bool,
@@ -76,7 +76,7 @@ impl Hints {
     }
 }
 
-/// Returns what the file says of a call that the import has rewritten, as the rest of a sentence about that call.
+/// Returns the original answer of a rewritten call. A witness prints it after the call's number.
 pub(crate) fn original(history: &History, call: OpId) -> Option<&str> {
     Hints::of(history).rewrites.originals.get(&call).map(String::as_str)
 }
@@ -163,11 +163,11 @@ pub(super) struct Source {
     pub(super) is_whole: bool,
     /// Whether the file or the mapping says `info`, so that this outcome is no guess.
     pub(super) is_info: bool,
-    /// Whether a word of the mapping has stated the outcome.
+    /// Whether `--map` has set the outcome.
     pub(super) is_stated: bool,
     /// Whether the type is another word than Jepsen's four, or is missing.
     pub(super) has_own_type: bool,
-    /// What the file says, if the event has another value; see [`original`].
+    /// The original value, if the import has rewritten it; see [`original`].
     pub(super) original: Option<String>,
     /// The further fields at [`Place::Input`].
     pub(super) inputs: Vec<String>,

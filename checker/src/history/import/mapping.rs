@@ -115,9 +115,9 @@ pub struct Mapping {
     /// Whether any names may be those of events, for a look into a file that was refused.
     pub(super) takes_any_names: bool,
     pub(super) is_verbatim: bool,
-    /// Whether no other reading of the file may make a verdict unknown.
+    /// `--map doubts=none`: other readings of the file cannot make a verdict unknown.
     pub(super) has_no_doubts: bool,
-    /// Whether answers are compared as they stand: no word means nothing or a refusal, and no text is a number.
+    /// `--map values=exact`: answers are compared literally, so `(nil)` and `"5"` stay text.
     pub(super) has_exact_values: bool,
 }
 
@@ -201,7 +201,7 @@ impl Mapping {
         Ok(())
     }
 
-    /// Returns whether it says nothing about fields, words and times.
+    /// Returns whether the mapping has no settings for fields, words or times.
     pub(super) fn is_empty(&self) -> bool {
         let Mapping { is_verbatim, has_no_doubts, has_exact_values, .. } = *self;
         *self == Mapping { is_verbatim, has_no_doubts, has_exact_values, ..Mapping::default() }

@@ -13,7 +13,7 @@ pub(super) const SWITCH: &str = "(not with --map values=exact)";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rewrites {
-    /// What the file says of a call, as the rest of a sentence about it.
+    /// The original answer of each rewritten call. A witness prints it after the call's number.
     pub(super) originals: BTreeMap<OpId, String>,
     meanings: BTreeSet<String>,
 }
@@ -50,7 +50,7 @@ fn plain_answer(call: &Operation) -> Option<&Json> {
     call.answer().filter(|answer| !matches!(answer.kind(), JsonKind::Array | JsonKind::Object))
 }
 
-/// What an answer was taken for; `None` if that is what it says.
+/// Returns the meaning that the import gave an answer, or `None` if the meaning is unchanged.
 fn meaning(call: &Operation, answer: &Json) -> Option<String> {
     let is_acknowledgement = || {
         *answer == call.value && !READS.contains(&&*call.f)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The shortest random part of a name is that of mkstemp(3).
 const RANDOM_CHARS_MIN: usize = 6;
-/// So many names of one shape show that their differences are random. Two may be words of the same length.
+/// Minimum number of names of one shape whose differences count as random. Two may be words of the same length.
 const ALIKE_MIN: usize = 3;
 
 /// Python's `tempfile` also draws underscores.

@@ -11,7 +11,7 @@ use std::path::Path;
 
 /// Rounds of the tour have seeds of their own, so that those of the other rounds do not depend on them.
 const SEEDS: u64 = 700_000;
-/// While the tour lasts, it gets so many runs for each other one.
+/// The number of the tour's runs for each other run, while the tour lasts.
 const RUNS_PER_OTHER: u64 = 2;
 
 impl Schedule<'_> {

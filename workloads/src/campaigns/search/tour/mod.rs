@@ -30,11 +30,11 @@ const PREFERRED: [&str; 4] = ["lin-kv", "register", "lock", "lease"];
 /// The calls that publish, remove or persist a file, in the order of their stops.
 const CALLS: [&str; 3] = ["rename", "unlink", "sync"];
 const CALLS_MAX: usize = 24;
-/// A round has stops for this time, or for so many starts of its cluster.
+/// The length of a round: a fixed time, or a multiple of its cluster's start time.
 const ROUND_MIN: Duration = Duration::from_secs(90);
 const ROUND_STARTS: u32 = 6;
 const RATE: u64 = 30;
-/// A stop is given up after so many rounds in which its event or its verdict did not come.
+/// Maximum number of rounds for a stop that lacks its event or its verdict.
 const TRIES: u32 = 2;
 
 #[derive(Default)]
