@@ -278,6 +278,40 @@ fn server_never_sees_its_disk_lose_power() {
 }
 
 #[test]
+fn server_stays_down_during_a_power_loss_that_interrupts_its_start() {
+    if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
+        return crate::skip("disks need root and loop devices");
+    }
+    let folder = crate::support::folder::Folder::new();
+    folder.write("adapter.py", ADAPTER);
+    // The second start never becomes ready.
+    folder.write(
+        "store.toml",
+        r#"
+        port = 7001
+        start = 'echo >> starts; test "$(wc -l < starts)" != 2 || echo hangs; touch "$DATA/up"; exec sleep 600'
+        ready = 'test "$(wc -l < starts)" != 2 && test -e "$DATA/up"'
+        repair = "true"
+        adapter = "exec python3 adapter.py"
+        "#,
+    );
+    folder.write(
+        "twice.toml",
+        r#"steps = [
+          { fault = "disk-power-loss", on = "n1" },
+          { start = "n1" },
+          { wait = "log", text = "hangs" },
+          { fault = "disk-power-loss", on = "n1", for = "1s" },
+        ]"#,
+    );
+    let run = folder.run(
+        "run --system-file store.toml -w echo --nodes 1 --cluster netns --scenario twice.toml --out out",
+    );
+    assert_eq!(folder.read("out/nodes/n1.log").matches("--- start ").count(), 3, "{}", run.text);
+    assert!(!run.text.contains("ended by itself"), "{}", run.text);
+}
+
+#[test]
 fn client_of_a_kept_cluster_sees_the_disk_of_its_node() {
     if !nix::unistd::geteuid().is_root() || !Path::new("/dev/loop-control").exists() {
         return crate::skip("disks need root and loop devices");

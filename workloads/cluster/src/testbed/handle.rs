@@ -62,6 +62,8 @@ pub struct Testbed {
     excused: StdMutex<Vec<(NodeIndex, Range<u64>)>>,
     /// The nodes that a fault has restarted, and that have not answered since.
     unheard: StdMutex<BTreeSet<NodeIndex>>,
+    /// How often a fault has ended each node's server, or has announced that it may end.
+    hits: StdMutex<BTreeMap<NodeIndex, u64>>,
     pub(super) storages: Vec<Arc<Storage>>,
 }
 
@@ -70,7 +72,7 @@ impl Testbed {
     pub fn new(layout: Layout, database: Arc<dyn Database>) -> Testbed {
         let Layout { hosts, nodes, servers, members, clocks } = layout;
         let servers = servers.into_iter().map(Mutex::new).collect();
-        let (uptimes, cuts, excused, unheard) = Default::default();
+        let (uptimes, cuts, excused, unheard, hits) = Default::default();
         let storages = nodes.iter().map(Storage::of).collect();
         Testbed {
             nodes,
@@ -83,6 +85,7 @@ impl Testbed {
             cuts,
             excused,
             unheard,
+            hits,
             storages,
         }
     }
@@ -113,6 +116,13 @@ impl Testbed {
     }
 }
 
+pub(crate) struct DoubtfulStart {
+    index: NodeIndex,
+    /// The node's hits before this start.
+    hits: u64,
+    pid: u32,
+}
+
 /// Servers. See [`Server`] for the details of each call.
 impl Testbed {
     /// Starts a node's server on its data, unless it runs.
@@ -120,21 +130,49 @@ impl Testbed {
     /// # Errors
     /// If the program cannot be run. If it starts and then ends, [`Testbed::state`] shows it.
     pub async fn start_node(&self, index: NodeIndex) -> Result<u32, ClusterError> {
+        self.start_server(index, &mut **self.servers[index.0].lock().await).await
+    }
+
+    async fn start_server(&self, index: NodeIndex, server: &mut dyn Server) -> Result<u32, ClusterError> {
         let (node, written) = (self.node(index), self.log_bytes(index));
         for (_, bytes) in lock(&self.excused).iter_mut().filter(|(of, _)| *of == index) {
             bytes.end = bytes.end.min(written);
         }
-        self.servers[index.0].lock().await.start(node, &|| self.launch(node), self.hosts()).await
+        server.start(node, &|| self.launch(node), self.hosts()).await
     }
 
-    /// The same for a server that may refuse to run: its end is no crash, however early it comes.
-    pub(crate) async fn start_doubtful(&self, index: NodeIndex) -> Result<(), ClusterError> {
+    /// Starts a server that may refuse to run: its end is no crash, however early it comes.
+    pub(crate) async fn start_doubtful(&self, index: NodeIndex) -> Result<DoubtfulStart, ClusterError> {
         lock(&self.excused).push((index, self.log_bytes(index)..u64::MAX));
         let node = self.node(index);
         let mut server = self.servers[index.0].lock().await;
-        server.start(node, &|| self.launch(node), self.hosts()).await?;
+        let hits = self.hits(index);
+        let pid = server.start(node, &|| self.launch(node), self.hosts()).await?;
         server.expect_end();
-        Ok(())
+        Ok(DoubtfulStart { index, hits, pid })
+    }
+
+    /// Whether another fault has hit the node since a start. The steps of a scenario can do that while the server still starts.
+    pub(crate) fn is_superseded(&self, start: &DoubtfulStart) -> bool {
+        self.hits(start.index) != start.hits
+    }
+
+    /// Like [`Testbed::start_node`], but leaves the node alone if the start is superseded.
+    pub(crate) async fn complete_start(&self, start: &DoubtfulStart) -> Result<u32, ClusterError> {
+        // A fault is counted before it takes this lock, so it either shows here or acts after the start.
+        let mut server = self.servers[start.index.0].lock().await;
+        if self.is_superseded(start) {
+            return Ok(start.pid);
+        }
+        self.start_server(start.index, &mut **server).await
+    }
+
+    fn hits(&self, index: NodeIndex) -> u64 {
+        lock(&self.hits).get(&index).copied().unwrap_or_default()
+    }
+
+    fn note_hit(&self, index: NodeIndex) {
+        *lock(&self.hits).entry(index).or_default() += 1;
     }
 
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
@@ -268,10 +306,12 @@ impl Testbed {
 
     #[doc(hidden)]
     pub async fn kill(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
+        self.note_hit(index);
         self.servers[index.0].lock().await.kill(self.node(index)).await
     }
 
     pub(crate) async fn terminate(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
+        self.note_hit(index);
         let (node, limits) = (self.node(index), self.database.limits());
         let mut server = self.servers[index.0].lock().await;
         match server.terminate(node, limits.stop).await {
@@ -281,6 +321,7 @@ impl Testbed {
     }
 
     pub(crate) async fn expect_end(&self, index: NodeIndex) {
+        self.note_hit(index);
         lock(&self.excused).push((index, self.log_bytes(index)..u64::MAX));
         self.servers[index.0].lock().await.expect_end();
     }

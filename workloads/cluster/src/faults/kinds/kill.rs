@@ -145,29 +145,36 @@ async fn revive_after(
     others_active: &(dyn Fn() -> bool + Send + Sync),
 ) -> Result<Value, FaultError> {
     let database = testbed.database();
+    if family != Family::Disk || !database.can_repair() {
+        return revive(testbed, node, others_active).await;
+    }
     let start = Instant::now();
     let mut proof = json!({});
-    if family == Family::Disk && database.can_repair() {
-        testbed.start_doubtful(node).await?;
-        while testbed.answers(node).await.is_err()
-            && !others_active()
-            && start.elapsed() < database.limits().start
-        {
-            if let Some(end) = testbed.expected_end(node).await {
-                let log = last_lines(&testbed.log_tail(node));
-                let output =
-                    database.repair(testbed.node(node)).await.transpose().map_err(FaultError::NotUndone)?;
-                testbed.sync_disk(node).await?;
-                proof = json!({"repaired": output.as_deref().map(last_lines)});
-                if !note_end(&mut proof, &end.status, &log) {
-                    proof["refused_to_start"] = format!("{}: {log}", end.status).into();
-                }
-                break;
-            }
-            sleep(Duration::from_millis(20)).await;
+    let doubtful = testbed.start_doubtful(node).await?;
+    while testbed.answers(node).await.is_err()
+        && !others_active()
+        && start.elapsed() < database.limits().start
+    {
+        let end = testbed.expected_end(node).await;
+        if testbed.is_superseded(&doubtful) {
+            break;
         }
+        if let Some(end) = end {
+            let log = last_lines(&testbed.log_tail(node));
+            let output =
+                database.repair(testbed.node(node)).await.transpose().map_err(FaultError::NotUndone)?;
+            testbed.sync_disk(node).await?;
+            proof = json!({"repaired": output.as_deref().map(last_lines)});
+            if !note_end(&mut proof, &end.status, &log) {
+                proof["refused_to_start"] = format!("{}: {log}", end.status).into();
+            }
+            break;
+        }
+        sleep(Duration::from_millis(20)).await;
     }
-    Ok(merged(proof, revive(testbed, node, others_active).await?))
+    let start = Instant::now();
+    let pid = testbed.complete_start(&doubtful).await?;
+    Ok(merged(proof, await_answer(testbed, node, pid, start, others_active).await?))
 }
 
 /// Restarts one process, and waits until it answers.
@@ -178,6 +185,16 @@ pub(crate) async fn revive(
 ) -> Result<Value, FaultError> {
     let start = Instant::now();
     let pid = testbed.start_node(node).await?;
+    await_answer(testbed, node, pid, start, others_active).await
+}
+
+async fn await_answer(
+    testbed: &Testbed,
+    node: NodeIndex,
+    pid: u32,
+    start: Instant,
+    others_active: &(dyn Fn() -> bool + Send + Sync),
+) -> Result<Value, FaultError> {
     testbed.expect_answer(node);
     let beside = BESIDE_TIMEOUTS[usize::from(testbed.database().admin().is_none())];
     loop {
