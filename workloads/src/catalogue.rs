@@ -37,7 +37,7 @@ stores! {
     "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_shifted_answers.go"
         "confirm_shifted_answers.sh" "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go"
         "exec-twice.scenario.toml" "stale-segments.scenario.toml";
-    "galera": "schema.sql" "start.sh";
+    "galera": "confirm_garbled_log.sh" "schema.sql" "start.sh" "garbled-log.scenario.toml";
     "garage": "confirm_aborted_put.py" "layout.py" "prepare.sh" "s3.py";
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
         "server.go"
@@ -70,7 +70,7 @@ stores! {
         "commit-in-snapshot.scenario.toml" "journal-cleared.scenario.toml"
         "leader-changed.scenario.toml" "stuck-follower.scenario.toml"
         "truncated-without-conflict.scenario.toml";
-    "rabbitmq": "holds.sh";
+    "rabbitmq": "confirm_forgotten_queue.py" "holds.sh";
     "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
         "batch-append.scenario.toml";
     "redis": "torn-multi.sh"
