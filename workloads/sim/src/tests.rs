@@ -22,6 +22,14 @@ fn seeds_pass_and_repeat_exactly() {
     assert_eq!(traces.len(), 4, "every seed is another run");
 }
 
+/// In these seeds, the workload `api` changes the peer URLs of voters, and then all members lose power.
+#[test]
+fn voters_stay_reachable_after_updates_of_their_urls() {
+    for seed in [146, 1399, 1573] {
+        assert_eq!(run(&Plan::of(seed), false).failure, None, "seed {seed}");
+    }
+}
+
 #[cfg(feature = "plant")]
 #[test]
 fn a_leader_that_acknowledges_too_early_is_found() {

@@ -9,6 +9,17 @@ const STRANGER: u64 = 77;
 /// A revision that no store reaches.
 const FAR_FUTURE: i64 = 1 << 60;
 
+/// Adds the URLs at which a voter listens. Without them, its peers could not reach it after a restart.
+fn with_real_urls_of(voter: &Value, urls: &Value) -> Value {
+    let mut urls = urls.as_array().cloned().unwrap_or_default();
+    for url in voter["peerURLs"].as_array().into_iter().flatten() {
+        if url.as_str().is_some_and(|url| !url.ends_with(":0")) && !urls.contains(url) {
+            urls.push(url.clone());
+        }
+    }
+    urls.into()
+}
+
 impl Draw<'_> {
     /// With `CORRUPT`, the harness could not bring the members to the same entry. etcd also forgets the effect of one
     /// kind of alarm when the other is disarmed.
@@ -52,13 +63,14 @@ impl Draw<'_> {
         match self.below(20) {
             0..4 => add(self.new_urls(), true),
             4 => add(bad_urls, self.one_in(2)),
-            // The URLs of a simulated voter change, so this addition could succeed there.
+            // A simulated voter may have left since, so this addition could succeed there.
             5 => add(voter["peerURLs"].clone(), self.scope.simulated || self.one_in(2)),
             6 | 7 => Call::new("MemberRemove", json!({ "ID": no_voter })),
             // etcd 3.5.30 lists a learner as a voter after an update.
             8 | 9 if self.scope.simulated || learner.is_none() => update(&no_voter, self.new_urls()),
+            10 if self.scope.simulated => update(&voter["ID"], with_real_urls_of(voter, &other["peerURLs"])),
             10 if other["peerURLs"].is_array() => update(&voter["ID"], other["peerURLs"].clone()),
-            11 if self.scope.simulated => update(&voter["ID"], self.new_urls()),
+            11 if self.scope.simulated => update(&voter["ID"], with_real_urls_of(voter, &self.new_urls())),
             // etcd 3.5 accepts invalid URLs here, and then panics.
             12 if self.scope.simulated => update(self.pick(&[&voter["ID"], &no_voter]), bad_urls),
             // etcd 3.5 forwards this request to the leader without its token.
