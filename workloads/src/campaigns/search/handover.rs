@@ -1,6 +1,6 @@
 //! Looks for a finding of real time on virtual time, where it repeats exactly.
 
-use super::outcome::Finding;
+use super::finding::Finding;
 use crate::failure::Failure;
 use crate::request::Request;
 use crate::run::replay;

@@ -6,9 +6,11 @@
 
 mod budget;
 mod capacity;
+mod coverage;
 mod doubt;
 mod election;
 mod envelope;
+mod finding;
 mod growth;
 mod habits;
 mod handover;

@@ -1,30 +1,18 @@
 //! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
 
-use super::growth::{Growth, Step};
-use super::named::{Counts, Named};
-use super::situations;
+use super::coverage::{Coverage, add};
+use super::finding::Finding;
+use super::named::Named;
 use super::spent::Account;
 use super::tour::Checklist;
-use crate::campaigns::shrink::scenario::Reliability;
-use crate::report::{self, Conclusion, Fact, Results, RunResults, figures};
-use crate::run::runner::ASSERTIONS;
-use checker::isolation::levels::STRONGEST;
-use harness::scenario::SOME_SKIPPED;
+use crate::report::{self, Conclusion, RunResults};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 const VERSION: u32 = 1;
-/// Maximum number of names in each table of the coverage.
-const NAMES_MAX: usize = 10_000;
-/// The faults that a search adds to a promise, and that Maelstrom never injects.
-const UNUSUAL_FAULTS: [(&str, &str); 3] = [
-    ("disk-full", "a node with a full disk may crash or refuse, but gives no wrong answer"),
-    ("message-repeat", "a message may come twice, unlike in Maelstrom"),
-    ("client-cut", "the adapter repeats no request after a reset, and reports its outcome as unknown"),
-];
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {
@@ -68,49 +56,6 @@ pub(crate) struct Outcome {
     pub(super) left_out: BTreeMap<String, Vec<String>>,
 }
 
-/// The anomalies of one kind.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Finding {
-    pub(super) kind: String,
-    pub(super) sentence: String,
-    pub(super) witness: String,
-    /// The check that has found it.
-    #[serde(default)]
-    pub(super) check: String,
-    /// The consistency level of that check, if it has one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) level: Option<String>,
-    /// The catalogued findings that explain its run, as `STORE/NAME`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) known: Vec<String>,
-    /// The same if another bug could have left their evidence. It is then treated as a new one.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) similar: Vec<String>,
-    pub(super) rounds: u64,
-    /// The end of the first of them, in s from the start of the search; `None` for a calm run.
-    #[serde(default)]
-    pub(super) found_s: Option<f64>,
-    /// Folders of the first run that showed it, and of the smallest one, relative to that of the search.
-    pub(super) first: PathBuf,
-    pub(super) smallest: PathBuf,
-    /// Replays of the first run, and those among them that showed it again.
-    pub(super) replays: u32,
-    pub(super) came_again: u32,
-    /// Whether it repeats exactly, as a sentence; and for a search in real time, the run that shows it on virtual time.
-    pub(super) exactness: Option<String>,
-    pub(super) exact: Option<PathBuf>,
-    /// Set if the folder of the first run has a scenario that shows it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) scenario: Option<Reliability>,
-    /// Otherwise the reason, if the search has tried.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) no_scenario: Option<String>,
-    /// The faults of the smallest run, and their number in the first.
-    pub(super) faults: Vec<String>,
-    pub(super) faults_at_first: usize,
-    pub(super) operations: u64,
-}
-
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Unknown {
     pub(super) runs: u64,
@@ -119,44 +64,6 @@ pub(super) struct Unknown {
     /// Of an example.
     pub(super) sentence: String,
     pub(super) folder: PathBuf,
-}
-
-/// Sums over the rounds that had a verdict.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Coverage {
-    pub(super) rounds: u64,
-    pub(crate) operations: u64,
-    /// The situations that were played, and those among them that reached every step.
-    #[serde(default)]
-    pub(super) situations: u64,
-    #[serde(default)]
-    pub(super) reached_situations: u64,
-    /// Only those that show from the start of one fault to the next.
-    pub(super) leader_changes: u64,
-    /// Rounds.
-    pub(crate) workloads: Counts,
-    /// Rounds, by their kind.
-    #[serde(default)]
-    pub(super) kinds: Counts,
-    /// Proved faults.
-    pub(crate) faults: Counts,
-    /// The faults that the tour has played, and that `faults` counts under the names of their steps.
-    #[serde(default)]
-    pub(super) toured: BTreeSet<String>,
-    /// For each family with a fault that missed the store, the first such observation.
-    #[serde(default)]
-    pub(super) misses: BTreeMap<String, String>,
-    pub(super) message_types: Counts,
-    /// How often each held.
-    pub(super) assertions: Counts,
-    /// Rounds, by the parts that their verdicts do not cover.
-    #[serde(default)]
-    pub(super) left_out: Counts,
-    /// The assertions that a round has violated.
-    #[serde(default)]
-    pub(super) broken: BTreeSet<String>,
-    #[serde(default)]
-    pub(super) growth: Growth,
 }
 
 impl Outcome {
@@ -339,184 +246,10 @@ fn name(run: &Path) -> PathBuf {
     run.file_name().unwrap_or_default().into()
 }
 
-impl Finding {
-    /// Whether the catalogue of the store lacks it.
-    pub(super) fn is_new(&self) -> bool {
-        self.known.is_empty()
-    }
-
-    pub(super) fn headline(&self) -> String {
-        let known = match (&self.known[..], &self.similar[..]) {
-            ([], []) => String::new(),
-            ([], similar) => format!(" (similar to {})", similar.join(" and ")),
-            (known, _) => format!(" (known as {})", known.join(" and ")),
-        };
-        format!("{}{known}: {}", self.kind, self.sentence)
-    }
-
-    /// The conditions under which the finding is a bug of the store, one sentence for each.
-    pub(super) fn assumptions(&self) -> Vec<String> {
-        let mut all = Vec::new();
-        match &self.level {
-            Some(level) => {
-                all.push(format!("the store promises the level {level}; if not, name its own with --level"))
-            }
-            None if self.kind == "no-recovery" => {
-                all.push(
-                    "the store recovers in time; if it needs longer, give it more time with --final-reads"
-                        .to_owned(),
-                );
-            }
-            None if self.check.is_empty() => {}
-            None => all.push(format!("the store must pass the check `{}`", self.check)),
-        }
-        let unusual =
-            UNUSUAL_FAULTS.iter().filter(|(fault, _)| self.faults.iter().any(|other| other == fault));
-        all.extend(unusual.map(|(fault, assumption)| format!("{assumption}; if not, add --without {fault}")));
-        all
-    }
-
-    /// Takes the evidence of a smaller run in this folder.
-    pub(super) fn shrink_to(&mut self, results: &RunResults, folder: PathBuf) {
-        let Some(small) = Finding::of(results, folder) else { return };
-        self.kind = small.kind;
-        self.sentence = small.sentence;
-        self.witness = small.witness;
-        self.check = small.check;
-        self.smallest = small.smallest;
-        self.faults = small.faults;
-        self.operations = small.operations;
-        self.exactness = small.exactness.or(self.exactness.take());
-    }
-
-    pub(super) fn of(results: &RunResults, folder: PathBuf) -> Option<Finding> {
-        let (workload, check, anomaly) = results.clearest_anomaly()?;
-        let mut levels = Vec::new();
-        let mut known = Vec::new();
-        let mut similar = Vec::new();
-        for fact in &results.facts {
-            match fact {
-                Fact::Level { level, .. } if results.workloads.iter().all(|one| one.name == workload) => {
-                    levels.push(level.as_str())
-                }
-                Fact::Known { name } => known.push(name.clone()),
-                Fact::Similar { name } => similar.push(name.clone()),
-                _ => {}
-            }
-        }
-        let faults: Vec<String> = proved_faults(results).collect();
-        Some(Finding {
-            kind: anomaly.kind.clone(),
-            sentence: anomaly.sentence.clone(),
-            witness: anomaly.text.clone(),
-            check: check.name.clone(),
-            level: match &levels[..] {
-                [] => (check.name == "isolation").then(|| STRONGEST.to_owned()),
-                named => Some(named.join(" and ")),
-            },
-            known,
-            similar,
-            rounds: 1,
-            found_s: None,
-            first: folder.clone(),
-            smallest: folder,
-            replays: 0,
-            came_again: 0,
-            exactness: results.exactness().map(|(_, note)| note),
-            exact: None,
-            scenario: None,
-            no_scenario: None,
-            faults_at_first: faults.len(),
-            faults,
-            operations: results.total().total(),
-        })
-    }
-}
-
-fn proved_faults(results: &Results) -> impl Iterator<Item = String> {
-    let proved = results.faults.iter().filter(|fault| fault.is_proved());
-    proved.map(|fault| fault.value["fault"].as_str().unwrap_or(&fault.f).to_owned())
-}
-
-impl Coverage {
-    pub(super) fn has(&self, name: &str) -> bool {
-        self.faults.contains_key(name) || self.toured.contains(name) || self.workloads.contains_key(name)
-    }
-
-    pub(super) fn add_situations(&mut self, results: &Results) {
-        let [played, reached] = situations::counts(results);
-        self.situations += played;
-        self.reached_situations += reached;
-    }
-
-    fn add_round(&mut self, results: &Results, at_s: f64) {
-        self.rounds += 1;
-        self.operations += results.total().total();
-        add(&mut self.workloads, results.workloads.iter().map(|workload| (workload.name.clone(), 1)));
-        add(&mut self.faults, proved_faults(results).map(|name| (name, 1)));
-        for fault in &results.faults {
-            let family = fault.value["fault"].as_str().and_then(|name| name.split('-').next());
-            if let Some((family, seen)) = family.zip(fault.miss()) {
-                self.misses.entry(family.to_owned()).or_insert_with(|| seen.to_owned());
-            }
-        }
-        // Drawn steps promise no particular situation.
-        add(
-            &mut self.left_out,
-            results.left_out.iter().filter(|part| *part != SOME_SKIPPED).map(|part| (part.clone(), 1)),
-        );
-        add(&mut self.message_types, figures::message_types(results));
-        let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
-        for (name, count) in assertions.flat_map(|check| &check.counts) {
-            match name.strip_prefix(figures::BROKEN) {
-                Some(label) => _ = self.broken.insert(label.to_owned()),
-                None => add(&mut self.assertions, [(name.clone(), *count)]),
-            }
-        }
-        self.growth.add_steps([Step { at_s, rounds: 1, faults: proved_faults(results).count() as u64 }]);
-        for (counts, firsts) in [
-            (&self.workloads, &mut self.growth.workloads),
-            (&self.faults, &mut self.growth.faults),
-            (&self.message_types, &mut self.growth.message_types),
-            (&self.assertions, &mut self.growth.assertions),
-        ] {
-            for (name, _) in counts.iter().filter(|(_, count)| **count > 0) {
-                firsts.entry(name.clone()).or_insert(at_s);
-            }
-        }
-    }
-
-    fn add(&mut self, other: Coverage) {
-        self.rounds += other.rounds;
-        self.situations += other.situations;
-        self.reached_situations += other.reached_situations;
-        self.misses.extend(other.misses);
-        self.toured.extend(other.toured);
-        self.operations += other.operations;
-        self.leader_changes += other.leader_changes;
-        add(&mut self.workloads, other.workloads);
-        add(&mut self.kinds, other.kinds);
-        add(&mut self.faults, other.faults);
-        add(&mut self.message_types, other.message_types);
-        add(&mut self.left_out, other.left_out);
-        add(&mut self.assertions, other.assertions);
-        self.broken.extend(other.broken);
-        self.growth.add(other.growth);
-    }
-}
-
-pub(super) fn add(sum: &mut Counts, more: impl IntoIterator<Item = (String, u64)>) {
-    for (name, count) in more {
-        if sum.len() < NAMES_MAX || sum.contains_key(&name) {
-            *sum.entry(name).or_default() += count;
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Anomaly, Check, FaultResult};
+    use crate::report::{Anomaly, Check, Fact, FaultResult, Results};
     use serde_json::json;
 
     #[test]

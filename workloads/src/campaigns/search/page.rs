@@ -1,8 +1,10 @@
 //! The results of a search as one HTML page, which links to the reports of its runs.
 
+use super::coverage::add;
+use super::finding::Finding;
 use super::growth::{FirstTimes, Step};
 use super::named::Counts;
-use super::outcome::{Finding, Outcome, add};
+use super::outcome::Outcome;
 use super::spent::Account;
 use super::untested::{self, Untested};
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};

@@ -1,7 +1,9 @@
 //! The results of a search for a terminal and for CI.
 
+use super::coverage::add;
+use super::finding::Finding;
 use super::named::Counts;
-use super::outcome::{Finding, Outcome, add};
+use super::outcome::Outcome;
 use super::untested::{self, Untested};
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut};
 use crate::run::runner::SCENARIO;

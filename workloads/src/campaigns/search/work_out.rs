@@ -1,8 +1,8 @@
 //! Makes a finding easier to debug: smaller, as a scenario, and exactly repeatable.
 
+use super::finding::Finding;
 use super::habits::Habits;
 use super::kinds::Planner;
-use super::outcome::Finding;
 use super::say::say;
 use super::{Search, handover};
 use crate::campaigns::shrink::exact::{Shrunk, Task};
