@@ -6,6 +6,7 @@ pub(crate) mod events;
 pub(crate) mod gallery;
 #[cfg(feature = "plant")]
 pub(crate) mod mutants;
+pub(crate) mod runs;
 pub(crate) mod search;
 pub(crate) mod series;
 pub(crate) mod shrink;

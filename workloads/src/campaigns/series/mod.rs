@@ -302,6 +302,17 @@ pub(crate) fn runs(dir: &Path) -> io::Result<Vec<Done>> {
     Ok(serde_json::from_slice::<Stored>(&fs::read(dir.join(FILE))?)?.runs)
 }
 
+/// The line of a run as in a series, followed by its reason unless it is valid.
+pub(super) fn recap(name: &str, results: &Results) -> String {
+    let line = Done { resident_kib: None, ..Done::of(name, results, None) }.line();
+    match results.verdict {
+        Conclusion::Valid => format!("{line}\n"),
+        Conclusion::Anomaly | Conclusion::Unknown => {
+            format!("{line}\n  {}\n", inert_line(&results.sentence()))
+        }
+    }
+}
+
 impl Done {
     pub(crate) fn verdict(&self) -> Conclusion {
         self.verdict
@@ -456,6 +467,17 @@ mod tests {
             let is_command = |line: &str| line.trim_start().starts_with("::") || line.contains("##[");
             assert!(!text.contains('\x1b') && !text.lines().any(is_command), "{text}");
         }
+    }
+
+    #[test]
+    fn recap_repeats_the_reason_of_a_run_that_is_not_valid() {
+        let mut results = Results::default();
+        assert_eq!(recap("bank", &results).lines().count(), 1);
+        results.doubt(report::Doubt::new(report::DoubtKind::Interrupted, "it was interrupted".to_owned()));
+        let text = recap("bank", &results);
+        let (line, reason) = text.split_once('\n').unwrap();
+        assert!(line.starts_with("bank ") && line.contains(" unknown: 0 operations"), "{text}");
+        assert!(reason.contains("it was interrupted"), "{text}");
     }
 
     #[test]
