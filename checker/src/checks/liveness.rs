@@ -3,7 +3,7 @@
 //!
 //! Only operations that the store should have answered count against it. An operation that failed because others were
 //! faster did get an answer. An operation that waits for a lease to expire, or holds a leadership, proves nothing until
-//! it has failed.
+//! it has failed. Nor do the failures of some nodes, if another one has served since the faults and was not asked again.
 
 use super::context::{Context, ResultBuilder};
 use crate::decode::served_by_one;
@@ -11,6 +11,7 @@ use crate::history::{Operation, Outcome};
 use crate::render::moment;
 use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
+use std::collections::BTreeSet;
 
 /// Maximum time that a store may need to recover, in ns. It allows for several elections on a busy machine.
 const BOUND_NS: u64 = 30_000_000_000;
@@ -59,7 +60,7 @@ pub(super) fn check(context: Context<'_>) -> Option<CheckResult> {
             let since = std::mem::replace(&mut before, answered.unwrap_or(until));
             // Whether no response follows at all, not even after later faults.
             let forever = answered.is_none() && answers.last().is_none_or(|last| *last <= since);
-            longest_outage(context, &operations, since, answered.unwrap_or(until), forever)
+            longest_outage(context, &operations, from, since, answered.unwrap_or(until), forever)
         });
         anomalies.extend(silent);
     }
@@ -85,10 +86,11 @@ fn has_response(operation: &Operation, until: u64) -> bool {
 
 /// Returns an anomaly if nothing succeeded during the whole bound, an operation was invoked in its first half, and an
 /// operation was still without a response in its second half. If nothing ever succeeds again (`forever`), later
-/// failures count as well.
+/// failures count as well. The faults have ended at `healed`.
 fn longest_outage(
     context: Context<'_>,
     operations: &[&Operation],
+    healed: u64,
     from: u64,
     until: u64,
     forever: bool,
@@ -112,6 +114,13 @@ fn longest_outage(
     }
     let asked: Vec<_> = operations.iter().filter(|operation| within(operation) || after(operation)).collect();
     let first = asked.first()?;
+    let asked_nodes: BTreeSet<_> = asked.iter().map(|operation| &operation.node).collect();
+    let has_served = |operation: &&&Operation| {
+        is_answered(operation) && operation.ended().is_some_and(|ended| (healed..=from).contains(&ended.t))
+    };
+    if operations.iter().filter(has_served).any(|operation| !asked_nodes.contains(&operation.node)) {
+        return None;
+    }
     let sentence = format!(
         "no recovery: after {} nothing succeeded for {} ms, though {} operations were asked for",
         moment(from),

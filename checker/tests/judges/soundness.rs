@@ -90,6 +90,28 @@ fn pause_without_requests_is_no_outage() {
 }
 
 #[test]
+fn node_that_rejoins_late_is_no_outage_unless_the_others_fail_too() {
+    let asking = |nodes: &[&str]| {
+        let mut timed = Timed::after_a_fault("register");
+        let read_on = |node: &str| What::Invoke {
+            p: 0,
+            node: Some(node.into()),
+            f: "read".to_owned(),
+            key: Some("k".to_owned()),
+            value: Value::Null.into(),
+        };
+        timed.at(3, read_on("n1")).ok(3, 0, "read", Value::Null);
+        for (second, node) in (4..40).zip(nodes.iter().cycle()) {
+            timed.at(second, read_on(node)).fail(second, 0, "read", "deadline");
+        }
+        timed.at(40, read_on("n2")).ok(40, 0, "read", Value::Null);
+        timed.0
+    };
+    asking(&["n2"]).assert_sound();
+    asking(&["n1", "n2"]).assert_finds(Kind::NoRecovery);
+}
+
+#[test]
 fn next_fault_ends_the_recovery_time() {
     let mut timed = Timed::after_a_fault("register");
     for second in 3..20 {
