@@ -32,6 +32,8 @@ pub(crate) enum Priority {
     Story,
     /// Gives way to the end of a story.
     Detail,
+    /// A line on the way of a value, with its rank. The highest rank is left out first, after all details.
+    Way(usize),
     /// Is shown only with `--verbose`.
     Verbose,
     /// Stands for the lines that only `--verbose` shows.
@@ -64,8 +66,8 @@ impl Screen {
         self.add(Priority::Ellipsis, (rest > 0).then(|| format!("      ... and {rest} more in the report")));
     }
 
-    pub(crate) fn add_story(&mut self, story: &[String]) {
-        self.add(Priority::Story, story.iter().map(|line| format!("  {line}")));
+    pub(crate) fn add_story(&mut self, story: &[(Priority, String)]) {
+        self.0.extend(story.iter().map(|(priority, line)| (*priority, format!("  {line}"))));
     }
 
     pub(crate) fn text(mut self, is_verbose: bool) -> String {
@@ -80,7 +82,8 @@ impl Screen {
     fn shorten(&mut self) {
         self.leave_out(Priority::Low, 0);
         self.leave_out(Priority::Story, STORY_LINES_MIN);
-        for priority in [Priority::Detail, Priority::Story, Priority::High] {
+        let ways = (0..self.0.len()).rev().map(Priority::Way);
+        for priority in [Priority::Detail, Priority::Story].into_iter().chain(ways).chain([Priority::High]) {
             self.leave_out(priority, 0);
         }
         for (_, line) in self.0.iter_mut().filter(|(priority, _)| *priority != Priority::Always) {
@@ -315,9 +318,20 @@ mod tests {
     fn end_of_the_story_outlasts_the_details() {
         let mut screen = Screen::default();
         screen.add(Priority::High, vec![String::new(); LINES_MAX - 4]);
-        screen.add_story(&["a", "b", "c", "d", "e"].map(String::from));
+        screen.add_story(&["a", "b", "c", "d", "e"].map(|line| (Priority::Story, line.to_owned())));
         screen.add(Priority::Detail, ["first", "second"].map(String::from));
         assert_eq!(screen.text(false).trim(), "c\n  d\n  e\nfirst");
+    }
+
+    #[test]
+    fn way_of_a_value_outlasts_the_details_and_keeps_its_best_lines() {
+        let mut screen = Screen::default();
+        screen.add(Priority::High, vec![String::new(); LINES_MAX - 2]);
+        screen.add_story(
+            &[(0, "a"), (2, "b"), (1, "c")].map(|(rank, line)| (Priority::Way(rank), line.to_owned())),
+        );
+        screen.add(Priority::Detail, ["detail".to_owned()]);
+        assert_eq!(screen.text(false).trim(), "a\n  c");
     }
 
     #[test]

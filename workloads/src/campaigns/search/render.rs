@@ -111,7 +111,12 @@ impl Outcome {
     /// The first line of the result, after the verdict.
     pub(super) fn headline(&self) -> String {
         match self.findings.first() {
-            Some(Finding { found_s: None, .. }) => format!("{}; a calm run has found it", self.totals()),
+            Some(Finding { found_s: None, faults_at_first: 0, .. }) => {
+                format!("{}; a calm run has found it", self.totals())
+            }
+            Some(Finding { found_s: None, .. }) => {
+                format!("{}; it was found before the first round", self.totals())
+            }
             Some(_) => self.totals() + &self.tour.shortcomings(),
             None => self.totals() + &self.tour.shortcomings() + &self.missing_families(),
         }

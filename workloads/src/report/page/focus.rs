@@ -22,7 +22,7 @@ pub(super) struct Focus<'a> {
     pub operation: &'a Operation,
     pub from: f64,
     pub to: f64,
-    /// The values that it wrote, as words.
+    /// The values that it wrote, without single digits: these occur in too many other places to tell anything.
     pub written: BTreeSet<String>,
 }
 
@@ -46,7 +46,7 @@ impl<'a> Focus<'a> {
             operation,
             from: operation.invoked.t as f64 / 1e9,
             to: operation.ended().unwrap_or(operation.invoked).t as f64 / 1e9,
-            written: written(operation),
+            written: values(operation).into_iter().filter(|word| word.len() > 1).collect(),
         };
         ids.filter_map(|id| history?.operations().get(*id as usize)).map(focus).collect()
     }
@@ -75,8 +75,8 @@ impl<'a> Focus<'a> {
     }
 }
 
-/// Small numbers occur in too many other places to tell anything.
-fn written(operation: &Operation) -> BTreeSet<String> {
+/// The values that an operation writes, as words.
+pub(super) fn values(operation: &Operation) -> BTreeSet<String> {
     let value = operation.value.read();
     let values: Vec<&Value> = match (operation.f.as_str(), &*value) {
         ("txn", Value::Array(steps)) => steps.iter().map(|step| &step[2]).collect(),
@@ -84,7 +84,7 @@ fn written(operation: &Operation) -> BTreeSet<String> {
         ("write" | "add" | "send" | "enqueue", value) => vec![value],
         _ => Vec::new(),
     };
-    values.into_iter().filter(|value| !value.is_null()).map(plain).filter(|word| word.len() > 1).collect()
+    values.into_iter().filter(|value| !value.is_null()).map(plain).collect()
 }
 
 /// The events with the least ranks, at most `room` of them.

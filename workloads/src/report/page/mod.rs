@@ -6,6 +6,7 @@
 //! left out. The pages of searches and benches use the same [`frame`] and [`figure`].
 
 mod budget;
+mod carried;
 mod cause;
 mod data;
 mod evidence;

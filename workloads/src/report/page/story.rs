@@ -1,11 +1,11 @@
 //! The few events of a diagram that a terminal has room for.
 
 use super::super::results::Results;
-use super::super::{Fact, RunResults, time};
+use super::super::{Fact, Priority, RunResults, time};
 use super::budget::without_middle;
 use super::cause::{Event, What, causes};
 use super::excerpt::reports_new_leader;
-use super::focus::{Focus, MARGIN_S};
+use super::focus::{Focus, MARGIN_S, values};
 use super::roles::roles;
 use super::sequence::label;
 use super::trace;
@@ -18,27 +18,29 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 const EVENTS_MAX: usize = 6;
-const VALUE_EVENTS_MAX: usize = 7;
+const VALUE_EVENTS_MAX: usize = 12;
 /// A message may have left so long before it arrives, in s.
 const BEFORE_S: f64 = 30.0;
-const LINE_CHARS: usize = 200;
+const LINE_CHARS: usize = 220;
+
+/// A text with its time in s.
+type Line = (f64, Priority, String);
 
 /// Returns a line for each of the events before the last answer of the clearest anomaly; nothing if the run shows none.
-pub(crate) fn story(results: &RunResults, dir: &Path) -> Vec<String> {
+pub(crate) fn story(results: &RunResults, dir: &Path) -> Vec<(Priority, String)> {
     let mut lines = tell(results, dir).unwrap_or_default();
     for fact in &results.facts {
         if let Fact::Rivals { nodes: [old, new], at_ms } = fact {
             let at = *at_ms as f64 / 1e3;
             let line = format!("at {at:.3} s, {old} and {new} both claim to lead; {old} is cut off");
-            lines.push((at, visible(&line).into_owned()));
+            lines.push((at, Priority::Story, visible(&line).into_owned()));
         }
     }
     lines.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
-    lines.into_iter().map(|(_, line)| line).collect()
+    lines.into_iter().map(|(_, priority, line)| (priority, line)).collect()
 }
 
-/// Each line comes with its time in s.
-fn tell(results: &Results, dir: &Path) -> Option<Vec<(f64, String)>> {
+fn tell(results: &Results, dir: &Path) -> Option<Vec<Line>> {
     let (name, _, anomaly) =
         results.clearest_anomaly().filter(|(.., anomaly)| !anomaly.operations.is_empty())?;
     let workload = results.workloads.iter().find(|workload| workload.name == name)?;
@@ -50,7 +52,7 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<(f64, String)>> {
         foci.truncate(answered + 1);
     }
     let last = foci.pop()?;
-    let of_value = follow_value(&foci, &last, results, dir);
+    let of_value = follow_value(&foci, &last, &history, results, dir);
     if !of_value.is_empty() {
         return Some(of_value);
     }
@@ -96,7 +98,7 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<(f64, String)>> {
         {
             line += &format!("; the last message before the answer to {}", focus.operation.id);
         }
-        (*at, line)
+        (*at, Priority::Story, line)
     };
     Some(chosen.iter().map(line).collect())
 }
@@ -105,10 +107,11 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<(f64, String)>> {
 fn follow_value(
     earlier: &[Focus<'_>],
     wrong: &Focus<'_>,
+    history: &History,
     results: &Results,
     dir: &Path,
-) -> Vec<(f64, String)> {
-    let writes = || earlier.iter().rev().filter(|focus| !focus.written.is_empty());
+) -> Vec<Line> {
+    let writes = || earlier.iter().rev().filter(|focus| !values(focus.operation).is_empty());
     let Some((write, start_s)) = writes()
         .find(|focus| focus.operation.is_ok())
         .or(writes().next())
@@ -120,16 +123,27 @@ fn follow_value(
     let (journal, _) =
         program::read_journal(&dir.join("nodes"), |us| span.contains(&(us as f64 / 1e6 - start_s)))
             .unwrap_or_default();
-    let mut lines = trace::of_write(write, wrong, &journal, start_s, results);
+    let older: Vec<_> = writes().filter(|other| other.from < write.from).collect();
+    let records = trace::Records {
+        operations: history.operations(),
+        faults: &results.faults,
+        journal: &journal,
+        start_s,
+    };
+    let mut lines = trace::of_write(write, &older, wrong, &records);
     // Among equals, the first lines have the cause and the last ones its effect.
     lines.shared_sort_by(|one, other| {
         let edge = |line: &trace::Line| (line.at - write.from).min(wrong.to - line.at);
         other.weight.cmp(&one.weight).then(edge(one).total_cmp(&edge(other)))
     });
-    let line = |trace::Line { at, text, .. }| {
-        (at, visible(&without_middle(&format!("at {at:.3} s, {text}"), LINE_CHARS)).into_owned())
+    let line = |(rank, trace::Line { at, text, .. })| {
+        (
+            at,
+            Priority::Way(rank),
+            visible(&without_middle(&format!("at {at:.3} s, {text}"), LINE_CHARS)).into_owned(),
+        )
     };
-    lines.into_iter().take(VALUE_EVENTS_MAX).map(line).collect()
+    lines.into_iter().take(VALUE_EVENTS_MAX).enumerate().map(line).collect()
 }
 
 /// Whether the event is a message that the node of an operation got from a peer while that operation was open.

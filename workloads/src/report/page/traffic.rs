@@ -147,7 +147,7 @@ fn body(message: &Value) -> &Value {
 }
 
 /// Without those that the protocol has for all messages.
-fn fields(body: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub(super) fn fields(body: &Value) -> impl Iterator<Item = (&String, &Value)> {
     let all = body.as_object().into_iter().flatten();
     all.filter(|(name, _)| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()))
 }
