@@ -15,6 +15,8 @@ const LINES_MAX: usize = 25;
 /// Maximum length of a line, unless it is the reason of the verdict or a command.
 const LINE_CHARS: usize = 300;
 const WITNESS_LINES_MAX: usize = 10;
+/// Lines after the message of a crash. Most languages print the innermost frames there.
+const FRAMES_MAX: usize = 5;
 /// So many lines of a story come before the details of a run.
 const STORY_LINES_MIN: usize = 3;
 
@@ -49,11 +51,13 @@ impl Screen {
         self.0.extend(lines.into_iter().map(|line| (priority, line)));
     }
 
-    /// Of a long witness, the lines up to its wrong answer, which is marked with `>`. Of a log, the last lines.
+    /// Of a long witness, the lines up to its wrong answer, which is marked with `>`. Of a log, those around the message of the crash.
     pub(crate) fn add_witness(&mut self, witness: &str) {
         let first_with = |mark: char| witness.lines().position(|line| line.trim_start().starts_with(mark));
         let last = witness.lines().count().saturating_sub(1);
-        let culprit = first_with('>').or(first_with('#')).unwrap_or(last);
+        let culprit = first_with('>')
+            .or(first_with('#'))
+            .unwrap_or_else(|| last.min(message_line(witness) + FRAMES_MAX));
         let first = (culprit + 1).saturating_sub(WITNESS_LINES_MAX);
         for (at, line) in witness.lines().enumerate() {
             let is_near = (first..first + WITNESS_LINES_MAX).contains(&at);
@@ -101,6 +105,13 @@ impl Screen {
             *other != priority || numbers.next().is_none_or(|at| !removed.contains(&at))
         });
     }
+}
+
+/// The number of the line of a log with which the message of its crash begins.
+fn message_line(log: &str) -> usize {
+    let message = crate::cluster::last_words(log);
+    let lines: Vec<&str> = log.lines().map(str::trim).collect();
+    lines.iter().rposition(|line| !line.is_empty() && message.starts_with(line)).unwrap_or(lines.len())
 }
 
 pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> String {
@@ -332,6 +343,17 @@ mod tests {
         );
         screen.add(Priority::Detail, ["detail".to_owned()]);
         assert_eq!(screen.text(false).trim(), "a\n  c");
+    }
+
+    #[test]
+    fn crash_is_shown_with_its_innermost_frames() {
+        let outer = "    at emit (node:events:524:28)\n".repeat(12);
+        let mut screen = Screen::default();
+        screen.add_witness(&format!(
+            "up\nTypeError: no epoch\n    at fromPeer (/a.js:5)\n{outer}\nNode.js v20"
+        ));
+        let text = screen.text(false);
+        assert!(text.contains("TypeError: no epoch\n      at fromPeer"), "{text}");
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub(super) enum Weight {
     Context,
     /// The value takes a new way, a node that has it restarts, or a message lacks it.
     Turn,
-    /// The write enters the cluster or is answered, or the wrong answer is given.
+    /// The write enters the cluster or is answered, or the node of the wrong answer restarts or answers.
     Origin,
 }
 
@@ -87,8 +87,11 @@ pub(super) fn of_write<'a>(
     let mut lines = trace.ways();
     lines.extend(trace.requests());
     lines.extend(trace.faults());
-    lines.extend(trace.messages_without_it());
-    lines.extend(trace.replacement());
+    // Any other write is in the witness because it took effect, so its absence explains nothing.
+    if write.operation.is_ok() {
+        lines.extend(trace.messages_without_it());
+        lines.extend(trace.replacement());
+    }
     lines.extend(older.iter().flat_map(|older| trace.return_of(older)));
     lines
 }
@@ -99,6 +102,18 @@ fn kind(entry: &Journaled) -> &str {
 
 fn has_arrived(entry: &Journaled) -> bool {
     matches!(entry.fate, Fate::Delivered | Fate::Held)
+}
+
+/// Whether a message has a collection of entries, as a log or a snapshot is. A pair of plain values is rather a ballot. The journal
+/// keeps a long collection as text.
+fn has_room_for_writes(entry: &Journaled) -> bool {
+    let is_nested = |value: &Value| value.is_array() || value.is_object();
+    fields(&entry.message["body"]).any(|(_, value)| match value {
+        Value::Array(all) => all.len() != 2 || all.iter().any(is_nested),
+        Value::Object(all) => all.len() != 2 || all.values().any(is_nested),
+        Value::String(text) => text.starts_with(['[', '{']),
+        _ => false,
+    })
 }
 
 fn quoted(entry: &Journaled) -> String {
@@ -253,7 +268,12 @@ impl<'a> Trace<'a> {
             if had_it.is_empty() {
                 return Line { at, weight: Weight::Context, text: format!("fault begins: {what}{leader}") };
             }
-            let weight = if is_erasing(fault) { Weight::Turn } else { Weight::Context };
+            let hits_witness = had_it.iter().any(|node| self.wrong.is_on(node));
+            let weight = match (is_erasing(fault), hits_witness) {
+                (true, true) => Weight::Origin,
+                (true, false) => Weight::Turn,
+                (false, _) => Weight::Context,
+            };
             Line { at, weight, text: format!("{what} hits {}, which had it{leader}", listed(&had_it)) }
         };
         past.into_iter().rfind(|fault| is_erasing(fault)).into_iter().chain(present).map(line).collect()
@@ -293,13 +313,15 @@ impl<'a> Trace<'a> {
                 && !routine.contains(kind(entry))
                 && seen.insert((kind(entry), is_from_holder))
             {
-                let sender = if is_from_holder { format!("{from}, which had it,") } else { from.clone() };
-                let weight = if is_from_holder { Weight::Turn } else { Weight::Context };
-                lines.push(Line {
-                    at,
-                    weight,
-                    text: format!("{sender} sends to {to} without it: {}", quoted(entry)),
-                });
+                let (weight, text) = if has_room_for_writes(entry) {
+                    (
+                        Weight::Turn,
+                        format!("{} sends to {to} without it", self.named(from, at - 2.0 * MARGIN_S)),
+                    )
+                } else {
+                    (Weight::Context, format!("{from} sends to {to}"))
+                };
+                lines.push(Line { at, weight, text: format!("{text}: {}", quoted(entry)) });
             }
         }
         lines
@@ -384,8 +406,8 @@ mod tests {
             (2, "n1", "n2", "delivered", json!({"type": "append", "entry": [4, 33]})),
             (2, "n1", "n3", "cut", json!({"type": "append", "entry": [4, 33]})),
             (3, "n1", "n2", "delivered", json!({"type": "append", "index": 33})),
-            (5, "n2", "n3", "delivered", json!({"type": "vote"})),
-            (5, "n2", "n1", "delivered", json!({"type": "vote"})),
+            (5, "n2", "n3", "delivered", json!({"type": "vote", "log": []})),
+            (5, "n2", "n1", "delivered", json!({"type": "vote", "log": []})),
             (7, "n1", "n2", "delivered", json!({"type": "append", "log": "[{op:1...{key:4,value:33}]"})),
         ];
         assert_eq!(
@@ -414,7 +436,7 @@ mod tests {
         assert_eq!(
             story(&messages, &[])[1..],
             [
-                "n2, which had it, sends to n1 without it: accepted",
+                "n2 sends to n1: accepted",
                 "n1 acknowledges it; it has been at n1, n2; since sending it, n1 has got accepted from n2",
                 "n3 sends the older #4 to n2: accept",
                 "n3 sends the same slot=7 to n2 without it: accept",
