@@ -194,7 +194,10 @@ fn transmit(address: SocketAddr, messages: &Receiver<String>) -> Result<()> {
     let mut stream = TcpStream::connect_timeout(&address, PEER_TIMEOUT)?;
     stream.set_read_timeout(Some(PEER_TIMEOUT))?;
     stream.set_write_timeout(Some(PEER_TIMEOUT))?;
-    for line in [env::<String>("NUMBER") + "\n"].into_iter().chain(messages) {
+    // No message goes out before the peer has accepted the connection. `serve` relies on that.
+    stream.write_all((env::<String>("NUMBER") + "\n").as_bytes())?;
+    stream.read_exact(&mut [0])?;
+    for line in messages {
         let batch: Vec<_> = [line].into_iter().chain(messages.try_iter()).collect();
         stream.write_all(batch.concat().as_bytes())?;
         stream.read_exact(&mut vec![0; batch.len()])?;
@@ -202,20 +205,23 @@ fn transmit(address: SocketAddr, messages: &Receiver<String>) -> Result<()> {
     Ok(())
 }
 
-/// A peer sends its number as the first line.
+/// A peer sends its number as the first line, but its connection counts only from the first message on.
+/// After a partition, the kernel may accept a connection that the peer has given up later than its successor.
 fn serve(mut stream: &TcpStream, connection: usize, inputs: &Sender<Input>) -> Result<()> {
     stream.set_nodelay(true)?;
-    let (mut reader, mut sender) = (BufReader::new(stream), None);
+    let (mut reader, mut sender, mut is_used) = (BufReader::new(stream), None, false);
     loop {
         let (mut text, mut answer) = (String::new(), String::new());
         reader.read_line(&mut text)?;
         if text.pop() != Some('\n') {
             return Ok(());
         } else if let Some(peer) = sender {
+            if !std::mem::replace(&mut is_used, true) {
+                inputs.send(Input::Connected { peer, connection })?;
+            }
             inputs.send(Input::Message { peer, connection, text })?;
         } else if let Ok(peer) = text.parse() {
             sender = Some(peer);
-            inputs.send(Input::Connected { peer, connection })?;
         } else {
             let (answer_tx, answers) = channel();
             inputs.send(Input::Request(text.parse()?, answer_tx))?;
