@@ -107,6 +107,7 @@ pub enum Event {
 
 enum Input {
     Request(Value, Sender<Value>),
+    Greeted { peer: u64 },
     Connected { peer: u64, connection: usize },
     Message { peer: u64, connection: usize, text: String },
 }
@@ -169,6 +170,10 @@ impl Network {
                     self.clients.insert(id.clone(), client);
                     return Ok(Event::Request(Command { id, request }));
                 }
+                // The peer has lost its connection, even if it has already given up this one too.
+                Ok(Input::Greeted { peer }) if self.newest_connection.contains_key(&peer) => {
+                    return Ok(Event::Reconnected(peer));
+                }
                 Ok(Input::Connected { peer, connection }) => {
                     let newest = self.newest_connection.entry(peer).or_insert(connection);
                     if *newest < connection {
@@ -222,6 +227,7 @@ fn serve(mut stream: &TcpStream, connection: usize, inputs: &Sender<Input>) -> R
             inputs.send(Input::Message { peer, connection, text })?;
         } else if let Ok(peer) = text.parse() {
             sender = Some(peer);
+            inputs.send(Input::Greeted { peer })?;
         } else {
             let (answer_tx, answers) = channel();
             inputs.send(Input::Request(text.parse()?, answer_tx))?;
