@@ -18,6 +18,7 @@ mod junit;
 mod latency;
 mod losses;
 mod page;
+mod priority;
 mod progress;
 mod proof;
 mod results;
@@ -53,6 +54,7 @@ pub(crate) use losses::ERASING;
 pub(crate) use page::{
     Across, Head, badge, cut, document, log_excerpt, mark, message_text, shown_line, story,
 };
+pub(crate) use priority::Priority;
 pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
 pub use results::{
@@ -61,7 +63,7 @@ pub use results::{
 };
 pub(crate) use run_results::RunResults;
 pub use schema::schema;
-pub(crate) use screen::{LEFT_OUT, Priority, Screen, impossible_faults, screen, untested_by_run};
+pub(crate) use screen::{LEFT_OUT, Screen, impossible_faults, screen, untested_by_run};
 pub(crate) use series::faults;
 pub use series::measure;
 pub(crate) use status_line::StatusLine;

@@ -4,6 +4,7 @@ use super::availability::Availability;
 use super::fact::{Fact, UNTESTED};
 use super::inert::{inert, without_commands};
 use super::page::without_middle;
+use super::priority::Priority;
 use super::results::{Conclusion, Results};
 use super::text::{paint, reasons, verdict_line};
 use super::{figures, losses};
@@ -23,24 +24,6 @@ const STORY_LINES_MIN: usize = 3;
 /// Lines in their order on the screen. If they are too many, the least important ones are left out.
 #[derive(Default)]
 pub(crate) struct Screen(Vec<(Priority, String)>);
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Priority {
-    /// Is never left out or cut.
-    Always,
-    High,
-    Low,
-    /// The events before a wrong answer. The earliest are left out first.
-    Story,
-    /// Gives way to the end of a story.
-    Detail,
-    /// A line on the way of a value, with its rank. The highest rank is left out first, after all details.
-    Way(usize),
-    /// Is shown only with `--verbose`.
-    Verbose,
-    /// Stands for the lines that only `--verbose` shows.
-    Ellipsis,
-}
 
 impl Screen {
     pub(crate) fn always(&mut self, line: impl Into<String>) {
