@@ -4,6 +4,8 @@
 use checker::history::event::{Event, What};
 use checker::isolation::levels::named;
 use checker::{AnomalyKind, History, Options, Verdict, check};
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
 use crate::imported_histories::{Want, calls, judge};
@@ -110,6 +112,40 @@ fn primary_with_lagging_replicas_is_serializable() {
     let history = history(&(0..200).map(txn).collect::<Vec<_>>());
     let report = check(&history, &Options { ok_min: 0, model: named("serializable"), ..Options::default() });
     assert_eq!(report.verdict, Verdict::Valid);
+}
+
+/// Returns the committed transactions of four clients on a store with snapshots, in which the first committer wins.
+fn under_snapshot_isolation(seed: u64) -> Vec<Txn> {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let mut state: State = [None; KEYS.len()];
+    let mut open: [Option<(u64, State)>; 4] = [None; 4];
+    let mut txns = Vec::new();
+    for now in 0..800 {
+        let process = rng.random_range(0..open.len());
+        let Some((invoked, snapshot)) = open[process].take() else {
+            open[process] = Some((now, state));
+            continue;
+        };
+        let [read, written] = [(); 2].map(|()| rng.random_range(0..KEYS.len()));
+        if state[written] == snapshot[written] {
+            state[written] = Some(now as i64);
+            let acts = vec![Act::Read(read, snapshot[read]), Act::Write(written, now as i64)];
+            txns.push(Txn { process: process as u64, invoked, returned: now, acts });
+        }
+    }
+    txns
+}
+
+#[test]
+fn weaker_snapshot_levels_are_proved_like_the_strong_one() {
+    for seed in 0..10 {
+        let history = history(&under_snapshot_isolation(seed));
+        for level in ["strong-snapshot-isolation", "strong-session-snapshot-isolation", "snapshot-isolation"]
+        {
+            let report = check(&history, &Options { model: named(level), ..Options::default() });
+            assert_eq!(report.verdict, Verdict::Valid, "seed {seed}, {level}");
+        }
+    }
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn check(context: Context<'_>, transactions: &impl Transactions) -> CheckResult 
     let examined = transactions.examine(context, &mut findings).and_then(|unordered| {
         if let Some(unordered) = unordered
             && findings.leave_open(asked)
-            && holds_in_guessed_order(context, transactions, &unordered, asked)?
+            && holds_in_a_guessed_order(context, transactions, &unordered, &findings, asked)?
         {
             findings.complete.push(asked);
         }
@@ -80,19 +80,34 @@ fn check(context: Context<'_>, transactions: &impl Transactions) -> CheckResult 
 
 /// Guesses the unknown part of the version order, and returns whether the level holds with it. The anomalies of a guess
 /// mean nothing.
-fn holds_in_guessed_order(
+///
+/// Sessions and real time guide a guess well, even if the level does not demand them. So the guesses for all stronger
+/// levels that are not ruled out follow its own.
+fn holds_in_a_guessed_order(
     context: Context<'_>,
     transactions: &impl Transactions,
     unordered: &Unordered,
-    level: &str,
+    known: &Findings,
+    level: &'static str,
 ) -> Result<bool, Stop> {
-    let edges = |order, weakest| if implies(level, weakest) { order } else { 0 };
-    let orders = edges(PR, "strong-session-read-uncommitted") | edges(RT, "strong-read-uncommitted");
-    let returned = |txn| transactions.txns().span(txn).returned;
-    let ranks = commit_order(&unordered.graph, orders, &unordered.txns, returned, context.budget)?;
-    let mut findings = Findings::new(transactions.has_real_time());
-    transactions.in_order(context, &ranks)?.examine(context, &mut findings)?;
-    Ok(findings.prove(level))
+    let stronger = levels::names().filter(|other| implies(other, level) && !known.rule_out(other));
+    let mut tried = Vec::new();
+    for guide in std::iter::once(level).chain(stronger) {
+        let edges = |order, weakest| if implies(guide, weakest) { order } else { 0 };
+        let orders = edges(PR, "strong-session-read-uncommitted") | edges(RT, "strong-read-uncommitted");
+        if tried.contains(&orders) {
+            continue;
+        }
+        tried.push(orders);
+        let returned = |txn| transactions.txns().span(txn).returned;
+        let ranks = commit_order(&unordered.graph, orders, &unordered.txns, returned, context.budget)?;
+        let mut findings = Findings::new(transactions.has_real_time());
+        transactions.in_order(context, &ranks)?.examine(context, &mut findings)?;
+        if findings.prove(level) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Adds the results of checks that only the strongest level demands, to the result of the isolation check. At any
