@@ -51,6 +51,28 @@ fn totals_of_additions_are_compared() {
 }
 
 #[test]
+fn the_arguments_of_an_increment_may_begin_with_its_key() {
+    for (total, want) in [("8", Valid), ("9", Broken(WrongTotal))] {
+        let read = format!(r#""cmd":"GET","args":["hits"],"reply":"{total}""#);
+        let calls = [
+            r#""cmd":"INCRBY","args":["hits",11],"reply":11"#,
+            r#""cmd":"INCR","args":["stock"],"reply":1"#,
+            r#""cmd":"DECR","args":["hits"],"reply":10"#,
+            r#""cmd":"DECRBY","args":["hits","2"],"reply":8"#,
+            &read,
+        ];
+        judge(&sequence(&calls), want);
+    }
+}
+
+#[test]
+fn a_first_time_without_a_fraction_has_the_unit_of_the_others() {
+    let history = load("client,op,value,start,end\n1,write,1,100.0,100.5\n").expect("reads");
+    let write = &history.operations()[0];
+    assert_eq!(write.ended().expect("has ended").t - write.invoked.t, 500_000_000);
+}
+
+#[test]
 fn values_of_a_compare_and_set_may_have_names() {
     let write = r#""op":"write","value":1"#;
     let read = r#""op":"read","result":2"#;

@@ -208,6 +208,11 @@ pub(super) fn argument(name: &str, value: Json, others: &mut Vec<Other>) -> Json
             whole(&amount.read()).map(|number| if negative { number.saturating_neg() } else { number });
         number.map_or(amount, |number| Value::from(number).into())
     };
+    if let Some((key, amount)) = step(name).and_then(|_| key_and_amount(&value))
+        && !has_amount(others)
+    {
+        return Json::from_text(&format!("[{key},{}]", signed(amount)));
+    }
     match known(name).as_str() {
         // The value may be the new total.
         "add" if value.is_null() || has_amount(others) => {
@@ -229,6 +234,17 @@ pub(super) fn argument(name: &str, value: Json, others: &mut Vec<Other>) -> Json
         "cas" if value.parts().is_none() => swap(&value, others).unwrap_or(value),
         _ => value,
     }
+}
+
+/// Splits the arguments of an increment that begin with the counter's name, as in `INCR hits` and `INCRBY hits 9`.
+fn key_and_amount(value: &Json) -> Option<(String, Json)> {
+    let (key, amount) = match value.parts().map(Vec::from_iter).as_deref() {
+        None => (value.to_string(), "1"),
+        Some([key, amount]) => ((*key).to_owned(), *amount),
+        Some(_) => return None,
+    };
+    let is_name = string(&key).is_some_and(|name| name.starts_with(char::is_alphabetic));
+    is_name.then(|| (key, Json::from_text(amount)))
 }
 
 pub(super) fn is_token(name: &str) -> bool {

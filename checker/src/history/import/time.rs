@@ -160,6 +160,16 @@ impl Clock {
         self.last
     }
 
+    /// Returns a correction of the results so far, if this time is the first to show that whole numbers were seconds.
+    pub(super) fn correction(self, time: Option<Time>) -> Option<impl Fn(u64) -> u64> {
+        let first = self.first.filter(|_| !self.seconds && time.is_some_and(|time| time.seconds))?;
+        let (base, unit) = scale(first.units);
+        Some(move |ns: u64| {
+            let units = base.saturating_add(ns as i64 / unit);
+            Clock { first: Some(first), seconds: true, last: 0 }.ns(Some(whole(units)))
+        })
+    }
+
     /// Returns whether the times are those of a calendar, and not those since the start of a program.
     pub(super) fn has_dates(self) -> bool {
         self.first.is_some_and(|first| {

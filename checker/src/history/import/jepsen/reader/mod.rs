@@ -91,6 +91,9 @@ impl JepsenReader {
 
     #[inline]
     pub(super) fn take(&mut self, number: u64, line: Line) -> Result<(), String> {
+        if let Some(correction) = self.clock.correction(line.time) {
+            self.builder.change_times(correction);
+        }
         let t = self.clock.ns(line.time);
         let i = self.at.map_or(0, |at| at + u64::from(!self.together));
         self.at = Some(i);
