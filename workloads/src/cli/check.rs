@@ -215,16 +215,23 @@ fn judge_files(
         let memory_max = Some(memory(args));
         Budget::new(&Options { time_limit: Duration::MAX, memory_max, ..Options::default() })
     };
-    if let Some((form, history)) =
-        joined::logs_of_clients(&files, &mapping, &budget()).map_err(Failure::Usage)?
+    let accuses = |file: &Path| {
+        let alone = mapping.read(file, &budget()).map(|read| judge(args, &mapping, file, read, None, None).0);
+        alone.is_ok_and(|result| result.verdict == Conclusion::Anomaly)
+    };
+    if let Some(read) =
+        joined::logs_of_clients(&files, &mapping, &budget(), accuses).map_err(Failure::Usage)?
     {
-        let place = files[0].parent().unwrap_or(Path::new("."));
-        let (mut result, _) = judge(args, &mapping, place, (form, history), None, drawings);
+        let (mut result, history) = judge(args, &mapping, &files[0], read, None, drawings);
+        files[0].parent().unwrap_or(Path::new(".")).clone_into(&mut result.history);
         let note = format!(
             "the {} files have different clients and the same time, so they are one history",
             files.len()
         );
         result.checks[0].reasons.push(note);
+        if !history.origin().has_dates() && mapping.has_doubts() {
+            joined::doubt_the_clock(&mut result);
+        }
         results.push(result);
         files.clear();
     }

@@ -183,3 +183,15 @@ fn a_verdict_is_printed_in_every_format() {
     assert!(page.contains("data:image/svg+xml,"), "the witness is drawn: {page}");
     assert!(print("text").contains("fractured-read"));
 }
+
+#[test]
+fn logs_of_clients_without_dates_accuse_only_with_a_shared_clock() {
+    let dir = Folder::new();
+    let log = |rows: &str| format!("client,op,value,start,end\n{rows}");
+    dir.write("ann.csv", &log("ann,write,1,7.1,7.2\nann,write,2,7.5,7.6\n"));
+    dir.write("bob.csv", &log("bob,read,1,7.3,7.4\nbob,read,2,7.7,7.8\n"));
+    dir.run("check --initial null ann.csv bob.csv").exits(0).prints("so they are one history");
+    dir.write("bob.csv", &log("bob,read,2,7.3,7.4\nbob,read,1,7.7,7.8\n"));
+    dir.run("check --initial null ann.csv bob.csv").exits(3).prints("whether the files share a clock");
+    dir.run("check --initial null --map doubts=none ann.csv bob.csv").exits(1);
+}

@@ -122,6 +122,11 @@ pub struct Mapping {
 }
 
 impl Mapping {
+    /// Returns whether another reading of a file may make its verdict unknown, which `doubts=none` rules out.
+    pub fn has_doubts(&self) -> bool {
+        !self.has_no_doubts
+    }
+
     /// Keeps functions, arguments and answers as they are in the file, for a user's model.
     #[doc(hidden)]
     #[must_use]

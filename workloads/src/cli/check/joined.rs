@@ -1,15 +1,17 @@
 //! Histories with a file for each client.
 
+use crate::report::{Conclusion, WorkloadResult};
 use checker::History;
 use checker::budget::Budget;
 use checker::history::import::Mapping;
 use checker::history::import::file::Form;
 use checker::sort::SharedSort;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-/// Joins files if they certainly are the logs of several clients of one run: no client is in two of them, or none names a
-/// client; their times are those of a calendar, and these overlap.
+/// Joins files if they are the logs of several clients of one run: no client is in two of them, or none names a client,
+/// and their times overlap. Times that are not those of a calendar overlap for unrelated runs too. Such files are joined
+/// only if one of them `accuses` the store by itself, since it may lack the writes of the others.
 ///
 /// # Errors
 /// The reason why such files have no common order, such as times in different zones. Each alone would lack the writes of
@@ -18,31 +20,63 @@ pub(super) fn logs_of_clients(
     files: &[PathBuf],
     mapping: &Mapping,
     budget: &Budget,
+    accuses: impl Fn(&Path) -> bool,
 ) -> Result<Option<(Form, History)>, String> {
-    let Some(file_of) = file_of_each_client(files, mapping, budget) else { return Ok(None) };
-    let (form, history) = mapping.read_joined(files, budget).map_err(|error| {
-        format!("{error}\nThe files have different clients and were read as one history; if they are not, check each by itself")
-    })?;
-    Ok((overlap(&history, file_of, files.len()) == Some(true)).then_some((form, history)))
+    let Some(Logs { file_of, have_dates }) = survey(files, mapping, budget) else { return Ok(None) };
+    let (form, history) = match mapping.read_joined(files, budget) {
+        Ok(joined) => joined,
+        Err(_) if !have_dates => return Ok(None),
+        Err(error) => {
+            return Err(format!(
+                "{error}\nThe files have different clients and were read as one history; if they are not, check each by itself"
+            ));
+        }
+    };
+    let is_one = overlap(&history, file_of, files.len()) == Some(true)
+        && (have_dates || files.iter().any(|file| accuses(file)));
+    Ok(is_one.then_some((form, history)))
 }
 
-/// Returns the file of each client, which is empty if no file names its clients; `None` if the files cannot be joined.
-fn file_of_each_client(
-    files: &[PathBuf],
-    mapping: &Mapping,
-    budget: &Budget,
-) -> Option<BTreeMap<String, usize>> {
+/// Turns the anomalies of joined files into doubts, because each file may have its own clock.
+pub(super) fn doubt_the_clock(result: &mut WorkloadResult) {
+    for check in result.checks.iter_mut().filter(|check| check.verdict == Conclusion::Anomaly) {
+        check.verdict = Conclusion::Unknown;
+        // They would be printed as losses.
+        check.counts.clear();
+        check.reasons.push(
+            "not observed: whether the files share a clock, since their times are no dates. If each has its own, record \
+             Unix times; if they are of different runs, check each by itself. Otherwise --map doubts=none gives this anomaly:"
+                .to_owned(),
+        );
+        let first = std::mem::take(&mut check.anomalies).into_iter().next();
+        check.reasons.extend(first.map(|anomaly| format!("  {}", anomaly.sentence)));
+        result.verdict = Conclusion::Unknown;
+    }
+}
+
+/// Files that may be the logs of several clients.
+struct Logs {
+    /// The file of each client; empty if no file names its clients.
+    file_of: BTreeMap<String, usize>,
+    have_dates: bool,
+}
+
+/// Returns `None` if the files cannot be joined.
+fn survey(files: &[PathBuf], mapping: &Mapping, budget: &Budget) -> Option<Logs> {
     // A pipe can be read only once.
     if files.len() < 2 || !files.iter().all(|file| file.is_file()) {
         return None;
     }
     let mut file_of: BTreeMap<String, usize> = BTreeMap::new();
-    let mut without_names = 0;
+    let (mut without_names, mut with_dates) = (0, 0);
     for (number, path) in files.iter().enumerate() {
         let (form, history) = mapping.read(path, budget).ok()?;
-        if !matches!(form, Form::Edn | Form::Json) || !history.origin().has_dates() {
+        let has_dates = history.origin().has_dates();
+        // A file of Jepsen has a whole run, with times since its start.
+        if !(form == Form::Json || form == Form::Edn && has_dates) {
             return None;
         }
+        with_dates += usize::from(has_dates);
         match clients(&history) {
             None => without_names += 1,
             Some(clients) => {
@@ -54,7 +88,8 @@ fn file_of_each_client(
             }
         }
     }
-    (without_names == 0 || without_names == files.len()).then_some(file_of)
+    let are_alike = [without_names, with_dates].iter().all(|count| [0, files.len()].contains(count));
+    are_alike.then_some(Logs { file_of, have_dates: with_dates > 0 })
 }
 
 /// Returns whether the times of the files in a joined history overlap.
@@ -99,7 +134,8 @@ mod tests {
             fs::write(&path, log).unwrap();
             path
         });
-        logs_of_clients(&files.collect::<Vec<_>>(), &Mapping::default(), &Budget::new(&Options::default()))
+        let budget = Budget::new(&Options::default());
+        logs_of_clients(&files.collect::<Vec<_>>(), &Mapping::default(), &budget, |_| false)
             .unwrap()
             .is_some()
     }
@@ -113,9 +149,10 @@ mod tests {
             let row = format!("{start},{},{client},write,x,1", start + 1.0);
             fs::write(path, format!("start,end,client,op,key,value\n{row}\n")).unwrap();
         }
-        let (_, history) = logs_of_clients(&logs, &Mapping::default(), &Budget::new(&Options::default()))
-            .unwrap()
-            .expect("one history");
+        let (_, history) =
+            logs_of_clients(&logs, &Mapping::default(), &Budget::new(&Options::default()), |_| false)
+                .unwrap()
+                .expect("one history");
         assert_eq!(history.operations().len(), 2);
     }
 
@@ -144,6 +181,6 @@ mod tests {
         assert!(joined([&log("a", now), &log("b", now + 1.0)]));
         assert!(!joined([&log("a", now), &log("a", now + 1.0)]), "the same client");
         assert!(!joined([&log("a", now), &log("b", now + 100.0)]), "another run");
-        assert!(!joined([&log("a", 1.5), &log("b", 2.5)]), "each file may have its own clock");
+        assert!(!joined([&log("a", 1.5), &log("b", 2.5)]), "each file may be a run of its own");
     }
 }
