@@ -240,7 +240,8 @@ impl Generator {
         let spoiled = self.spoiled_figures(all);
         let late = (!spoiled.is_empty()).then(|| {
             format!(
-                "the generator was late, so the store may have {}; the counts hold. Free the machine, or lower the rate{or_workers}",
+                "the generator was late, so the store may have {}; the counts hold. Free the machine, or lower the rate{or_workers}. \
+                 With --require, only a lag that can change an objective counts",
                 spoiled.join(", ")
             )
         });

@@ -4,11 +4,15 @@ use super::{Failure, Format, print};
 use crate::load::statistics::{
     Comparison, ErrorComparison, Metric, Rules, Run, Verdict, compare, compare_errors,
 };
+use crate::report::{Anomaly, Check, Conclusion, inert_line};
 use crate::request::bench::{flag_of, share};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+/// Maximum number of reasons why runs are `INVALID`. Each run's own report has its reasons.
+const FLAWS_SHOWN: usize = 5;
 
 /// Arguments of `assay compare`.
 #[derive(Debug, clap::Args)]
@@ -34,6 +38,30 @@ pub(super) struct CompareArgs {
     format: Format,
 }
 
+/// The runs of one side of a comparison.
+#[derive(Debug, Default)]
+pub(super) struct System {
+    pub(super) name: String,
+    /// Those that are not `INVALID` come first.
+    runs: Vec<Run>,
+    sound_runs: usize,
+    /// Why the others are.
+    flaws: Vec<String>,
+}
+
+impl System {
+    pub(super) fn add(&mut self, run: Run, dir: &Path, flaws: &[String]) {
+        if flaws.is_empty() {
+            self.runs.insert(self.sound_runs, run);
+            self.sound_runs += 1;
+        } else {
+            self.runs.push(run);
+            self.flaws
+                .extend(flaws.iter().map(|why| format!("{}: INVALID: {}", dir.display(), inert_line(why))));
+        }
+    }
+}
+
 /// A comparison of one system with the baseline.
 #[derive(Debug, Serialize)]
 pub(super) struct Compared {
@@ -41,6 +69,11 @@ pub(super) struct Compared {
     after: String,
     metrics: Vec<Comparison>,
     errors: Vec<ErrorComparison>,
+    /// The figures that are worse, also without the `INVALID` runs.
+    #[serde(skip)]
+    regressions: Vec<String>,
+    #[serde(skip)]
+    flaws: Vec<String>,
 }
 
 /// The verdicts of a comparison that make the command fail.
@@ -64,10 +97,9 @@ impl Gate {
 pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
     let rules = rules(args.alpha, args.fail_on_regression.unwrap_or(args.min_effect))?;
     let mut systems = Vec::new();
-    let mut notes = Vec::new();
     let mut first_load = None;
     for dirs in &args.dirs {
-        let mut runs = Vec::new();
+        let mut system = System { name: dirs.clone(), ..System::default() };
         for dir in dirs.split(',').map(PathBuf::from) {
             let (run, results) = Run::read(&dir).map_err(|error| {
                 Failure::Usage(format!("{error}; name folders that `assay bench` has written"))
@@ -80,19 +112,15 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
                     dir.display()
                 )));
             }
-            let invalid = results.invalid.iter().map(|why| crate::report::inert_line(why));
-            notes.extend(invalid.map(|why| format!("{}: INVALID: {why}", dir.display())));
-            runs.push(run);
+            system.add(run, &dir, &results.invalid);
         }
-        systems.push((dirs.clone(), runs));
+        systems.push(system);
     }
     let (first, others) = systems.split_first().expect("clap asks for two");
-    let compared: Vec<Compared> = others
-        .iter()
-        .map(|(name, runs)| Compared::new((first.0.clone(), &first.1), (name.clone(), runs), rules))
-        .collect();
-    tell(&compared, &notes, args.format)?;
-    Ok(status(&compared, !notes.is_empty(), Gate::of(args.fail_on_regression, args.fail_on_undecided)))
+    let compared: Vec<Compared> = others.iter().map(|other| Compared::new(first, other, rules)).collect();
+    let check = judge(&compared, Gate::of(args.fail_on_regression, args.fail_on_undecided));
+    tell(&compared, &check, args.format)?;
+    Ok(check.verdict.exit_code())
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
@@ -141,29 +169,52 @@ pub(super) fn rules(alpha: f64, effect_min: f64) -> Result<Rules, Failure> {
     Ok(Rules { alpha, effect_min, ..Rules::default() })
 }
 
-pub(super) fn tell(compared: &[Compared], notes: &[String], format: Format) -> Result<(), Failure> {
+pub(super) fn tell(compared: &[Compared], check: &Check, format: Format) -> Result<(), Failure> {
     match format {
         Format::Json => {
             let json = serde_json::to_string_pretty(compared).map_err(std::io::Error::from)?;
             print(&format!("{json}\n"))
         }
-        Format::Text => print(&text(compared, notes)),
+        Format::Text => print(&text(compared, check)),
     }
 }
 
-/// Exit status: 3 if the runs themselves are invalid. Otherwise 1 if anything is worse and 3 if anything is undecided, as
-/// far as the gate demands it.
-pub(super) fn status(compared: &[Compared], invalid: bool, gate: Gate) -> u8 {
-    let any = |verdict| compared.iter().flat_map(Compared::verdicts).any(|found| found == verdict);
-    if invalid {
-        super::UNKNOWN
-    } else if gate != Gate::Open && any(Verdict::Worse) {
-        1
-    } else if gate == Gate::WorseOrUndecided && any(Verdict::Undecided) {
-        super::UNKNOWN
-    } else {
-        0
+/// An anomaly if anything is worse, and unknown if anything is undecided, as far as the gate demands it. `INVALID` runs
+/// rule out `valid`.
+pub(super) fn judge(compared: &[Compared], gate: Gate) -> Check {
+    let mut check = Check { name: "comparison".to_owned(), ..Check::default() };
+    for Compared { before, after, regressions, .. } in compared {
+        if gate != Gate::Open && !regressions.is_empty() {
+            let sentence = format!("{after} is worse than {before} in {}", regressions.join(", "));
+            check.anomalies.push(Anomaly { kind: "regression".to_owned(), sentence, ..Anomaly::default() });
+        }
     }
+    let flaws: BTreeSet<&String> = compared.iter().flat_map(|one| &one.flaws).collect();
+    check.reasons.extend(flaws.into_iter().take(FLAWS_SHOWN).cloned());
+    let is_undecided =
+        |one: &Compared| figures(&one.metrics, &one.errors, Verdict::Undecided).next().is_some();
+    if gate == Gate::WorseOrUndecided && compared.iter().any(is_undecided) {
+        check.reasons.push("some figures are undecided; run longer, or use more --rounds".to_owned());
+    }
+    if !check.anomalies.is_empty() {
+        check.verdict = Conclusion::Anomaly;
+    } else if !check.reasons.is_empty() {
+        check.verdict = Conclusion::Unknown;
+    } else {
+        check.verdict = Conclusion::Valid;
+    }
+    check
+}
+
+/// The names of the figures with this verdict.
+fn figures(
+    metrics: &[Comparison],
+    errors: &[ErrorComparison],
+    verdict: Verdict,
+) -> impl Iterator<Item = String> {
+    let metrics = metrics.iter().filter(move |one| one.verdict == verdict).map(|one| one.metric.to_string());
+    let errors = errors.iter().filter(move |one| one.verdict == verdict);
+    metrics.chain(errors.map(|one| format!("errors of {}", one.operation)))
 }
 
 /// Formats the limit of a ratio. A limit above 1000 only means that nothing is known.
@@ -175,7 +226,7 @@ fn ratio(value: f64) -> String {
     }
 }
 
-fn text(compared: &[Compared], notes: &[String]) -> String {
+pub(super) fn text(compared: &[Compared], check: &Check) -> String {
     let mut out = String::new();
     for one in compared {
         // Writing to a string cannot fail.
@@ -210,26 +261,37 @@ fn text(compared: &[Compared], notes: &[String]) -> String {
             let _ = writeln!(out, "{operation:<12}{before:>12}{after:>12}{change:>29}{:23}  {verdict}", "");
         }
     }
-    for note in notes {
-        let _ = writeln!(out, "{note}");
+    if check.verdict != Conclusion::Valid {
+        let _ = writeln!(out, "\nverdict    {}", check.verdict);
+    }
+    for sentence in check.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(&check.reasons) {
+        let _ = writeln!(out, "{sentence}");
     }
     out
 }
 
 impl Compared {
-    /// Compares two systems, each given by its name and its runs.
-    pub(super) fn new(
-        (before, ours): (String, &[Run]),
-        (after, theirs): (String, &[Run]),
-        rules: Rules,
-    ) -> Compared {
-        let metrics = compare(ours, theirs, rules);
-        Compared { before, after, metrics, errors: compare_errors(ours, theirs, rules) }
-    }
-
-    fn verdicts(&self) -> impl Iterator<Item = Verdict> {
-        let of_metrics = self.metrics.iter().map(|metric| metric.verdict);
-        of_metrics.chain(self.errors.iter().map(|errors| errors.verdict))
+    pub(super) fn new(before: &System, after: &System, rules: Rules) -> Compared {
+        let of = |ours: &[Run], theirs: &[Run]| {
+            (compare(ours, theirs, rules), compare_errors(ours, theirs, rules))
+        };
+        let (metrics, errors) = of(&before.runs, &after.runs);
+        let mut regressions: Vec<String> = figures(&metrics, &errors, Verdict::Worse).collect();
+        let flaws = [&before.flaws[..], &after.flaws].concat();
+        if before.sound_runs == 0 || after.sound_runs == 0 {
+            regressions.clear();
+        } else if !flaws.is_empty() {
+            let (metrics, errors) = of(&before.runs[..before.sound_runs], &after.runs[..after.sound_runs]);
+            regressions.retain(|name| figures(&metrics, &errors, Verdict::Worse).any(|sound| sound == *name));
+        }
+        Compared {
+            before: before.name.clone(),
+            after: after.name.clone(),
+            metrics,
+            errors,
+            regressions,
+            flaws,
+        }
     }
 }
 
@@ -283,22 +345,46 @@ mod tests {
         Run::read(dir.path()).unwrap().0
     }
 
+    const GATES: [Gate; 3] = [Gate::Open, Gate::Worse, Gate::WorseOrUndecided];
+
+    fn system(sound: impl IntoIterator<Item = Run>, late: impl IntoIterator<Item = Run>) -> System {
+        let mut system = System::default();
+        late.into_iter().for_each(|run| system.add(run, Path::new("b"), &["late".to_owned()]));
+        sound.into_iter().for_each(|run| system.add(run, Path::new("a"), &[]));
+        system
+    }
+
+    /// The exit status for each gate, and the output for the last one.
+    fn outcome(before: &System, after: &System) -> ([u8; 3], String) {
+        let compared = [Compared::new(before, after, Rules::default())];
+        let checks = GATES.map(|gate| judge(&compared, gate));
+        (checks.each_ref().map(|check| check.verdict.exit_code()), text(&compared, &checks[2]))
+    }
+
     #[test]
     fn the_gate_decides_which_verdicts_fail() {
-        let base = [bench(10_000, 1, 0)];
-        for (after, statuses, line) in [
-            (bench(10_000, 1, 0), [0, 0, 0], ["put", "same"]),
-            (bench(5000, 1, 0), [0, 1, 1], ["throughput", "worse"]),
-            (bench(10_000, 1, 30), [0, 1, 1], ["put", "worse"]),
-            (bench(2000, 8000, 0), [0, 0, 3], ["throughput", "undecided"]),
+        let base = system([bench(10_000, 1, 0)], []);
+        for ((rate, noise, failed), statuses, line) in [
+            ((10_000, 1, 0), [0, 0, 0], ["put", "same"]),
+            ((5000, 1, 0), [0, 1, 1], ["throughput", "worse"]),
+            ((10_000, 1, 30), [0, 1, 1], ["put", "worse"]),
+            ((2000, 8000, 0), [0, 0, 3], ["throughput", "undecided"]),
         ] {
-            let compared = [Compared::new(("a".into(), &base), ("b".into(), &[after]), Rules::default())];
-            let shown = text(&compared, &["a: INVALID: late".into()]);
-            let gates = [Gate::Open, Gate::Worse, Gate::WorseOrUndecided];
-            assert_eq!(gates.map(|gate| status(&compared, false, gate)), statuses, "{shown}");
-            assert_eq!(gates.map(|gate| status(&compared, true, gate)), [3; 3]);
+            let (found, shown) = outcome(&base, &system([bench(rate, noise, failed)], []));
+            assert_eq!(found, statuses, "{shown}");
             assert!(shown.lines().any(|row| row.starts_with(line[0]) && row.ends_with(line[1])), "{shown}");
-            assert!(shown.contains("INVALID"), "{shown}");
+            let (found, shown) = outcome(&base, &system([], [bench(rate, noise, failed)]));
+            assert!(found == [3; 3] && shown.contains("b: INVALID: late"), "{shown}");
         }
+    }
+
+    #[test]
+    fn a_regression_counts_if_the_sound_runs_show_it_too() {
+        let runs = |rate, count| (0..count).map(move |_| bench(rate, 1, 0));
+        let base = system(runs(10_000, 6), []);
+        let (found, shown) = outcome(&base, &system(runs(5000, 5), runs(5000, 1)));
+        assert!(found == [3, 1, 1] && shown.contains("is worse than  in throughput"), "{shown}");
+        let (found, shown) = outcome(&base, &system(runs(10_000, 1), runs(5000, 6)));
+        assert_eq!(found, [3; 3], "{shown}");
     }
 }

@@ -1,13 +1,12 @@
 //! Compares two systems in alternating runs.
 
 use crate::campaigns::bench::{Session, Setup};
-use crate::cli::compare::{self, Compared, Gate};
+use crate::cli::compare::{self, Compared, Gate, System};
 use crate::cli::{Failure, Format, print};
 use crate::load::statistics::Run;
-use crate::report::{Conclusion, inert_line};
-
-/// Reasons why runs are invalid. Each run's own report has its reasons.
-const NOTES_SHOWN: usize = 5;
+use crate::output::tell_ci;
+use crate::report::{self, Anomaly, Check, Conclusion, Results, inert_line};
+use std::{fs, io};
 
 impl Session<'_> {
     fn versus_command(&self, other: &str) -> String {
@@ -28,47 +27,55 @@ impl Session<'_> {
 
     /// Runs two systems alternately, in the order ABBA, and compares them.
     pub(super) fn versus(&self, other: &str, second: &Setup) -> Result<u8, Failure> {
-        let mut before = Vec::new();
-        let mut after = Vec::new();
-        let mut notes = Vec::new();
-        let mut names = (String::new(), String::new());
-        let mut verdict = Conclusion::Valid;
+        let (mut before, mut after) = (System::default(), System::default());
+        let mut anomalies = Vec::new();
         for turn in 0..2 * self.args.rounds {
             // In the order ABBA, a slow drift of the machine's speed affects both systems equally.
             let is_first = matches!(turn % 4, 0 | 3);
             let dir = self.dir.join(format!("{}-{}", turn + 1, if is_first { "a" } else { "b" }));
-            std::fs::create_dir_all(&dir)?;
+            fs::create_dir_all(&dir)?;
             let judged = self.measure(if is_first { &self.first } else { second }, &dir)?;
-            verdict = verdict.max(judged.verdict);
+            if judged.verdict == Conclusion::Anomaly {
+                let sentence = inert_line(&format!("{}: {}", dir.display(), judged.sentence));
+                anomalies.push(Anomaly { kind: "failed-run".to_owned(), sentence, ..Anomaly::default() });
+            }
             let results = judged.figures;
             if results.partial {
                 return Err(Failure::Unknown("interrupted before there was anything to compare".into()));
             }
-            let invalid = results.invalid.iter().map(|reason| inert_line(reason));
-            notes.extend(invalid.map(|reason| format!("{}: INVALID: {reason}", dir.display())));
             let (run, _) = Run::read(&dir).map_err(Failure::Unknown)?;
-            if is_first { &mut before } else { &mut after }.push(run);
-            *if is_first { &mut names.0 } else { &mut names.1 } = inert_line(&results.target);
+            let system = if is_first { &mut before } else { &mut after };
+            system.add(run, &dir, &results.invalid);
+            system.name = inert_line(&results.target);
         }
         // Two builds of one version describe themselves alike.
-        if names.0 == names.1 {
-            names.1.push_str(" (--vs)");
+        if before.name == after.name {
+            after.name.push_str(" (--vs)");
         }
         let effect_min = self.args.fail_on_regression.unwrap_or(0.05);
-        let compared =
-            [Compared::new((names.0, &before), (names.1, &after), compare::rules(0.01, effect_min)?)];
-        std::fs::write(
-            self.dir.join("compare.json"),
-            serde_json::to_vec_pretty(&compared).map_err(std::io::Error::from)?,
-        )?;
-        compare::tell(&compared, &notes[..notes.len().min(NOTES_SHOWN)], self.args.format)?;
+        let compared = [Compared::new(&before, &after, compare::rules(0.01, effect_min)?)];
+        let gate = Gate::of(self.args.fail_on_regression, self.args.fail_on_undecided);
+        let mut check = compare::judge(&compared, gate);
+        if !anomalies.is_empty() {
+            check.verdict = Conclusion::Anomaly;
+            check.anomalies.extend(anomalies);
+        }
+        self.write_comparison(&compared, &check)?;
+        compare::tell(&compared, &check, self.args.format)?;
         if self.args.format == Format::Text {
             print(&format!("\nagain      {}\n", self.versus_command(other)))?;
         }
-        if verdict == Conclusion::Anomaly {
-            return Ok(verdict.exit_code());
-        }
-        let gate = Gate::of(self.args.fail_on_regression, self.args.fail_on_undecided);
-        Ok(compare::status(&compared, !notes.is_empty(), gate))
+        Ok(check.verdict.exit_code())
+    }
+
+    /// Writes `compare.json`, and the result for CI, which the files of the single runs do not show.
+    fn write_comparison(&self, compared: &[Compared], check: &Check) -> io::Result<()> {
+        fs::write(self.dir.join("compare.json"), serde_json::to_vec_pretty(compared)?)?;
+        let results = Results { verdict: check.verdict, checks: vec![check.clone()], ..Results::default() };
+        fs::write(self.dir.join(report::JUNIT), report::junit(&results).map_err(io::Error::other)?)?;
+        let table = report::fenced(compare::text(compared, check).trim_end());
+        let summary = format!("## Assay comparison: {}\n\n{table}\n", check.verdict);
+        tell_ci(&summary);
+        fs::write(self.dir.join(report::SUMMARY), summary)
     }
 }
