@@ -109,8 +109,9 @@ pub(super) fn each_family_touched_the_store(case: &Case<'_>, findings: &mut Find
     let is_strict = !terms.is_rough();
     // Maelstrom's challenges ask for availability in partitions, also of nodes that only use its services.
     let may_be_silent = terms.may_be_brief || workloads.iter().all(|one| UNCOORDINATED.contains(&&*one.name));
+    let has_anomaly = workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly);
     let has_ended_early = observed.lacks_answers()
-        || workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly)
+        || has_anomaly
         || findings.all_checks().any(|check| check.verdict != Conclusion::Valid);
     let are_steps_reached =
         findings.all_checks().all(|check| check.name != super::STEPS || check.verdict == Conclusion::Valid);
@@ -154,8 +155,9 @@ pub(super) fn each_family_touched_the_store(case: &Case<'_>, findings: &mut Find
             None => "a longer --time-limit gives it more chances".to_owned(),
         };
         let is_named = terms.faults_named || terms.required.families().contains(&family);
+        // A run stops at its first anomaly, which needs no further fault.
         report(
-            is_strict && is_named || proved.is_empty(),
+            !has_anomaly && (is_strict && is_named || proved.is_empty()),
             format!("no fault of the kind {family} took effect; {why}"),
         );
     }

@@ -495,6 +495,15 @@ fn workload_is_not_valid_beside_malformed_answers() {
 }
 
 #[test]
+fn faults_without_a_turn_are_no_doubt_beside_an_anomaly() {
+    let results = judged(|run| {
+        run.checked = Some(Conclusion::Anomaly);
+        run.phase().faults[0].fate = Fate::NotReached;
+    });
+    assert_eq!((results.verdict, results.doubts.len()), (Conclusion::Anomaly, 0), "{results:?}");
+}
+
+#[test]
 fn valid_names_its_blind_spots() {
     let cases: [(Change, &str); 11] = [
         (|run| run.observed.parts[0].name = "g-set".into(), "a second addition"),
