@@ -145,7 +145,8 @@ pub(crate) fn set_impacts(
     let measure = |fault: &mut FaultResult| {
         let outage = timeline.outage(fault.start_s, fault.end_s, &starts_s);
         let next_s = starts_s.iter().copied().filter(|other| *other > fault.start_s).reduce(f64::min);
-        let end = fault.end_s.or(next_s).map_or(u64::MAX, ns).min(timeline.end_ns);
+        // A span excludes its end, and the last request of a scenario may be the one that failed.
+        let end = fault.end_s.or(next_s).map_or(u64::MAX, ns).min(timeline.end_ns.saturating_add(1));
         let during = during(ns(fault.start_s), end);
         fault.impact = Some(Impact { during, outage_s: outage.silence_s, recovery_s: outage.recovery_s });
         Outage { fault: fault.f.clone(), number: fault.number, what: fault.value.to_string(), ..outage }
@@ -217,6 +218,15 @@ mod tests {
         assert_eq!((harmless.during.share(), harmless.recovery_s), (Some(1.0), Some(0.0)));
         assert!(harmless.outage_s < 0.02, "{harmless:?}");
         assert_eq!(service.availability(50), Availability { due: 1050, served: 850 });
+    }
+
+    #[test]
+    fn the_last_request_counts_if_it_fails() {
+        let mut service = Service { load: Some((0, 10_000 * MS)), ..Service::default() };
+        service.extend([(3001 * MS, Some(3003 * MS)), (3005 * MS, None)]);
+        let mut faults = [fault(3.0, 8.0)];
+        service.impacts(&mut faults);
+        assert_eq!(faults[0].impact.unwrap().during, Availability { due: 2, served: 1 });
     }
 
     #[test]
