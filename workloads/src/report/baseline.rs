@@ -65,6 +65,10 @@ pub fn compare_all(of: &Results, baselines: &[Results], tolerance: Tolerance) ->
     let mut check = Check { name: CHECK.into(), ..Check::default() };
     check.decided_by =
         format!("within {:.0} % of {} baseline run(s)", tolerance.share * 100.0, baselines.len());
+    if baselines.len() < RUNS_MIN {
+        check.decided_by +=
+            &format!("; shares of served operations are compared only with {RUNS_MIN} or more");
+    }
     check.verdict = Conclusion::Unknown;
     if let Some(difference) = baselines.iter().find_map(|baseline| differs(of, baseline)) {
         check.reasons.push(format!("the runs cannot be compared: {difference}"));

@@ -127,6 +127,7 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
         ("workloads", workloads(results, colour)),
         ("faults", faults(results)),
         ("latency", latency(results)),
+        ("baseline", met_baseline(results)),
     ];
     screen.add(
         if story.is_empty() { Priority::High } else { Priority::Detail },
@@ -232,6 +233,11 @@ fn faults(results: &Results) -> Option<String> {
     (!counts.is_empty()).then(|| format!("{}, {proof}{}", counts.join(", "), served.unwrap_or_default()))
 }
 
+fn met_baseline(results: &Results) -> Option<String> {
+    let check = results.checks.iter().find(|check| check.name == super::baseline::CHECK)?;
+    (check.verdict == Conclusion::Valid).then(|| check.decided_by.clone())
+}
+
 /// The system calls at which servers were killed.
 fn crash_points(results: &Results) -> Option<String> {
     let of_nodes =
@@ -246,7 +252,9 @@ fn crash_points(results: &Results) -> Option<String> {
 fn latency(results: &Results) -> Option<String> {
     let [workload] = &results.workloads[..] else { return None };
     let time = workload.response;
-    (time.count > 0).then(|| format!("p50 {:.1} ms, p99 {:.1} ms", time.p50_ms, time.p99_ms))
+    (time.count > 0).then(|| {
+        format!("p50 {:.1} ms, p99 {:.1} ms, with the wait for a free client", time.p50_ms, time.p99_ms)
+    })
 }
 
 #[cfg(test)]

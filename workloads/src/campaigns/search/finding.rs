@@ -3,6 +3,7 @@
 use super::coverage::proved_faults;
 use crate::campaigns::shrink::scenario::Reliability;
 use crate::report::{Fact, RunResults};
+use checker::AnomalyKind;
 use checker::isolation::levels::STRONGEST;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -75,6 +76,10 @@ impl Finding {
     /// The conditions under which the finding is a bug of the store, one sentence for each.
     pub(super) fn assumptions(&self) -> Vec<String> {
         let mut all = Vec::new();
+        if [AnomalyKind::FailedOpObserved, AnomalyKind::G1a].iter().any(|kind| kind.to_string() == self.kind)
+        {
+            all.push("the write's error means that it had no effect; `assay check-adapter` tests that of an adapter".to_owned());
+        }
         match &self.level {
             Some(level) => {
                 all.push(format!("the store promises the level {level}; if not, name its own with --level"))

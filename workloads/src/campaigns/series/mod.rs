@@ -363,10 +363,11 @@ impl Done {
         let Done { name, verdict, operations, duration_s, .. } = self;
         let name = inert_line(name);
         let faults = counted(self.faults, "fault");
-        let availability = report::percent(self.availability);
+        let availability =
+            self.availability.map(|share| format!(", availability {}", report::percent(Some(share))));
+        let availability = availability.unwrap_or_default();
         format!(
-            "{name:<28} {verdict}{as_expected}: {operations} operations, {faults}, \
-             availability {availability}, {duration_s:.1} s{memory}"
+            "{name:<28} {verdict}{as_expected}: {operations} operations, {faults}{availability}, {duration_s:.1} s{memory}"
         )
     }
 }
