@@ -73,15 +73,6 @@ impl Journal {
     pub fn add(&mut self, interval: &Interval, row: &Row) -> io::Result<()> {
         let mut serializer = V2DeflateSerializer::new();
         for (name, tally) in self.names.clone().into_iter().zip(&interval.tallies) {
-            if !tally.of_failures.is_empty() {
-                write_hlog(
-                    &mut self.hlog,
-                    &mut serializer,
-                    &format!("{name}-failed"),
-                    row,
-                    &tally.of_failures,
-                )?;
-            }
             for (kind, histogram) in [("response", &tally.response), ("service", &tally.service)] {
                 let tag = format!("{name}-{kind}");
                 write_hlog(&mut self.hlog, &mut serializer, &tag, row, histogram)?;

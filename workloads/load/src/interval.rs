@@ -29,37 +29,17 @@ pub struct Tally {
     pub service: Histogram<u64>,
     /// Total size of the response messages, in bytes.
     pub answer_bytes: u64,
-    /// The response times of the failed operations alone.
-    #[doc(hidden)]
-    #[serde(default = "histogram", with = "crate::coded::histogram")]
-    pub of_failures: Histogram<u64>,
 }
 
 impl Tally {
     /// An empty tally.
     pub fn new() -> Tally {
-        Tally {
-            ok: 0,
-            errors: BTreeMap::new(),
-            response: histogram(),
-            service: histogram(),
-            answer_bytes: 0,
-            of_failures: histogram(),
-        }
+        Tally { ok: 0, errors: BTreeMap::new(), response: histogram(), service: histogram(), answer_bytes: 0 }
     }
 
     /// Number of failed operations.
     pub fn failed(&self) -> u64 {
         self.errors.values().sum()
-    }
-
-    /// The response times of the successful operations; `None` unless some operations succeeded and others failed.
-    pub(super) fn of_successes(&self) -> Option<Histogram<u64>> {
-        if self.ok == 0 || self.of_failures.is_empty() {
-            return None;
-        }
-        let mut times = self.response.clone();
-        times.subtract(&self.of_failures).ok().map(|()| times)
     }
 
     /// Adds the values of another tally.
@@ -70,7 +50,6 @@ impl Tally {
         }
         add(&mut self.response, &other.response);
         add(&mut self.service, &other.service);
-        add(&mut self.of_failures, &other.of_failures);
         self.answer_bytes += other.answer_bytes;
     }
 }
@@ -199,18 +178,14 @@ impl Interval {
         outcome: &Result<Answer, Failure>,
     ) {
         let tally = &mut self.tallies[usize::from(op)];
-        let response_ns = now_ns.saturating_sub(due_ns);
         match outcome {
             Ok(answer) => {
                 tally.ok += 1;
                 tally.answer_bytes += answer.bytes as u64;
             }
-            Err(failure) => {
-                *tally.errors.entry(*failure).or_default() += 1;
-                tally.of_failures.saturating_record(response_ns);
-            }
+            Err(failure) => *tally.errors.entry(*failure).or_default() += 1,
         }
-        tally.response.saturating_record(response_ns);
+        tally.response.saturating_record(now_ns.saturating_sub(due_ns));
         if let Some(sent_ns) = sent_ns {
             tally.service.saturating_record(now_ns.saturating_sub(sent_ns));
         }

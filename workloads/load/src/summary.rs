@@ -80,10 +80,6 @@ pub struct OpSummary {
     pub service: Quantiles,
     /// Total size of the response messages, in bytes.
     pub answer_bytes: u64,
-    /// The response times of the successful operations, if others failed.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub successes: Option<Quantiles>,
 }
 
 impl OpSummary {
@@ -96,7 +92,6 @@ impl OpSummary {
             response: Quantiles::of(&tally.response),
             service: Quantiles::of(&tally.service),
             answer_bytes: tally.answer_bytes,
-            successes: tally.of_successes().as_ref().map(Quantiles::of),
         }
     }
 }

@@ -180,7 +180,6 @@ impl Watchers {
             let waited_ns = u64::try_from(begun.elapsed().as_nanos()).unwrap_or(u64::MAX);
             tally.errors.insert(Failure::Deadline, missing);
             tally.response.saturating_record_n(waited_ns, missing);
-            tally.of_failures.saturating_record_n(waited_ns, missing);
             tally.service.saturating_record_n(waited_ns, missing);
         }
         tally

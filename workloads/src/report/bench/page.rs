@@ -143,11 +143,7 @@ fn check_and_faults(results: &BenchResults) -> Markup {
 }
 
 fn op_rows(name: &str, op: &OpSummary) -> Markup {
-    html! {
-        (quantiles(&format!("{name} response"), &op.response))
-        @if let Some(successes) = &op.successes { (quantiles(&format!("{name} successes"), successes)) }
-        (quantiles(&format!("{name} service"), &op.service))
-    }
+    html! { (quantiles(&format!("{name} response"), &op.response)) (quantiles(&format!("{name} service"), &op.service)) }
 }
 
 fn quantiles(name: &str, q: &Quantiles) -> Markup {

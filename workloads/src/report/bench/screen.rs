@@ -1,8 +1,7 @@
 //! The results of a benchmark on one screen.
 
 use super::judged::JudgedBench;
-use super::text::{QUANTILES_HEAD, quantiles, successes, throughput};
-use crate::load::OpSummary;
+use super::text::{QUANTILES_HEAD, quantiles, throughput};
 use crate::report::fact::UNTESTED;
 use crate::report::priority::Priority;
 use crate::report::screen::Screen;
@@ -39,12 +38,10 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     screen.always(throughput(figures));
     screen.always(QUANTILES_HEAD);
     let has_several = figures.ops.len() > 1;
-    let rows = |name: &str, op: &OpSummary| {
-        [quantiles(&format!("{name} response"), &op.response)].into_iter().chain(successes(name, op))
-    };
-    let of_kinds = figures.ops.iter().flat_map(|(name, op)| rows(&visible(name), op));
+    let of_kinds =
+        figures.ops.iter().map(|(name, op)| quantiles(&format!("{} response", visible(name)), &op.response));
     screen.add(if has_several { Priority::Low } else { Priority::High }, of_kinds);
-    screen.add(Priority::High, rows("all", &figures.all).filter(|_| has_several));
+    screen.add(Priority::High, has_several.then(|| quantiles("all response", &figures.all.response)));
     let mut errors: Vec<String> =
         figures.all.errors.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
     // The sum of all operations has no events.
@@ -85,7 +82,7 @@ pub(crate) fn judged_summary(judged: &JudgedBench, dir: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::{BenchResults, Outage};
+    use crate::load::{BenchResults, OpSummary, Outage};
     use crate::report::Conclusion;
 
     #[test]

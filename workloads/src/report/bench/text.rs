@@ -146,13 +146,7 @@ pub(super) fn throughput(results: &BenchResults) -> String {
 
 fn write_op(out: &mut String, name: &str, op: &OpSummary) -> std::fmt::Result {
     writeln!(out, "{}", quantiles(&format!("{name} response"), &op.response))?;
-    successes(name, op).iter().try_for_each(|row| writeln!(out, "{row}"))?;
     writeln!(out, "{}", quantiles(&format!("{name} service"), &op.service))
-}
-
-/// The response times without those of the failures, if there were any.
-pub(super) fn successes(name: &str, op: &OpSummary) -> Option<String> {
-    Some(quantiles(&format!("{name} successes"), op.successes.as_ref()?))
 }
 
 /// A row below [`QUANTILES_HEAD`].
@@ -182,7 +176,7 @@ mod tests {
         let mut results = BenchResults { partial: true, command: "assay bench".into(), ..Default::default() };
         results.invalid.push("the generator was late".into());
         results.all.failed = 3;
-        let mut op = OpSummary { successes: Some(Quantiles::default()), ..OpSummary::default() };
+        let mut op = OpSummary::default();
         op.errors.insert("unavailable".into(), 3);
         results.ops.insert("put".into(), op);
         let text = bench_text(&results, None, false);
@@ -191,7 +185,6 @@ mod tests {
             "was late",
             "partial",
             "3 x put: unavailable",
-            "put successes",
             "closed loop",
             "again      assay bench",
         ] {
