@@ -30,8 +30,7 @@ pub fn witness(history: &History, ids: &[OpId], culprits: &[OpId], because: Vec<
     let because = because.into_iter().chain(names(history, &operations)).collect();
     let from = operations.iter().map(|operation| operation.invoked.t).min().unwrap_or(0);
     let to = operations.iter().map(|operation| operation.ended().unwrap_or(operation.invoked).t).max();
-    let faults = history
-        .faults_between(from, to.unwrap_or(from))
+    let faults = faults_since_injection(history.faults(), from, to.unwrap_or(from))
         .filter(|fault| has_times(history) || operations.iter().any(|one| is_beside(fault, one)))
         .cloned()
         .collect();
@@ -69,7 +68,8 @@ fn names(history: &History, operations: &[Operation]) -> Vec<String> {
 /// history has neither times nor faults.
 pub fn circumstances(history: &History, operation: &Operation) -> String {
     let to = operation.ended().unwrap_or(operation.invoked).t;
-    let faults = history.faults_between(operation.invoked.t, to).filter(|fault| took_effect(fault));
+    let faults =
+        faults_since_injection(history.faults(), operation.invoked.t, to).filter(|fault| took_effect(fault));
     let faults = faults.filter(|fault| has_times(history) || is_beside(fault, operation));
     let names: Vec<String> = faults.map(|fault| format!("{} (fault {})", fault.f, fault.number)).collect();
     let at = has_times(history).then(|| format!("at {}", moment(to)));
@@ -79,6 +79,11 @@ pub fn circumstances(history: &History, operation: &Operation) -> String {
         names => Some(format!("under {}", names.join(", "))),
     };
     at.into_iter().chain(under).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the faults between two times. A fault acts from its injection on, and not only from the end of its proof.
+fn faults_since_injection(faults: &[Fault], from_t: u64, to_t: u64) -> impl Iterator<Item = &Fault> {
+    faults.iter().filter(move |fault| fault.overlaps(from_t, to_t.saturating_add(fault.proving_ns())))
 }
 
 fn has_times(history: &History) -> bool {
@@ -131,6 +136,21 @@ mod tests {
     use super::*;
     use crate::history::Moment;
     use serde_json::Value;
+
+    #[test]
+    fn fault_is_active_while_it_is_proved() {
+        let faults = [Fault {
+            number: 0,
+            f: "partition".into(),
+            value: Value::Null,
+            start: Moment { i: 9, t: 500_000_000 },
+            end: None,
+            proof: serde_json::json!({"proved_after_ms": 300}),
+            errors: Vec::new(),
+        }];
+        let active = |ms: u64| faults_since_injection(&faults, 0, ms * 1_000_000).count();
+        assert_eq!([199, 200].map(active), [0, 1]);
+    }
 
     #[test]
     fn earlier_fault_is_named_only_if_no_other_may_be_the_cause() {
