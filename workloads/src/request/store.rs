@@ -39,7 +39,7 @@ pub struct Store {
     /// Services of the --compose-file that faults hit, separated by commas. Each of their containers is a node.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
     pub nodes_from: Vec<String>,
-    /// Further services of the --compose-file that faults hit and that need no adapter, such as an application.
+    /// Further services of the --compose-file that faults hit and that need no adapter, such as the store behind an application.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
     pub targets: Vec<String>,
     /// Data folder in the containers of --nodes-from, for disk and file faults [default: the only writable volume].

@@ -43,7 +43,7 @@ impl Form for Compose {
             }
             Need::Hosts(_) | Need::Links => Containers::lack(need),
             _ => Lack::always(
-                "a compose file does not tell that; describe the store in a system file with `image`",
+                "a compose file tells too little about the store, such as its leader; write a system file with `image`",
             ),
         })
     }

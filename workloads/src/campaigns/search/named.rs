@@ -93,7 +93,9 @@ impl Named {
             }
         };
         let of_workload = |name| {
-            format!("the workload {name} had no round; raise --time-limit, or name fewer with --workload")
+            format!(
+                "the workload {name} had no round with a verdict; raise --time-limit, or name fewer with --workload"
+            )
         };
         let workloads = self.workloads.iter().filter(|name| !judged.contains_key(*name));
         self.missing_faults(proved).into_iter().map(of_fault).chain(workloads.map(of_workload)).collect()

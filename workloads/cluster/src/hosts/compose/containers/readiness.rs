@@ -79,7 +79,7 @@ fn listens(table: &str) -> bool {
 /// Waits until each node with a restart policy is up, and then turns the policy off. Many files rely on it while the
 /// services that a node needs are starting. A node that keeps failing is left ended, like one without a policy.
 ///
-/// Returns a remark for each node that docker has restarted.
+/// Returns a remark for each node that docker has restarted, or that is still not up.
 pub(super) async fn settle(
     engine: &Engine,
     place: &Place,
@@ -93,7 +93,8 @@ pub(super) async fn settle(
             continue;
         }
         if !has_failed {
-            wait_until_up(engine, place, project, node).await?;
+            let why = wait_until_up(engine, place, project, node).await?;
+            remarks.extend(why.map(|why| format!("{} did not come up in time: {why}", node.service())));
         }
         let found = end_restarts(engine, &node.name).await;
         let found = found
@@ -106,19 +107,19 @@ pub(super) async fn settle(
     Ok(remarks.into_iter().map(|remark| format!("before the load, {remark}")).collect())
 }
 
-/// Also returns if waiting longer is of no use.
+/// Also returns if waiting longer is of no use. At the deadline, it returns why the node is not up.
 async fn wait_until_up(
     engine: &Engine,
     place: &Place,
     project: &str,
     node: &Blueprint,
-) -> Result<(), ClusterError> {
-    let (begun, mut latest) = (Instant::now(), (0, Instant::now()));
-    let mut surveyed = begun;
-    while begun.elapsed() < SETTLE_TIMEOUT {
+) -> Result<Option<String>, ClusterError> {
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let (mut surveyed, mut latest) = (Instant::now(), (0, Instant::now()));
+    loop {
         let answer = check(engine, place, node, true).await;
-        if answer == Ok(Evidence::Serves) {
-            break;
+        if answer == Ok(Evidence::Serves) || Instant::now() >= deadline {
+            return Ok(answer.err());
         }
         let found = engine.inspect(&node.name).await;
         let state = found.map_err(|error| error.during(format!("looking at {}", node.name)))?.state;
@@ -140,7 +141,7 @@ async fn wait_until_up(
         }
         sleep(POLL).await;
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Whether each container has ended or keeps failing, so that none is left for the others to wait for.
