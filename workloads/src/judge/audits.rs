@@ -2,7 +2,7 @@
 
 use super::Case;
 use super::findings::{Findings, Rank};
-use crate::report::DoubtKind;
+use crate::report::{DoubtKind, Fact};
 use harness::GapKind;
 
 pub(super) fn first_was_served(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
@@ -30,11 +30,8 @@ pub(super) fn second_was_served(Case { observed, .. }: &Case<'_>, findings: &mut
     }
     for phase in &observed.phases {
         findings.notes.extend_from_slice(&phase.slow_recoveries);
-        findings.notes.extend(phase.waited_in_vain.map(|waited| {
-            format!(
-                "the run waited {} s for the store to catch up; --final-reads changes that wait",
-                waited.as_secs()
-            )
-        }));
+        findings
+            .facts
+            .extend(phase.waited_in_vain.map(|waited| Fact::WaitedInVain { seconds: waited.as_secs() }));
     }
 }

@@ -39,6 +39,8 @@ pub(crate) enum Fact {
     Failovers { faults: Vec<String>, is_leader_known: bool, times_ms: Vec<u64> },
     /// The old leader and the new one both claimed to lead, at this time of the run.
     Rivals { nodes: [String; 2], at_ms: u64 },
+    /// The store did not catch up within this time after healing. A longer timer of the store could explain that.
+    WaitedInVain { seconds: u64 },
 }
 
 impl Fact {
@@ -99,6 +101,12 @@ impl fmt::Display for Fact {
             }
             Fact::Failovers { faults, is_leader_known, times_ms } => {
                 write!(f, "failovers: {}", failovers(&faults.join(", "), *is_leader_known, times_ms))
+            }
+            Fact::WaitedInVain { seconds } => {
+                write!(
+                    f,
+                    "the run waited {seconds} s for the store to catch up; --final-reads changes that wait"
+                )
             }
             Fact::Rivals { nodes: [old, new], at_ms } => {
                 write!(

@@ -146,7 +146,9 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
                 if story.is_empty() { Priority::High } else { Priority::Detail },
                 [note.replacen(':', "", 1)],
             ),
-            Some(Fact::Exactness { .. }) => screen.add(Priority::High, [format!("note: {note}")]),
+            Some(Fact::Exactness { .. } | Fact::WaitedInVain { .. }) => {
+                screen.add(Priority::High, [format!("note: {note}")])
+            }
             // The story has it.
             Some(Fact::Rivals { .. }) => {}
             Some(Fact::Level { .. } | Fact::MostlyLate { .. }) | None => notes.push(format!("note: {note}")),
