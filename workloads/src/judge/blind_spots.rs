@@ -157,9 +157,10 @@ pub(super) fn of_faults(Case { observed, faults, workloads, .. }: &Case<'_>, fin
     if observed.is_stopped() || observed.bench.is_some() || workloads.is_empty() {
         return;
     }
-    // Such nodes may be shards, of which each has its own data.
-    if !terms.has_failover && !terms.is_round && terms.steps.is_none() {
-        let spared = never_killed(faults, &observed.nodes);
+    if !terms.is_round && terms.steps.is_none() {
+        // Nodes without a failover may be shards, of which each has its own data.
+        let members = if terms.has_failover { &[][..] } else { &observed.nodes };
+        let spared = [members, &observed.other_nodes].map(|nodes| never_killed(faults, nodes)).concat();
         if !spared.is_empty() {
             findings.untested.push(format!("a kill of {}; raise --time-limit", spared.join(", ")));
         }

@@ -22,6 +22,8 @@ pub(crate) struct Observations {
     pub terms: Terms,
     /// The nodes that get requests.
     pub nodes: Vec<String>,
+    /// The further nodes that faults may hit.
+    pub other_nodes: Vec<String>,
     pub incidents: Vec<Incident>,
     pub phases: Vec<Phase>,
     /// The histories of all phases.

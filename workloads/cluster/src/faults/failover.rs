@@ -1,6 +1,6 @@
 //! Tests the failover. It watches whether another node takes over during a fault, and names the faults that a plan still lacks.
 
-use super::{Family, Fault, FaultSet, Shape, Target};
+use super::{Family, Fault, FaultRecord, FaultSet, Shape, Target};
 use crate::NodeIndex;
 use crate::testbed::Testbed;
 use futures_util::future::join_all;
@@ -178,7 +178,7 @@ impl Failovers {
         let mut lacking = Vec::new();
         for [on_leader, on_one, _] in KINDS {
             let family = on_leader.family();
-            if !self.test.families.contains(&family) {
+            if members == 1 || !self.test.families.contains(&family) {
                 continue;
             }
             if !is_leader_known {
@@ -189,6 +189,17 @@ impl Failovers {
             }
         }
         lacking
+    }
+
+    /// Those of the nodes that kills may hit, and have not hit yet.
+    pub(super) fn never_killed(
+        &self,
+        nodes: impl Iterator<Item = NodeIndex>,
+        past: &[FaultRecord],
+    ) -> Vec<NodeIndex> {
+        let kills = past.iter().filter(|fault| fault.planned.fault.family() == Family::Kill);
+        let killed: BTreeSet<_> = kills.flat_map(|kill| &kill.planned.nodes).collect();
+        nodes.filter(|node| self.test.families.contains(&Family::Kill) && !killed.contains(node)).collect()
     }
 
     pub(super) fn adds_faults(&self) -> bool {
@@ -203,6 +214,7 @@ impl Failovers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::faults::{Planned, Result as FaultResult};
 
     const SECOND: Duration = Duration::from_secs(1);
 
@@ -247,6 +259,17 @@ mod tests {
         let failovers = failovers("kill-minority,pause-follower,partition-bridge");
         inject(&failovers, "kill-minority", false, Some(0), 3).await;
         assert_eq!(lacking(&failovers, false), ["kill-one n2", "kill-one n3"]);
+    }
+
+    #[test]
+    fn a_sole_member_lacks_no_failover_but_a_node_behind_it_may_lack_a_kill() {
+        let [with_kills, without] = ["kill-one", "pause-one"].map(failovers);
+        let mut planned = Planned::new(Fault::Kill(Target::One), 0, 1, 0);
+        planned.nodes.push(NodeIndex(1));
+        let past = [FaultRecord { planned, result: FaultResult::Proved { start_ms: 0, end_ms: 1 } }];
+        assert_eq!(with_kills.lacking(false, 1), []);
+        assert_eq!(with_kills.never_killed((1..3).map(NodeIndex), &past), [NodeIndex(2)]);
+        assert_eq!(without.never_killed((1..3).map(NodeIndex), &past), []);
     }
 
     #[tokio::test(start_paused = true)]

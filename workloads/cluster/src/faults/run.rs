@@ -5,7 +5,9 @@ use super::failover::{BESIDE_MIN, Failovers, Written};
 use super::injection::Held;
 use super::ledger::{Ledger, Sink};
 use super::plan::rough;
-use super::{Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin, rename};
+use super::{
+    Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, Target, begin, rename,
+};
 use crate::task::erased;
 use crate::testbed::{Need, Testbed, lock};
 use crate::{Link, Probe, ProcessState};
@@ -98,7 +100,7 @@ pub async fn run_beside_clients<F: Future<Output = bool>>(
         active: Arc::default(),
         last_end: Mutex::default(),
         failovers: match &plan.failover {
-            Some(test) if testbed.members() > 1 => Some(Failovers::new(test.clone(), written)),
+            Some(test) if testbed.nodes().len() > 1 => Some(Failovers::new(test.clone(), written)),
             _ => None,
         },
     });
@@ -286,7 +288,11 @@ impl Shared {
         let testbed = &self.ledger.testbed;
         let is_leader_known = testbed.database().view().await.is_some();
         let lacking = || failovers.lacking(is_leader_known, testbed.members());
-        let mut next = lacking().into_iter().peekable();
+        // Without a known leader, a node that gets no requests may hold the data, like the store behind an application.
+        let behind = testbed.indexes().skip(testbed.members());
+        let others = if is_leader_known { Vec::new() } else { failovers.never_killed(behind, outcomes) };
+        let others = others.into_iter().map(|node| (Fault::Kill(Target::One), Some(node)));
+        let mut next = lacking().into_iter().chain(others).peekable();
         if next.peek().is_none() {
             return Vec::new();
         }
@@ -308,7 +314,8 @@ impl Shared {
                 next = pause => next,
             };
             let Some((fault, node)) = next else { break };
-            let limit_ms = failovers.limit().as_millis() as u64;
+            let awaits_failover = node.is_none_or(|node| node.0 < testbed.members());
+            let limit_ms = if awaits_failover { failovers.limit() } else { BESIDE_MIN }.as_millis() as u64;
             let mut planned = Planned::new(fault, self.ledger.now_ms(), limit_ms, last.choice);
             planned.number = last.number + 1;
             planned.nodes.extend(node);
@@ -316,7 +323,7 @@ impl Shared {
             if planned.end_ms() > plan.time_limit_ms {
                 break;
             }
-            outcomes.push(self.carry_out(planned, true, stopped.clone()).await);
+            outcomes.push(self.carry_out(planned, awaits_failover, stopped.clone()).await);
         }
         lacking().into_iter().map(|(fault, _)| fault).collect()
     }
@@ -350,7 +357,9 @@ impl Shared {
             Ok(Some(injected)) => {
                 injected.note(&mut planned);
                 planned.start_ms = began_ms;
-                let mut watched = self.failovers.as_ref().zip(injected.watched(planned.fault));
+                let has_successor = ledger.testbed.members() > 1;
+                let failovers = if has_successor { self.failovers.as_ref() } else { None };
+                let mut watched = failovers.zip(injected.watched(planned.fault));
                 let entry = ledger.open(&planned, injected);
                 let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(entry.start_ms));
                 let failover = async {

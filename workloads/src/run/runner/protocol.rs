@@ -65,7 +65,7 @@ impl Store for ProtocolStore {
             None => FAILOVER_LIMIT_OF_PROGRAMS,
             Some(_) => recovery.unwrap_or_default().max(super::store::FAILOVER_LIMIT),
         };
-        (self.subject.members() > 1 && self.fault_interval.is_none()).then_some(limit)
+        (self.subject.nodes().len() > 1 && self.fault_interval.is_none()).then_some(limit)
     }
 
     fn own_fault_time(&self) -> Option<Duration> {
@@ -108,6 +108,7 @@ impl Store for ProtocolStore {
         };
         lock(collected).system = Some(subject.name().to_owned());
         lock(collected).set_nodes(names.iter().map(node).collect());
+        lock(collected).observed.other_nodes = subject.nodes()[subject.members()..].to_vec();
         let refuse = |error: program::RunError| lock(collected).usage = Some(error.to_string());
         let create = program::Store::create_for(subject, &self.workloads, &faults, &folder, spec.seed);
         let store =
