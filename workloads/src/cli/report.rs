@@ -26,9 +26,11 @@ pub(super) fn report(args: &ReportArgs, program: &str) -> Result<u8, Failure> {
     }
     let results = reports::RunResults::read(&args.dir).map_err(|error| {
         let dir = args.dir.display();
-        Failure::Usage(format!(
-            "{dir} is not the folder of a run ({error}); name one that holds results.json"
-        ))
+        Failure::Usage(if load::read_results(&args.dir).is_ok() {
+            format!("{dir} is the folder of a bench, whose report cannot be rebuilt; open its report.html")
+        } else {
+            format!("{dir} is not the folder of a run ({error}); name one that holds results.json")
+        })
     })?;
     results.write_all(&args.dir)?;
     match args.format {
