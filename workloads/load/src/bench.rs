@@ -6,6 +6,7 @@ use super::drive::{Load, Plan, drive_part};
 use super::end::End;
 use super::files::{Journal, write_results};
 use super::interval::{Interval, Tally};
+use super::measured::Measured;
 use super::mix::{Action, Kind, Workload};
 use super::outage::Timeline;
 use super::part::{Part, PartResults};
@@ -167,7 +168,7 @@ impl Bench {
         part: Part,
         begin: impl FnOnce() -> Instant,
         (end, stop): (&End, &AtomicBool),
-        mut each: impl FnMut(Interval),
+        mut each: impl FnMut(Measured),
     ) -> Result<PartResults, BenchError> {
         let background = (part.index == 0).then(|| BackgroundTasks::start(&self.plan)).transpose()?;
         let mut collected = self.collector(self.names(None));
@@ -192,7 +193,7 @@ impl Bench {
         results: BenchResults,
         until: (&End, &AtomicBool),
         each: impl FnMut(&Row),
-        drive: impl FnOnce(&mut dyn FnMut(Interval)),
+        drive: impl FnOnce(&mut dyn FnMut(Measured)),
     ) -> Result<BenchResults, BenchError> {
         let mut all = self.clone();
         all.plan.workers *= parts;
@@ -231,7 +232,7 @@ impl Bench {
         results: BenchResults,
         (end, stop): (&End, &AtomicBool),
         mut each: impl FnMut(&Row),
-        drive: impl FnOnce(&Arc<AtomicU64>, &mut dyn FnMut(Interval)),
+        drive: impl FnOnce(&Arc<AtomicU64>, &mut dyn FnMut(Measured)),
     ) -> Result<(BenchResults, Interval), BenchError> {
         let names = self.names(adapters);
         let journal = dir.map(|dir| Journal::create(dir, names.clone(), SystemTime::now(), &results.started));
@@ -242,14 +243,14 @@ impl Bench {
         let background = BackgroundTasks::start(&self.plan)?;
         let sampler = Sampler::follow(self.watched.clone(), adapters.map(Adapters::find_process));
         let machine = MachineUse::now();
-        let mut add = |collected: &mut Collected, interval: Interval| {
+        let mut add = |collected: &mut Collected, interval: Measured| {
             collected.end_at(end.seconds());
             let row = collected.add(&interval);
             each(row);
             if let Some(journal) = &mut journal
                 && written.is_ok()
             {
-                written = journal.add(&interval, row);
+                written = journal.add_measured(&interval, row);
             }
         };
         drive(&due_events, &mut |mut interval| {
@@ -264,7 +265,7 @@ impl Bench {
         let (last_events, compactions, error) = background.stop(due_events);
         if let Some(events) = last_events.filter(|events| !events.response.is_empty()) {
             let now_s = self.plan.began.get().map_or(0.0, |began| began.elapsed().as_secs_f64());
-            let mut interval = Interval::new(collected.index_after_load(now_s), names.len() - 1);
+            let mut interval = Measured::new(collected.index_after_load(now_s), names.len() - 1);
             interval.push_watch_tally(events);
             add(&mut collected, interval);
         }
@@ -300,7 +301,7 @@ impl Bench {
         due_events: &Arc<AtomicU64>,
         end: &End,
         stop: &AtomicBool,
-        take: &mut dyn FnMut(Interval),
+        take: &mut dyn FnMut(Measured),
     ) {
         match (self.plan.workload.kind, self.client) {
             (Kind::Calls, Client::Raw) => {
@@ -328,11 +329,11 @@ impl Bench {
         let mut error = None;
         let mut idle = 0;
         let failing = AtomicBool::new(false);
-        let take = &mut |interval: Interval| {
+        let take = &mut |interval: Measured| {
             ok += interval.ok();
             failed += interval.failed();
             idle = if interval.ok() > 0 { 0 } else { idle + 1 };
-            error = interval.error.or(error.take());
+            error = interval.interval.error.or(error.take());
             // A store that accepts no writes for this long cannot be benchmarked.
             let hopeless = idle >= PRELOAD_IDLE_MAX;
             failing.store(hopeless || stop.load(Ordering::Relaxed), Ordering::Relaxed);

@@ -6,6 +6,7 @@ use super::gauge::WorkerGauge;
 use super::grpc::Grpc;
 use super::interval::Interval;
 use super::keys::Distribution;
+use super::measured::Measured;
 use super::mix::{Action, Kind, Mix, Workload};
 use super::part::Part;
 use super::schedule::{Arrivals, Schedule, Shape};
@@ -119,7 +120,8 @@ impl Plan {
 /// # Panics
 /// If there is no endpoint.
 pub fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interval)) {
-    drive_part(plan, Part::WHOLE, Box::new(Instant::now), &Arc::default(), &plan.end(), stop, &mut each);
+    let each = &mut |measured: Measured| each(measured.interval);
+    drive_part(plan, Part::WHOLE, Box::new(Instant::now), &Arc::default(), &plan.end(), stop, each);
 }
 
 /// Like [`drive`], for one part of the load. Each part has the plan's workers and connections. `begin` is called after
@@ -132,7 +134,7 @@ pub(super) fn drive_part(
     due_events: &Arc<AtomicU64>,
     end: &End,
     stop: &AtomicBool,
-    each: &mut dyn FnMut(Interval),
+    each: &mut dyn FnMut(Measured),
 ) {
     assert!(!plan.endpoints.is_empty(), "a load needs an endpoint");
     let space = Arc::new(KeySpace::of_part(plan.workload.key_count, part));
@@ -158,7 +160,7 @@ pub(super) fn run_workers<T: Transport + Send>(
     transports: Vec<T>,
     ops: usize,
     (end, stop): (&End, &AtomicBool),
-    mut each: impl FnMut(Interval),
+    mut each: impl FnMut(Measured),
 ) {
     let (mut workers, mut inboxes) = (Vec::new(), Vec::new());
     let (totals, count) = (Totals::default(), transports.len());
@@ -187,9 +189,9 @@ struct Totals {
 }
 
 /// Merges the intervals of all workers, in order, until all workers have ended.
-fn merge(inboxes: &[Receiver<Interval>], each: &mut impl FnMut(Interval)) {
+fn merge(inboxes: &[Receiver<Measured>], each: &mut impl FnMut(Measured)) {
     loop {
-        let mut held: BTreeMap<u64, Interval> = BTreeMap::new();
+        let mut held: BTreeMap<u64, Measured> = BTreeMap::new();
         for inbox in inboxes {
             // Each worker sends one interval per round, so a round completes one interval unless some workers have
             // ended.

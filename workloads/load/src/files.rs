@@ -1,6 +1,7 @@
 //! The output files of a benchmark: histogram logs, percentile tables, CSV and JSON lines.
 
 use super::interval::{Interval, histogram};
+use super::measured::Measured;
 use super::summary::{BenchResults, Row};
 use super::times::to_ms;
 use base64::Engine;
@@ -71,8 +72,25 @@ impl Journal {
     /// # Errors
     /// If a file cannot be written.
     pub fn add(&mut self, interval: &Interval, row: &Row) -> io::Result<()> {
+        self.write(interval, |_| None, row)
+    }
+
+    /// Like [`Journal::add`], with the times of the failures.
+    pub(super) fn add_measured(&mut self, measured: &Measured, row: &Row) -> io::Result<()> {
+        self.write(measured, |op| measured.failures(op), row)
+    }
+
+    fn write<'a>(
+        &mut self,
+        interval: &Interval,
+        failures: impl Fn(usize) -> Option<&'a Histogram<u64>>,
+        row: &Row,
+    ) -> io::Result<()> {
         let mut serializer = V2DeflateSerializer::new();
-        for (name, tally) in self.names.clone().into_iter().zip(&interval.tallies) {
+        for (op, (name, tally)) in self.names.iter().zip(&interval.tallies).enumerate() {
+            if let Some(times) = failures(op) {
+                write_hlog(&mut self.hlog, &mut serializer, &format!("{name}-failed"), row, times)?;
+            }
             for (kind, histogram) in [("response", &tally.response), ("service", &tally.service)] {
                 let tag = format!("{name}-{kind}");
                 write_hlog(&mut self.hlog, &mut serializer, &tag, row, histogram)?;

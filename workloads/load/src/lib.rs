@@ -24,6 +24,7 @@ mod grpc;
 pub mod http2;
 mod interval;
 mod keys;
+mod measured;
 mod mix;
 mod mix_file;
 mod null_server;
@@ -62,6 +63,8 @@ pub use files::{HLOG, Journal, TaggedHistograms, read_hlog, read_results, rewrit
 pub use flaw::{Flaw, FlawKind, InsideTimes};
 pub use interval::{Interval, LATENCY_NS_MAX, Tally, histogram};
 pub use keys::Distribution;
+#[doc(hidden)]
+pub use measured::Measured;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};
 #[doc(hidden)]

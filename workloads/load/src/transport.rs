@@ -1,7 +1,7 @@
 //! The interface between a worker, which knows when operations are due, and the protocol that carries them.
 
 use super::http2::{Answer, Failure};
-use super::interval::Interval;
+use super::measured::Measured;
 use super::schedule::Schedule;
 use super::source::Token;
 use std::collections::VecDeque;
@@ -59,7 +59,7 @@ pub(super) struct Ledger {
     pub pace: Pace,
     pub turn: Turn,
     pub in_flight: usize,
-    pub interval: Interval,
+    pub interval: Measured,
 }
 
 impl Ledger {

@@ -7,7 +7,7 @@
 use super::clock;
 use super::gauge::WorkerGauge;
 use super::http2::Failure;
-use super::interval::Interval;
+use super::measured::Measured;
 use super::transport::{Ledger, Pace, RUN, RunMax, Transport, Turn};
 use nix::time::{ClockId, clock_gettime};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,7 +37,7 @@ pub(super) struct Worker<'a, T> {
     settings: Settings,
     transport: T,
     ledger: Ledger,
-    intervals: Sender<Interval>,
+    intervals: Sender<Measured>,
     stop: &'a AtomicBool,
     cpu_ns: u64,
 }
@@ -53,7 +53,7 @@ impl<'a, T: Transport> Worker<'a, T> {
         transport: T,
         pace: Pace,
         ops: usize,
-        intervals: Sender<Interval>,
+        intervals: Sender<Measured>,
         stop: &'a AtomicBool,
     ) -> Worker<'a, T> {
         let ledger = Ledger {
@@ -63,7 +63,7 @@ impl<'a, T: Transport> Worker<'a, T> {
             pace,
             turn: Turn::default(),
             in_flight: 0,
-            interval: Interval::new(0, ops),
+            interval: Measured::new(0, ops),
         };
         Worker { settings, transport, ledger, intervals, stop, cpu_ns: 0 }
     }
@@ -123,7 +123,7 @@ impl<'a, T: Transport> Worker<'a, T> {
         let cpu = cpu_ns();
         self.ledger.interval.cpu_ns = cpu - self.cpu_ns;
         self.cpu_ns = cpu;
-        let next = Interval::new(self.ledger.interval.index + 1, self.ledger.interval.tallies.len());
+        let next = Measured::new(self.ledger.interval.index + 1, self.ledger.interval.tallies.len());
         // Sending fails only if the collector has stopped, and then the interval is not needed.
         let _ = self.intervals.send(std::mem::replace(&mut self.ledger.interval, next));
     }

@@ -11,6 +11,7 @@ use crate::end::End;
 use crate::flaw::{Flaw, FlawKind};
 use crate::http2::Failure;
 use crate::interval::Interval;
+use crate::measured::Measured;
 use crate::mix::{Action, Workload};
 use crate::part::Part;
 use crate::resources::FindProcess;
@@ -107,7 +108,7 @@ impl Adapters {
     }
 
     /// Like [`crate::drive`].
-    pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
+    pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: &mut dyn FnMut(Measured)) {
         self.carry(plan, Duration::ZERO, &plan.end(), stop, each);
     }
 
@@ -118,7 +119,7 @@ impl Adapters {
         warmup: Duration,
         end: &End,
         stop: &AtomicBool,
-        each: &mut dyn FnMut(Interval),
+        each: &mut dyn FnMut(Measured),
     ) {
         self.carry(plan, warmup, end, stop, each);
         let ongoing = &mut self.lock().0;
@@ -131,7 +132,7 @@ impl Adapters {
         warmup: Duration,
         end: &End,
         stop: &AtomicBool,
-        each: &mut dyn FnMut(Interval),
+        each: &mut dyn FnMut(Measured),
     ) {
         let names = self.names(plan);
         let (ops, nodes) = (names.len(), self.nodes.names().len());

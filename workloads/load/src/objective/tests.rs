@@ -3,7 +3,7 @@ use super::*;
 use crate::files::{HLOG, Journal};
 use crate::flaw::{Flaw, FlawKind, InsideTimes};
 use crate::http2::Failure;
-use crate::interval::Interval;
+use crate::measured::Measured;
 use crate::outage::{Outage, Timeline};
 use crate::summary::{BenchResults, Collected, Machine};
 use crate::times::Times;
@@ -29,7 +29,7 @@ fn judged_with(
     let mut journal = Journal::create(dir.path(), names.clone(), UNIX_EPOCH, "").unwrap();
     let mut collected = Collected::new(names, 1.0, 1, 11, 1);
     for second in 0..11 {
-        let mut interval = Interval::new(second, 2);
+        let mut interval = Measured::new(second, 2);
         interval.in_flight_max = 4;
         for (kind, number) in (0..2).flat_map(|kind| (0..50).map(move |number| (kind, number))) {
             let (lag, service, is_ok) = operation(second, kind, number);
@@ -38,7 +38,7 @@ fn judged_with(
             interval.record(kind, 0, Some(lag * MS), (lag + service) * MS, &outcome);
             interval.lag.saturating_record(lag * MS);
         }
-        journal.add(&interval, collected.add(&interval)).unwrap();
+        journal.add_measured(&interval, collected.add(&interval)).unwrap();
     }
     let base =
         BenchResults { machine: Machine { cores: 2, ..Machine::default() }, ..BenchResults::default() };

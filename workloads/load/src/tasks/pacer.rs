@@ -3,7 +3,7 @@
 use crate::drive::{Load, Plan};
 use crate::end::End;
 use crate::http2::{Answer, Failure};
-use crate::interval::Interval;
+use crate::measured::Measured;
 use crate::schedule::Schedule;
 use crate::source::Token;
 use nix::time::{ClockId, clock_gettime};
@@ -67,7 +67,7 @@ pub(super) struct Pacer<C> {
     left: u64,
     in_flight_max: usize,
     calls: JoinSet<Outcome>,
-    interval: Interval,
+    interval: Measured,
     cpu_ns: u64,
 }
 
@@ -99,13 +99,13 @@ impl<C: Caller> Pacer<C> {
             left,
             in_flight_max: plan.in_flight_max.clamp(1, caller.room().max(1)),
             calls: JoinSet::new(),
-            interval: Interval::new(0, plan.workload.names().len()),
+            interval: Measured::new(0, plan.workload.names().len()),
             cpu_ns: thread_cpu_ns(),
             caller,
         }
     }
 
-    pub(super) async fn run(mut self, stop: &AtomicBool, each: &mut impl FnMut(Interval)) {
+    pub(super) async fn run(mut self, stop: &AtomicBool, each: &mut impl FnMut(Measured)) {
         // The clock starts after the preparation, during which no operation was due.
         self.clock = LoadClock(Instant::now());
         // If a plan is driven again, the time of its first load stays.
@@ -139,11 +139,11 @@ impl<C: Caller> Pacer<C> {
         self.send_interval(each);
     }
 
-    fn send_interval(&mut self, each: &mut impl FnMut(Interval)) {
+    fn send_interval(&mut self, each: &mut impl FnMut(Measured)) {
         let cpu = thread_cpu_ns();
         self.interval.cpu_ns = cpu - self.cpu_ns;
         self.cpu_ns = cpu;
-        let next = Interval::new(self.interval.index + 1, self.interval.tallies.len());
+        let next = Measured::new(self.interval.index + 1, self.interval.tallies.len());
         each(std::mem::replace(&mut self.interval, next));
     }
 

@@ -4,7 +4,7 @@
 //! empty: a heartbeat. A worker carries out one order at a time, and ends each with a report that [`Report::is_last`].
 
 use crate::failure::Failure;
-use crate::load::{Interval, Load, Part, PartResults, Workload};
+use crate::load::{Load, Measured, Part, PartResults, Workload};
 use checker::history::event::Header;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
@@ -74,7 +74,7 @@ pub(super) enum Report {
         #[serde(default)]
         moves_end: bool,
     },
-    Interval(Box<Interval>),
+    Interval(Box<Measured>),
     /// The load has ended. It began `late_ns` after its time.
     Generated {
         results: Box<PartResults>,
