@@ -123,6 +123,7 @@ pub struct Mapping {
 
 impl Mapping {
     /// Returns whether another reading of a file may make its verdict unknown, which `doubts=none` rules out.
+    #[doc(hidden)]
     pub fn has_doubts(&self) -> bool {
         !self.has_no_doubts
     }
