@@ -1,6 +1,6 @@
 //! Tests the failover. It watches whether another node takes over during a fault, and names the faults that a plan still lacks.
 
-use super::{Family, Fault, FaultRecord, FaultSet, Shape, Target};
+use super::{Family, Fault, FaultSet, Shape, Target};
 use crate::NodeIndex;
 use crate::testbed::Testbed;
 use futures_util::future::join_all;
@@ -191,15 +191,15 @@ impl Failovers {
         lacking
     }
 
-    /// Those of the nodes that kills may hit, and have not hit yet.
+    /// Those of the nodes that kills may hit, and that the `past` faults have not killed.
     pub(super) fn never_killed(
         &self,
         nodes: impl Iterator<Item = NodeIndex>,
-        past: &[FaultRecord],
+        past: &[(Fault, &[NodeIndex])],
     ) -> Vec<NodeIndex> {
-        let kills = past.iter().filter(|fault| fault.planned.fault.family() == Family::Kill);
-        let killed: BTreeSet<_> = kills.flat_map(|kill| &kill.planned.nodes).collect();
-        nodes.filter(|node| self.test.families.contains(&Family::Kill) && !killed.contains(node)).collect()
+        let is_killed =
+            |node| past.iter().any(|(fault, hit)| fault.family() == Family::Kill && hit.contains(&node));
+        nodes.filter(|node| self.test.families.contains(&Family::Kill) && !is_killed(*node)).collect()
     }
 
     pub(super) fn adds_faults(&self) -> bool {
@@ -214,7 +214,6 @@ impl Failovers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::{Planned, Result as FaultResult};
 
     const SECOND: Duration = Duration::from_secs(1);
 
@@ -264,9 +263,8 @@ mod tests {
     #[test]
     fn a_sole_member_lacks_no_failover_but_a_node_behind_it_may_lack_a_kill() {
         let [with_kills, without] = ["kill-one", "pause-one"].map(failovers);
-        let mut planned = Planned::new(Fault::Kill(Target::One), 0, 1, 0);
-        planned.nodes.push(NodeIndex(1));
-        let past = [FaultRecord { planned, result: FaultResult::Proved { start_ms: 0, end_ms: 1 } }];
+        let past =
+            [(Fault::Kill(Target::One), &[NodeIndex(1)][..]), (Fault::Pause(Target::One), &[NodeIndex(2)])];
         assert_eq!(with_kills.lacking(false, 1), []);
         assert_eq!(with_kills.never_killed((1..3).map(NodeIndex), &past), [NodeIndex(2)]);
         assert_eq!(without.never_killed((1..3).map(NodeIndex), &past), []);

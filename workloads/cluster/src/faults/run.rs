@@ -290,7 +290,8 @@ impl Shared {
         let lacking = || failovers.lacking(is_leader_known, testbed.members());
         // Without a known leader, a node that gets no requests may hold the data, like the store behind an application.
         let behind = testbed.indexes().skip(testbed.members());
-        let others = if is_leader_known { Vec::new() } else { failovers.never_killed(behind, outcomes) };
+        let past: Vec<_> = outcomes.iter().map(|one| (one.planned.fault, &one.planned.nodes[..])).collect();
+        let others = if is_leader_known { Vec::new() } else { failovers.never_killed(behind, &past) };
         let others = others.into_iter().map(|node| (Fault::Kill(Target::One), Some(node)));
         let mut next = lacking().into_iter().chain(others).peekable();
         if next.peek().is_none() {
