@@ -455,6 +455,11 @@ async fn sweep_removes_only_the_parts_of_a_dead_run() {
     );
     assert!(Command::new("sh").args(["-c", &script, &project.image]).status().unwrap().success());
     run.0.wait().unwrap();
+    // The watchdog may outlive its signal for a moment, and its project counts as alive until then.
+    let killed = Instant::now();
+    while !sweep(false).await {
+        assert!(killed.elapsed() < PATIENCE, "the project of the dead run is no leftover");
+    }
     assert!(sweep(true).await);
     assert!(sweep(false).await, "the volume is still known");
     assert!(docker(&["rm", &users]).status.success(), "the user's container has stayed");
