@@ -41,6 +41,8 @@ pub(crate) enum Fact {
     Rivals { nodes: [String; 2], at_ms: u64 },
     /// The store did not catch up within this time after healing. A longer timer of the store could explain that.
     WaitedInVain { seconds: u64 },
+    /// Whether an anomaly after a power loss has also been seen on a disk like ext4.
+    DiskModel { is_on_ext4: bool, evidence: String },
 }
 
 impl Fact {
@@ -107,6 +109,12 @@ impl fmt::Display for Fact {
                     f,
                     "the run waited {seconds} s for the store to catch up; --final-reads changes that wait"
                 )
+            }
+            Fact::DiskModel { is_on_ext4: true, evidence } => {
+                write!(f, "the anomaly needs no weaker disk than ext4: {evidence}")
+            }
+            Fact::DiskModel { is_on_ext4: false, evidence } => {
+                write!(f, "the anomaly may need a file system that promises only what POSIX does: {evidence}")
             }
             Fact::Rivals { nodes: [old, new], at_ms } => {
                 write!(

@@ -146,12 +146,16 @@ pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> S
                 if story.is_empty() { Priority::High } else { Priority::Detail },
                 [note.replacen(':', "", 1)],
             ),
-            Some(Fact::Exactness { .. } | Fact::WaitedInVain { .. }) => {
-                screen.add(Priority::High, [format!("note: {note}")])
-            }
+            Some(
+                Fact::Exactness { .. }
+                | Fact::WaitedInVain { .. }
+                | Fact::DiskModel { is_on_ext4: false, .. },
+            ) => screen.add(Priority::High, [format!("note: {note}")]),
             // The story has it.
             Some(Fact::Rivals { .. }) => {}
-            Some(Fact::Level { .. } | Fact::MostlyLate { .. }) | None => notes.push(format!("note: {note}")),
+            Some(Fact::Level { .. } | Fact::MostlyLate { .. } | Fact::DiskModel { .. }) | None => {
+                notes.push(format!("note: {note}"))
+            }
         }
     }
     screen.add(Priority::Low, notes);

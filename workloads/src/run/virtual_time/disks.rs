@@ -2,16 +2,16 @@
 
 use super::execution::Execution;
 use super::record::FOLDER;
-use crate::report::Results;
+use crate::report::{Fact, Results};
 use crate::request::DiskModel;
 use crate::run::runner::RunSpec;
 use crate::run::trial;
 
 /// The note for an anomaly in a run with power losses. With `is_hasty`, it makes no further run.
-pub(super) async fn needed_model(first: &Execution<'_>, results: &Results, is_hasty: bool) -> Option<String> {
-    const ON_EXT4: &str = "the anomaly needs no weaker disk than ext4";
+pub(super) async fn needed_model(first: &Execution<'_>, results: &Results, is_hasty: bool) -> Option<Fact> {
     if first.spec.disk_model == DiskModel::Ext4 {
-        return Some(format!("{ON_EXT4}: the power losses took only what ext4 may lose"));
+        let evidence = "the power losses took only what ext4 may lose".to_owned();
+        return Some(Fact::DiskModel { is_on_ext4: true, evidence });
     }
     if is_hasty || first.stop.is_stopped() {
         return None;
@@ -21,13 +21,11 @@ pub(super) async fn needed_model(first: &Execution<'_>, results: &Results, is_ha
     let outcome = Execution { spec, folder, ..*first }.complete().await;
     trial::remove(folder);
     let (on_ext4, _) = outcome.ok().filter(|_| !first.stop.is_stopped())?;
-    Some(if on_ext4.shares_anomaly(results) {
-        format!("{ON_EXT4}: the run shows it with --disk-model ext4 too")
+    let is_on_ext4 = on_ext4.shares_anomaly(results);
+    let evidence = if is_on_ext4 {
+        "the run shows it with --disk-model ext4 too".to_owned()
     } else {
-        format!(
-            "the anomaly may need a file system that promises only what POSIX does: with --disk-model ext4, this run is `{}`, \
-             but a longer one may fail too",
-            on_ext4.verdict
-        )
-    })
+        format!("with --disk-model ext4, this run is `{}`, but a longer one may fail too", on_ext4.verdict)
+    };
+    Some(Fact::DiskModel { is_on_ext4, evidence })
 }

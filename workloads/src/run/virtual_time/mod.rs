@@ -40,8 +40,9 @@ pub(crate) async fn run(
         refusals::review(spec, &record.outcome.refusals, replayed, &mut results, stop).await;
     }
     if results.verdict == Conclusion::Anomaly && record.outcome.power_losses > 0 {
-        let note = disks::needed_model(&execution, &results, is_candidate).await;
-        results.notes.splice(..0, note);
+        let fact = disks::needed_model(&execution, &results, is_candidate).await;
+        results.notes.splice(..0, fact.as_ref().map(ToString::to_string));
+        results.facts.extend(fact);
     }
     if results.verdict == Conclusion::Valid
         && record.outcome.power_losses > 0
