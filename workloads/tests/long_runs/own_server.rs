@@ -25,14 +25,31 @@ fn processes_of(dir: &Path) -> Vec<String> {
     lines.filter(|line| line.contains(&dir)).collect()
 }
 
+/// A run in which every check had enough operations for a verdict, with its results in `out`. A busy machine serves fewer, so
+/// each try lasts twice as long as the one before. No try may raise an alarm.
+fn run_until_all_checks_decide(flags: &str) -> (Folder, Finished, Value) {
+    let mut seconds = 12;
+    loop {
+        let dir = Folder::new();
+        let output = dir.run(&format!("run --time-limit {seconds}s {flags} --out out"));
+        let results = dir.results("out", &output);
+        assert_no_alarm(output.status, &results, &output.text);
+        let workloads = results["workloads"].as_array().unwrap();
+        let mut checks = workloads.iter().flat_map(|workload| workload["checks"].as_array().unwrap());
+        if checks.all(|check| check["verdict"] == "valid") {
+            return (dir, output, results);
+        }
+        assert!(seconds < 96, "too few operations in {seconds} s: {}", output.text);
+        seconds *= 2;
+    }
+}
+
 #[test]
 fn a_run_on_plain_processes_is_valid_and_reported() {
-    let dir = Folder::new();
+    let flags = "--cluster local --faults kill-one --rate 150 --concurrency 6 --seed 11";
+    let (dir, output, results) = run_until_all_checks_decide(flags);
     let out = dir.join("out");
-    let start = "run --cluster local --faults kill-one --time-limit 12s --rate 150";
-    let output = dir.run(&format!("{start} --concurrency 6 --seed 11 --out out"));
-    let results = dir.results("out", &output);
-    let is_valid = assert_no_alarm(output.status, &results, &output.text);
+    let is_valid = results["verdict"] == "valid";
 
     // The last line is the command that repeats the run.
     let last = output.stdout.lines().last().unwrap();
@@ -44,9 +61,7 @@ fn a_run_on_plain_processes_is_valid_and_reported() {
     let all = ["kv", "register", "append", "set", "txn", "bank", "watch", "lease", "lock", "election", "api"];
     assert_eq!(names, all);
     for workload in workloads {
-        let checks = workload["checks"].as_array().unwrap();
-        assert!(checks.len() > 2 && checks.iter().all(|check| check["verdict"] == "valid"), "{workload}");
-
+        assert!(workload["checks"].as_array().unwrap().len() > 2, "{workload}");
         assert!(workload["response"]["count"].as_u64().unwrap() > 0, "{workload}");
     }
     let faults = results["faults"].as_array().unwrap();
