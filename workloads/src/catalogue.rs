@@ -34,8 +34,9 @@ macro_rules! files {
 
 stores! {
     "consul": "stale-mode.scenario.toml";
-    "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_shifted_answers.go"
-        "confirm_shifted_answers.sh" "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go"
+    "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_open_transaction.go"
+        "confirm_open_transaction.sh" "confirm_shifted_answers.go" "confirm_shifted_answers.sh"
+        "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go"
         "exec-twice.scenario.toml" "stale-segments.scenario.toml";
     "galera": "confirm_garbled_log.sh" "schema.sql" "start.sh" "garbled-log.scenario.toml";
     "garage": "confirm_aborted_put.py" "layout.py" "prepare.sh" "s3.py";

@@ -1,0 +1,1 @@
+confirm_shifted_answers.sh
