@@ -1,5 +1,4 @@
 // Appended to the root of each mutated crate.
-#[doc(hidden)]
 pub mod unseen {
     use std::{
         env, fs,

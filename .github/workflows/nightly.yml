@@ -39,7 +39,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # `semver` and `install` read the history.
+          # `install` reads the history.
           fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v2
       - if: matrix.image != ''

@@ -94,7 +94,6 @@ pub(crate) fn unexplained(context: Context<'_>) -> Vec<CheckResult> {
 }
 
 /// Why the checks cannot read an operation of this history, whatever the other operations are.
-#[doc(hidden)]
 pub fn misfit(history: &History) -> Option<String> {
     let options = &Options { threads: 1, ..Options::default() };
     let problems = imported::checked(Context { history, options, budget: &Budget::new(options) }).err()?;

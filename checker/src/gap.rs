@@ -32,10 +32,8 @@ impl Gap {
     pub(crate) const EVENT_VERSIONS: Gap = Gap::approximated("versions of events not compared");
 
     /// No request asked for their receipts, or unanswered ones excuse their absence.
-    #[doc(hidden)]
     pub const UNREAD_WRITES: Gap = Gap::unpromised("writes not read back");
     /// The key of the number of acknowledged writes, in the counts that have [`Gap::UNREAD_WRITES`].
-    #[doc(hidden)]
     pub const ALL_WRITES: &str = "acknowledged writes";
 
     pub(crate) const LOCK_REFUSALS: Gap = Gap::unpromised("reasons of refusals not compared");

@@ -48,13 +48,11 @@ mod anomaly_kind;
 pub mod answers;
 mod beside;
 pub mod budget;
-#[doc(hidden)]
 pub mod calls;
 mod check;
 mod checks;
 mod compat;
 pub mod decode;
-#[doc(hidden)]
 pub mod gap;
 pub mod history;
 mod imported;
@@ -62,18 +60,14 @@ pub mod isolation;
 pub mod linearizability;
 pub mod online;
 mod options;
-#[doc(hidden)]
 pub mod outlook;
-#[doc(hidden)]
 pub mod quorum_levels;
 pub mod render;
 pub mod revision;
 pub mod session;
-#[doc(hidden)]
 pub mod sort;
 pub mod spec;
 pub mod text_file;
-#[doc(hidden)]
 pub mod user_model;
 pub mod verdict;
 pub mod watch;
@@ -81,7 +75,6 @@ pub mod witness;
 pub mod workloads;
 
 pub use check::check;
-#[doc(hidden)]
 pub use check::misfit;
 pub use history::History;
 #[cfg(feature = "models")]

@@ -79,7 +79,6 @@ impl Spec {
     }
 }
 
-#[doc(hidden)]
 pub const BANK_WITH_DEBT: &str = "bank-with-debt";
 
 /// The level of transactions that a bank may promise too.
@@ -150,7 +149,6 @@ pub(crate) const ALIASES: [(&str, &str); 4] = [
 ];
 
 /// Returns [`ALL`] and the workloads that its fixed length leaves out.
-#[doc(hidden)]
 pub fn all() -> impl Iterator<Item = Workload> {
     SPECS.iter().map(|&(name, _, meaning)| Workload { name, meaning })
 }

@@ -24,7 +24,6 @@ pub mod join;
 pub mod metrics;
 pub mod net;
 pub mod node;
-#[doc(hidden)]
 pub mod nss;
 #[cfg(test)]
 mod plant_sites;

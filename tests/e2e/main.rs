@@ -12,7 +12,6 @@ mod layering;
 mod manual;
 mod nightly;
 mod pair;
-mod public_items;
 mod random;
 mod semantics;
 #[path = "../skip.rs"]

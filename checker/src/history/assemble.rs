@@ -29,11 +29,9 @@ use crate::workloads::{STRICT_SERIALIZABLE, Spec};
 const FINAL_READS: &str = "final-reads";
 
 /// The `f` of an observation beside a test's own client: `true` once no server runs, and `false` before one may start again.
-#[doc(hidden)]
 pub const ALL_DOWN: &str = "all-down";
 
 /// The event that marks earlier operations as final, for a recorder that learns only at the end which reads were the last ones.
-#[doc(hidden)]
 pub fn final_reads(node: &str, invocations: impl IntoIterator<Item = u64>) -> What {
     What::Observe {
         node: node.to_owned(),
@@ -239,7 +237,6 @@ impl History {
 
     /// Returns the history with timeouts in place of the late answers. Figures of availability use it, since the clients
     /// had given up by then.
-    #[doc(hidden)]
     pub fn as_clients_saw_it(&self) -> Cow<'_, History> {
         let mut history = Cow::Borrowed(self);
         for operation in self.timed_out.iter().rev() {

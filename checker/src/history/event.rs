@@ -43,7 +43,6 @@ pub struct Header {
 
 impl Header {
     /// The header of a history with real times, and without a seed, faults or known nodes.
-    #[doc(hidden)]
     pub fn new(scenario: &str, system: &str) -> Header {
         Header {
             v: VERSION,

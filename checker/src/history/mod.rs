@@ -12,7 +12,6 @@ mod evidence;
 pub mod file;
 pub mod import;
 pub(crate) mod json;
-#[doc(hidden)]
 pub mod late;
 pub mod lint;
 pub(crate) mod numbers;
@@ -21,7 +20,6 @@ mod origin;
 pub mod recorder;
 pub(crate) mod text;
 
-#[doc(hidden)]
 pub use assemble::{ALL_DOWN, final_reads};
 pub use assemble::{Builder, History, Observation, Phase};
 pub use event::Header;

@@ -274,7 +274,6 @@ const PER_KEY: Example = Example {
 };
 
 /// Returns the examples of all levels, from strong to weak.
-#[doc(hidden)]
 pub fn all() -> impl Iterator<Item = &'static Example> {
     ALL.iter().take(1).chain([&PER_KEY]).chain(ALL.iter().skip(1))
 }

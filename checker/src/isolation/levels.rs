@@ -174,7 +174,6 @@ pub fn names() -> impl Iterator<Item = &'static str> {
 }
 
 /// Returns [`names`], and the levels that only registers and sets have.
-#[doc(hidden)]
 pub fn all_names() -> impl Iterator<Item = &'static str> {
     names().chain(quorum_levels::ALL.iter().map(|level| level.name))
 }
@@ -219,7 +218,6 @@ pub fn implies(level: &str, other: &str) -> bool {
 }
 
 /// Whether a history must say which operations belong to one client. Levels of real time do without: they order those anyway.
-#[doc(hidden)]
 pub fn needs_sessions(level: &str) -> bool {
     match quorum_levels::QuorumLevel::named(level) {
         Some(level) => level.allows_lag(),

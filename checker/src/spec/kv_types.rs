@@ -30,7 +30,6 @@ pub enum Request {
 
 impl Request {
     /// Its function in a history.
-    #[doc(hidden)]
     pub fn name(&self) -> &'static str {
         match self {
             Request::Range(_) => "range",

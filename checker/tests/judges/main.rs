@@ -34,7 +34,6 @@ mod receipts;
 mod recorded;
 mod refusals;
 mod register_transactions;
-mod renamed_enums;
 #[path = "../../../tests/skip.rs"]
 mod skip;
 mod soundness;

@@ -210,7 +210,6 @@ impl<T> Connection<T> {
     }
 
     /// Memory of the buffers and tables in bytes, without the responses that wait for window space.
-    #[doc(hidden)]
     pub fn buffer_bytes(&self) -> usize {
         let block = self.partial_block.as_ref().map_or(0, |partial| partial.block.capacity());
         self.out.capacity() + self.tail.capacity() + block + self.streams.capacity() * size_of::<Stream>()

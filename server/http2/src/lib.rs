@@ -49,7 +49,6 @@ pub mod code {
 ///
 /// # Panics
 /// If more is held than a client may have under way.
-#[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     let (&cut, rest) = bytes.split_first().unwrap_or((&0, &[]));
     let mut connection = Connection::new(|request: http::Request<()>| request.uri().path().len());

@@ -4,10 +4,8 @@
 //! The generated files are committed, so that a build needs no protobuf compiler. After changing a definition,
 //! regenerate them with `UPDATE=1 cargo test -p assay-proto`.
 
-#[doc(hidden)]
 pub mod bytes_codec;
 pub mod error;
-#[doc(hidden)]
 pub mod items;
 pub mod json;
 mod macros;

@@ -9,7 +9,6 @@ impl Raft {
     ///
     /// # Panics
     /// If the memberships, the leader's peers or its counts differ from the log.
-    #[doc(hidden)]
     pub fn audit(&self) {
         audit_log(self);
         audit_memberships(self);

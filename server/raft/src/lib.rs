@@ -96,7 +96,6 @@
 #![warn(missing_docs)]
 #[macro_use]
 mod planted;
-#[doc(hidden)]
 #[macro_use]
 pub mod rare;
 

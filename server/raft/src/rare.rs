@@ -6,7 +6,6 @@
 use std::cell::Cell;
 
 /// Marks a [`Situation`] as reached by this thread: `rare!(LogTruncated)`, or `rare!(ImageFailed if !ok)`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! rare {
     ($situation:ident) => {

@@ -26,5 +26,4 @@ mod tests;
 pub use body::Body;
 pub use http::Gateway;
 pub(crate) use json::fuzz;
-#[doc(hidden)]
 pub use routes::paths_of;

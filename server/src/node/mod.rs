@@ -24,7 +24,6 @@ mod running;
 mod shared;
 mod shared_leases;
 pub(crate) mod startup;
-#[doc(hidden)]
 pub mod stepped;
 #[cfg(test)]
 mod tests;

@@ -252,7 +252,6 @@ impl Hub {
     ///
     /// # Panics
     /// If an index, a count or a flag differs from the watches and events that it describes.
-    #[doc(hidden)]
     pub fn audit(&self) {
         let registry = self.registry.lock();
         registry.audit();

@@ -10,7 +10,6 @@
 /// planted!(self, SortIgnored => let order = by_key);    asks `self.planted(..)`, not the thread and the process
 /// if !planted!(ImageNotFlushed) { file.sync()?; }       a step is skipped; `false` without the feature
 /// ```
-#[doc(hidden)]
 #[macro_export]
 macro_rules! planted {
     (@ $acts:expr => let $variable:ident = $wrong:expr) => {

@@ -18,7 +18,6 @@ const RESERVE_BYTES: usize = 128 << 20;
 /// Maximum size in bytes of a read that is served while backlogs fill the capacity.
 const MEDIUM_BYTES_MAX: usize = 4 << 20;
 /// Size in bytes up to which a response is not counted, which spares most calls an allocation.
-#[doc(hidden)]
 pub const UNCOUNTED_BYTES_MAX: usize = 1 << 10;
 
 /// The memory for the requests and responses of one member. A clone is another handle to the same pool.
@@ -66,7 +65,6 @@ impl Pool {
     }
 
     /// Claims memory that waits for a client. Fails as [`hold`](Self::hold).
-    #[doc(hidden)]
     pub fn claim_backlog(&self, bytes: usize) -> Result<Claim, ApiError> {
         self.add(Progress::CarriedOut, bytes, bytes)?;
         self.0.backlog.fetch_add(bytes, Relaxed);
@@ -74,7 +72,6 @@ impl Pool {
     }
 
     /// Counts memory that is already in use, and has a bound of its own.
-    #[doc(hidden)]
     pub fn count(&self, bytes: usize) -> Claim {
         let mut claim = Claim { pool: self.clone(), bytes: 0, is_backlog: false };
         claim.set(bytes);
@@ -98,28 +95,23 @@ impl Pool {
         self.0.claimed.load(Relaxed)
     }
 
-    #[doc(hidden)]
     pub fn backlog_bytes(&self) -> usize {
         self.0.backlog.load(Relaxed)
     }
 
-    #[doc(hidden)]
     pub fn is_half_full(&self) -> bool {
         self.claimed_bytes() > self.capacity() / 2
     }
 
-    #[doc(hidden)]
     pub fn is_full_of_backlog(&self) -> bool {
         self.backlog_bytes() > self.capacity()
     }
 
     /// A number that changes while memory is short, which is a while before the first refusal.
-    #[doc(hidden)]
     pub fn shortages(&self) -> usize {
         self.0.shortages.load(Relaxed)
     }
 
-    #[doc(hidden)]
     pub fn report_shortage(&self) {
         self.0.shortages.fetch_add(1, Relaxed);
     }
@@ -186,7 +178,6 @@ impl Claim {
     }
 
     /// Follows the size of memory that is already in use.
-    #[doc(hidden)]
     pub fn set(&mut self, bytes: usize) {
         if bytes > self.bytes {
             self.pool.check_shortage(bytes - self.bytes);
@@ -204,12 +195,10 @@ impl Claim {
         self.bytes = bytes;
     }
 
-    #[doc(hidden)]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    #[doc(hidden)]
     pub fn is_backlog(&self) -> bool {
         self.is_backlog
     }
@@ -221,7 +210,6 @@ impl Claim {
 }
 
 /// As [`Claim::attach`], for a value that owns a claim.
-#[doc(hidden)]
 pub fn attach(claim: impl Send + 'static, buffer: impl AsRef<[u8]> + Send + 'static) -> Bytes {
     struct Counted<T, C> {
         buffer: T,

@@ -112,7 +112,6 @@ pub(super) fn revoked(file: &Path) -> Result<Vec<CertificateRevocationListDer<'s
 }
 
 /// Reads a file with keys, certificates or revocations, of at most 64 MiB: a device such as `/dev/zero` has no end.
-#[doc(hidden)]
 pub fn read_key_file(file: &Path) -> Result<Vec<u8>, TlsError> {
     const BYTES_MAX: u64 = 64 << 20;
     let mut bytes = Vec::new();

@@ -12,7 +12,6 @@ mod ability;
 mod compat;
 mod error;
 pub mod etcd;
-#[doc(hidden)]
 pub mod events;
 pub mod faults;
 mod hosts;
@@ -23,13 +22,10 @@ mod netns_error;
 #[path = "../../../tests/skip.rs"]
 mod skip;
 mod spec;
-#[doc(hidden)]
 pub mod starting;
 mod system;
-#[doc(hidden)]
 pub mod task;
 pub mod testbed;
-#[doc(hidden)]
 pub mod virtual_time;
 
 pub use ability::{Ability, Lack};
@@ -39,24 +35,17 @@ pub use compat::Hosts;
 pub use compat::nemesis;
 pub use error::{ClusterError, Tool};
 pub use etcd::{Cluster, MemberStatus};
-#[doc(hidden)]
 pub use hosts::latency::Delays;
 pub use hosts::layout::lay_out;
-#[doc(hidden)]
 pub use hosts::leftovers::sweep_this_machine;
 pub use hosts::{compose, local, netns};
-#[doc(hidden)]
 pub use hosts::{kubernetes, remote};
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use linux::memory::MemoryLimit;
-#[doc(hidden)]
 pub use linux::process::last_words;
-#[doc(hidden)]
 pub use linux::process::without_colours;
 pub use linux::process::{Crash, Ended, ProcessState, is_panic};
-#[doc(hidden)]
 pub use linux::relay;
-#[doc(hidden)]
 pub use linux::user::find_user;
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
 pub use system::{SERVER_ARGV0, System, etcd_dir};

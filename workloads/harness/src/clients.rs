@@ -38,15 +38,11 @@ pub struct Settings {
     /// Whether some operations begin early, together with the one before, so that they overlap even at a low rate.
     pub has_bursts: bool,
     /// The lowest number of a process, so that those of several workloads differ.
-    #[doc(hidden)]
     pub first_process: ProcessId,
     /// Time after a deadline for which the final reads wait for the answer, if the load can still get one.
-    #[doc(hidden)]
     pub late_limit: Duration,
     /// Whether every node is known to take writes. Otherwise the load shows it.
-    #[doc(hidden)]
     pub all_take_writes: bool,
-    #[doc(hidden)]
     pub waits: Waits,
 }
 
@@ -173,7 +169,6 @@ impl<L: Load> Clients<L> {
     }
 
     /// Whether one node serves at a time, while the others turn all requests away.
-    #[doc(hidden)]
     pub fn has_sole_server(&self) -> bool {
         L::IS_AUDITED && self.coverage.lock().has_sole_server()
     }

@@ -33,7 +33,6 @@ pub(crate) fn is_service(completion: &Completion) -> bool {
 }
 
 impl Completion {
-    #[doc(hidden)]
     pub fn into_event(self, p: ProcessId, f: &str, key: Option<String>) -> What {
         let f = f.to_owned();
         match self {

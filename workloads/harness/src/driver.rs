@@ -30,7 +30,6 @@ pub trait Driver: Send + Sync {
     }
 
     /// Whether the first crash of a server ends the load. Otherwise it goes on while any server runs.
-    #[doc(hidden)]
     fn ends_at_crash(&self) -> bool {
         false
     }

@@ -40,20 +40,15 @@ pub struct Gap {
     pub kind: GapKind,
     pub sentence: String,
     /// Whether the store or a node had its full time after healing, and did not serve or took no write.
-    #[doc(hidden)]
     pub is_outage: bool,
     /// For an outage: the node that it concerns, and the end of its log.
-    #[doc(hidden)]
     pub node: Option<String>,
-    #[doc(hidden)]
     pub log_tail: String,
     /// The number of the fault that has failed.
-    #[doc(hidden)]
     pub fault: Option<u64>,
 }
 
 impl Gap {
-    #[doc(hidden)]
     pub fn new(kind: GapKind, sentence: impl Into<String>) -> Gap {
         Gap {
             kind,

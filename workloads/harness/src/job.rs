@@ -27,42 +27,35 @@ pub trait Job: Send + Sync {
     }
 
     /// Whether the load goes on until the plan has ended. Otherwise faults that would outlast it are left out.
-    #[doc(hidden)]
     fn waits_for_plan(&self) -> bool {
         true
     }
 
     /// Maximum time for which the load goes on after a plan that has ended late.
-    #[doc(hidden)]
     fn rest_max(&self) -> Duration {
         RECOVERY_MAX
     }
 
     /// Whether a node has acknowledged a write that was sent after an instant; `None` if the job cannot tell.
-    #[doc(hidden)]
     fn has_written(&self, _node: usize, _since: Instant) -> Option<bool> {
         None
     }
 
-    #[doc(hidden)]
     fn waits(&self) -> Waits {
         Waits::default()
     }
 
     /// `None` if the job takes no part in the first audit.
-    #[doc(hidden)]
     fn coverage(&self) -> Option<&parking_lot::Mutex<Coverage>> {
         None
     }
 
     /// Returns when the time of the plan may begin.
-    #[doc(hidden)]
     async fn warm_up(&self) {}
 
     async fn load(self: Arc<Self>, duration: Duration, may_end: Flag) -> io::Result<Sent>;
 
     /// Does the second audit, before the history marks the final reads. [`Job::finish`] reports on it.
-    #[doc(hidden)]
     async fn audit_after_healing(self: Arc<Self>, _limit: Duration) -> io::Result<()> {
         Ok(())
     }
@@ -70,7 +63,6 @@ pub trait Job: Send + Sync {
     async fn finish(self: Arc<Self>, limit: Duration) -> io::Result<Vec<Gap>>;
 
     /// Clients for the steps of a scenario; `None` if this job has none.
-    #[doc(hidden)]
     fn orders(self: Arc<Self>) -> Option<Arc<dyn Orders>> {
         None
     }

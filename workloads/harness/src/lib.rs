@@ -136,12 +136,10 @@ mod ending;
 mod evidence;
 mod job;
 mod load;
-#[doc(hidden)]
 pub mod memory;
 mod open_loop;
 mod ordered;
 mod phase;
-#[doc(hidden)]
 pub mod scenario;
 #[cfg(test)]
 mod tests;
@@ -150,7 +148,6 @@ mod wanted;
 
 pub use clients::{Clients, Process, Settings, Show};
 pub use completion::Completion;
-#[doc(hidden)]
 pub use completion::NOT_SENT;
 pub use driver::Driver;
 pub use evidence::{Gap, GapKind, is_answer};
@@ -159,7 +156,5 @@ pub use load::{Invocation, Load};
 pub use open_loop::Sent;
 pub use phase::{Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;
-#[doc(hidden)]
 pub use wait::{ShowWaiting, Wait, Waiting, Waits};
-#[doc(hidden)]
 pub use wanted::{Impossible, Wanted};

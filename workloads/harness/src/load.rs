@@ -25,10 +25,8 @@ pub trait Load: Send + Sync + Sized + 'static {
     /// Minimum timeout of an operation after the load.
     const FINAL_DEADLINE: Duration = Duration::ZERO;
     /// Maximum number of final reads that a node gets at a time.
-    #[doc(hidden)]
     const FINAL_READS_AT_ONCE: usize = 1;
     /// Whether the audits send each function through each node. They then draw operations that they do not send.
-    #[doc(hidden)]
     const IS_AUDITED: bool = false;
 
     /// `deadline` is the timeout of each operation.
@@ -42,21 +40,17 @@ pub trait Load: Send + Sync + Sized + 'static {
     fn execute(&self, op: &Self::Op, client: &mut Self::Client) -> impl Future<Output = Completion> + Send;
 
     /// Called once the completion of the client's operation is in the history. `invocation` is the `i` of its invocation.
-    #[doc(hidden)]
     fn on_recorded(&self, _op: &Self::Op, _client: &mut Self::Client, _invocation: u64) {}
 
     /// The operation that a step of a scenario asks for; `None` if it is to be found among the drawn ones.
-    #[doc(hidden)]
     fn create(&self, _wanted: &Wanted) -> Option<Result<Self::Op, Impossible>> {
         None
     }
 
     /// Called for an operation that was drawn and not sent, or whose execution was dropped.
-    #[doc(hidden)]
     fn on_abandoned(&self, _op: &Self::Op, _completion: &Completion) {}
 
     /// Whether the operation changes the store if it succeeds.
-    #[doc(hidden)]
     fn is_write(_op: &Self::Op) -> bool {
         false
     }
@@ -65,7 +59,6 @@ pub trait Load: Send + Sync + Sized + 'static {
     fn is_turned_away(client: &Self::Client, completion: &Completion) -> bool;
 
     /// Number of operations that the store has served after their deadline. It grows while the store works off a backlog.
-    #[doc(hidden)]
     fn served_late(&self) -> u64 {
         0
     }
@@ -86,13 +79,11 @@ pub trait Load: Send + Sync + Sized + 'static {
     fn final_reads(&self) -> Vec<Self::Op>;
 
     /// A final read as it is sent to one node, for reads that must differ from all earlier operations.
-    #[doc(hidden)]
     fn renew(&self, read: &Self::Op) -> Self::Op {
         read.clone()
     }
 
     /// Whether the error answers a final read: the object does not exist, or the lock is held.
-    #[doc(hidden)]
     fn answers_read(_op: &Self::Op, _error: &OpError) -> bool {
         false
     }

@@ -57,15 +57,11 @@ pub struct PhaseResult {
     /// A sentence for each fault from which the store had not recovered within [`Driver::recovery_limit`].
     pub slow_recoveries: Vec<String>,
     /// Servers that crashed where a fault allowed them to refuse their files. The testbed does not list them.
-    #[doc(hidden)]
     pub crashes_in_faults: Vec<Crash>,
-    #[doc(hidden)]
     pub played: Option<Played>,
     /// How long the phase waited for data or service that never came.
-    #[doc(hidden)]
     pub waited_in_vain: Option<Duration>,
     /// Whether one node served at a time, while the others turned all requests away.
-    #[doc(hidden)]
     pub has_sole_server: bool,
 }
 
@@ -76,7 +72,6 @@ impl Phase<'_> {
     }
 
     /// The same, but the plan and its load begin after the steps of a scenario.
-    #[doc(hidden)]
     pub async fn run_after(&self, scenario: Option<&Scenario>) -> PhaseResult {
         let mut outcome = PhaseResult::default();
         let steps = self.steps(scenario, &mut outcome).await;

@@ -113,7 +113,6 @@ impl Bench {
     }
 
     /// Like [`Bench::run_through`], with an end in place of the plan's duration.
-    #[doc(hidden)]
     pub fn run_until(
         &self,
         end: &End,
@@ -151,7 +150,6 @@ impl Bench {
     }
 
     /// Writes one part of the initial keys, if the workload has any.
-    #[doc(hidden)]
     pub fn prepare_part(&self, part: Part, stop: &AtomicBool) -> Result<(), BenchError> {
         let workload = &self.plan.workload;
         if !workload.preload || workload.key_count <= part.index as u64 {
@@ -162,7 +160,6 @@ impl Bench {
 
     /// Generates one part of a load of [`Kind::Calls`], without watches. `begin` waits for time 0 of the schedule, and
     /// returns it. The first part does the compactions.
-    #[doc(hidden)]
     pub fn run_part(
         &self,
         part: Part,
@@ -185,7 +182,6 @@ impl Bench {
 
     /// Like [`Bench::run`], for a load that other processes generate in `parts` parts. `drive` passes on the sums of
     /// their intervals, in order.
-    #[doc(hidden)]
     pub fn record_parts(
         &self,
         parts: usize,
@@ -202,7 +198,6 @@ impl Bench {
     }
 
     /// The service during the measured rows. A closed loop is expected to go on at its median rate.
-    #[doc(hidden)]
     pub fn timeline(&self, rows: &[Row]) -> Timeline {
         let measured = || rows.iter().filter(|row| !row.outside);
         // Clients that are answered together leave short rows empty, so the median is that of seconds.

@@ -8,7 +8,6 @@ use std::time::Duration;
 const NEVER_NS: u64 = u64::MAX / 4;
 
 /// The time of the schedule from which no operation starts.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct End(Arc<AtomicU64>);
 

@@ -115,7 +115,6 @@ impl Interval {
 
     /// Adds another process's measurements of the same interval. The maxima become upper bounds, because the processes
     /// may have reached theirs at different moments.
-    #[doc(hidden)]
     pub fn add_part(&mut self, other: &Interval) {
         self.add(other);
         self.backlog_max += other.backlog_max;

@@ -55,36 +55,25 @@ mod worker;
 pub use adapter::{ADAPTER_SUFFIX, Adapters, Nodes, Pipes, Requests};
 pub use bench::{Bench, BenchError, Client, files_not_written};
 pub use drive::{Load, Plan, drive};
-#[doc(hidden)]
 pub use end::End;
 pub use endpoint::{Endpoint, Security, Unreachable, check_reachable};
 pub use files::{HLOG, Journal, TaggedHistograms, read_hlog, read_results, rewrite_results, write_results};
-#[doc(hidden)]
 pub use flaw::{Flaw, FlawKind, InsideTimes};
 pub use interval::{Interval, LATENCY_NS_MAX, Tally, histogram};
 pub use keys::Distribution;
-#[doc(hidden)]
 pub use measured::Measured;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};
-#[doc(hidden)]
 pub use objective::Judged;
-#[doc(hidden)]
 pub use objective::Measurement;
-#[doc(hidden)]
 pub use objective::Outcome;
-#[doc(hidden)]
 pub use outage::Demand;
 pub use outage::Outage;
-#[doc(hidden)]
 pub use outage::Timeline;
-#[doc(hidden)]
 pub use part::Part;
-#[doc(hidden)]
 pub use part::PartResults;
 pub use resources::{MonitoredServer, Sampler, Usage, folder_bytes};
 pub use schedule::{Arrivals, Shape};
-#[doc(hidden)]
 pub use slo::search_judged;
 pub use slo::{Found, Probe, Slo, search};
 pub use summary::{BenchResults, Checked, Collected, Generator, Machine, OpSummary, Quantiles, Row};

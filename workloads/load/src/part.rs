@@ -52,7 +52,6 @@ pub struct PartResults {
 
 impl BenchResults {
     /// Judges the generator of each named part instead of their sum, in which one slow part could hide. Returns their flaws.
-    #[doc(hidden)]
     pub fn judge_parts(&mut self, parts: &[(&str, &PartResults)], is_one_machine: bool) -> Vec<Flaw> {
         let [late, busy, machine] = self.generator.doubts(&self.all);
         let of_sum = [late, busy, machine.filter(|_| !is_one_machine)];

@@ -113,13 +113,11 @@ impl Slo {
     }
 
     /// Judges each part by the measurement of a benchmark, and by the histograms in its folder.
-    #[doc(hidden)]
     pub fn judge(&self, measurement: Measurement<'_>, dir: &Path) -> io::Result<Vec<Judged>> {
         objective::judge_files(&self.parts, measurement, &dir.join(HLOG))
     }
 
     /// The result of a benchmark at this rate, for [`search_judged`]. It is invalid if it neither meets nor misses the objective.
-    #[doc(hidden)]
     pub fn probe(&self, rate: f64, measurement: Measurement<'_>, dir: &Path) -> io::Result<Probe> {
         let judged = self.judge(measurement, dir)?;
         let worst = judged.iter().map(|one| one.outcome).max();
@@ -134,14 +132,12 @@ impl Slo {
     }
 
     /// The time after the last fault that decides whether a store recovers.
-    #[doc(hidden)]
     pub fn recovery_time(&self) -> Duration {
         // The last fault ends later than planned, by the time that a restart takes.
         Duration::from_secs_f64(objective::patience_s(&self.parts)) + Duration::from_millis(500)
     }
 
     /// The least length of a load at this rate that can decide all parts.
-    #[doc(hidden)]
     pub fn time_needed(&self, rate: f64) -> Duration {
         // A kind of operation may be rare.
         const KIND_SHARE: f64 = 0.05;
@@ -158,19 +154,16 @@ impl Slo {
     }
 
     /// The kinds of operations that it names.
-    #[doc(hidden)]
     pub fn kinds(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| part.kind.as_deref())
     }
 
-    #[doc(hidden)]
     pub fn needs_faults(&self) -> bool {
         self.parts.iter().any(|part| part.period == Period::DuringFaults)
     }
 
     /// The length of the intervals that tells an outage to a tenth of its limit, as far as that is affordable. An interval also blurs the
     /// end of the warm-up, and the borders of a fault.
-    #[doc(hidden)]
     pub fn interval(&self) -> Option<Duration> {
         let limit_ms = |part: &Objective| if let Bound::Outage(ms) = part.bound { Some(ms) } else { None };
         let shortest_ms = self.parts.iter().filter_map(limit_ms).fold(f64::INFINITY, f64::min);
@@ -221,7 +214,6 @@ pub fn search(
 }
 
 /// The same for probes whose field `kept` is decided.
-#[doc(hidden)]
 pub fn search_judged(start: f64, rate_max: f64, mut probe: impl FnMut(f64, bool) -> Option<Probe>) -> Found {
     let mut found = Found::default();
     let (mut low, mut high) = (None, None);

@@ -338,13 +338,11 @@ const MET_MIN: f64 = 0.98;
 
 impl BenchResults {
     /// The flaws of the generator that made these results. Several processes have those of [`BenchResults::judge_parts`] instead.
-    #[doc(hidden)]
     pub fn flaws_of_generator(&self) -> Vec<Flaw> {
         self.generator.doubts(&self.all).into_iter().flatten().collect()
     }
 
     /// Gives each entry of `invalid` its kind. An entry that is not among the `known` flaws can explain anything.
-    #[doc(hidden)]
     pub fn flaws(&self, known: &[Flaw]) -> Vec<Flaw> {
         let flaw = |sentence: &String| {
             let known = known.iter().find(|flaw| flaw.sentence == *sentence);

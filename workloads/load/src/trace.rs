@@ -71,7 +71,6 @@ impl Trace {
     }
 
     /// Records the checked keys of one part of a load.
-    #[doc(hidden)]
     pub fn of_part(recorder: Arc<Recorder>, part: Part) -> Trace {
         Trace { part, ..Trace::new(recorder, part.checked_keys) }
     }

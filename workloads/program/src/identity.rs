@@ -8,7 +8,6 @@ use futures_util::future::join_all;
 use std::path::PathBuf;
 
 /// The facts about a store that has started. The pairs of `versions` and `images` begin with the name of a node.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Identity {
@@ -23,7 +22,6 @@ pub struct Identity {
 }
 
 impl Store {
-    #[doc(hidden)]
     pub async fn identity(&self) -> Identity {
         let Inputs { files, settings, images } = self.subject.form.inputs();
         let mut identity = Identity { files, settings, images, ..Identity::default() };

@@ -9,7 +9,6 @@
 //! The protocol is described in `doc/protocol.md`, `doc/workloads.md` and `doc/services.md` of
 //! <https://github.com/jepsen-io/maelstrom>.
 
-#[doc(hidden)]
 pub mod adapter_check;
 mod compat;
 mod conditions;
@@ -44,39 +43,27 @@ pub use compat::System;
 pub use compat::run;
 pub use conditions::{Conditions, Latency};
 pub use error::RunError;
-#[doc(hidden)]
 pub use form::Channel;
-#[doc(hidden)]
 pub use identity::Identity;
 pub use load::generator::Generator;
-#[doc(hidden)]
 pub use model::MODEL_LIBRARY;
-#[doc(hidden)]
 pub use model::Model;
-#[doc(hidden)]
 pub use model::ready_models;
-#[doc(hidden)]
 pub use nodes::placement::Placement;
 pub use program::Program;
 pub use protocol::complaint::{Complaint, ComplaintKind};
 pub use store::{Remarks, Store};
 pub use subject::Subject;
 pub use system_file::SystemFile;
-#[doc(hidden)]
 pub use system_file::endpoints::Endpoints;
 pub use system_file::system_keys::Level;
 pub use system_file::template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
 pub use toml_file::SystemError;
-#[doc(hidden)]
 pub use toml_file::suggestion;
 pub use transport::journal::{Fate, Journaled, read_journal};
 pub use transport::loan::Loan;
-#[doc(hidden)]
 pub use transport::sdk_files::AssertionFile;
-#[doc(hidden)]
 pub use workload::Chosen;
-#[doc(hidden)]
 pub use workload::Source;
-#[doc(hidden)]
 pub use workload::Tables;
 pub use workload::{Mix, Overrides, Topology, WorkloadName, Workloads};

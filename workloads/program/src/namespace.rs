@@ -7,7 +7,6 @@ const FIRST: NodeIndex = NodeIndex(0);
 
 impl Store {
     /// The start of the names of the run's keys, if the cluster is not the run's own.
-    #[doc(hidden)]
     pub fn namespace(&self) -> Option<&str> {
         Some(&self.subject.endpoints()?.namespace)
     }

@@ -12,7 +12,6 @@ pub struct Program {
     pub path: PathBuf,
     pub arguments: Vec<String>,
     /// Additional environment variables of every node.
-    #[doc(hidden)]
     pub environment: Vec<(String, String)>,
     /// The names of the nodes.
     pub nodes: Vec<String>,

@@ -138,7 +138,6 @@ impl Store {
     }
 
     /// Notes on missing requirements of other machines, and on how servers and adapters run.
-    #[doc(hidden)]
     pub async fn notes(&self) -> Vec<String> {
         let mut notes = self.missing_on_hosts().await;
         notes.extend(self.adapters_note.get().cloned());

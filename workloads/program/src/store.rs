@@ -84,12 +84,9 @@ pub struct Remarks {
     /// Number of requests of clients, and of those that were answered after their deadline.
     pub requests: u64,
     pub late_answers: u64,
-    #[doc(hidden)]
     pub timely_answers: u64,
     /// Number of late acknowledgements of writes that are not in the history.
-    #[doc(hidden)]
     pub unjudged_answers: u64,
-    #[doc(hidden)]
     pub assertion_files: Vec<AssertionFile>,
 }
 
@@ -108,7 +105,6 @@ impl Store {
         Store::create_for(subject, &[Chosen::new(workload, mix.clone())], faults, folder, seed).await
     }
 
-    #[doc(hidden)]
     pub async fn create_for(
         subject: &Subject,
         workloads: &[Chosen],
@@ -199,7 +195,6 @@ impl Store {
     }
 
     /// The same for one of several workloads.
-    #[doc(hidden)]
     pub fn job_at(&self, at: usize, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = at as u64 * PROCESSES_EACH;
         settings.has_bursts = self.subject.channel().has_bursts;
@@ -207,20 +202,17 @@ impl Store {
     }
 
     /// Number of nodes that have an adapter. They come first.
-    #[doc(hidden)]
     pub fn adapter_count(&self) -> usize {
         if self.subject.channel().has_adapters { self.subject.members() } else { 0 }
     }
 
     /// The requests of the workload, for a benchmark. It ends the journal of messages.
-    #[doc(hidden)]
     pub fn generator(&self) -> Generator {
         self.connections.network.replace_journal(None);
         Generator::of(&self.workloads[0], self.seed, &self.connections.ids)
     }
 
     /// The clients that do the final reads after the load of a benchmark.
-    #[doc(hidden)]
     pub fn job_after(&self, generator: &mut Generator, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = PROCESSES_EACH;
         self.job_of(0, std::mem::replace(&mut generator.workload, self.new_workload(0)), settings)
@@ -228,7 +220,6 @@ impl Store {
 
     /// The clients that prove the recovery after a benchmark that has sent its own requests of `lin-kv`. Their keys and
     /// processes lie beyond the benchmark's.
-    #[doc(hidden)]
     pub fn job_beyond(&self, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = u64::from(u32::MAX);
         let mut chosen = Chosen::new(WorkloadName::LinKv, Mix::default());
@@ -285,13 +276,11 @@ impl Store {
     }
 
     /// The command of the store's own client for a node.
-    #[doc(hidden)]
     pub async fn client(&self, node: NodeIndex) -> Option<String> {
         self.scripts.as_ref()?.client(node).await
     }
 
     /// [`Store::end`]. A caller that `keeps_servers` must stop the testbed later.
-    #[doc(hidden)]
     pub async fn finish(&self, is_complete: bool, keeps_servers: bool) -> Remarks {
         let network = &self.connections.network;
         let mut remarks = Remarks { crashes: self.testbed.crashes().await, ..Remarks::default() };

@@ -127,7 +127,6 @@ impl Subject {
     ///
     /// # Errors
     /// If the number of nodes is impossible there.
-    #[doc(hidden)]
     pub fn system_on(
         path: &Path,
         file: SystemFile,
@@ -148,31 +147,26 @@ impl Subject {
     ///
     /// # Errors
     /// If the adapter cannot be run.
-    #[doc(hidden)]
     pub fn pods(name: &str, set: StatefulSet, adapter: &Path) -> Result<Subject, RunError> {
         let (ids, members) = (set.pods().to_vec(), set.pods().len());
         let form = Pods { set, adapter: executable::check(adapter)? };
         Subject::new(form, &Path::new("statefulset").join(name), ids, members)
     }
 
-    #[doc(hidden)]
     pub fn stateful_set(&self) -> Option<&StatefulSet> {
         self.form.stateful_set()
     }
 
     /// The length of each fault, if the store needs another than the usual one.
-    #[doc(hidden)]
     pub fn default_fault_time(&self) -> Option<Duration> {
         self.form.fault_time()
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_own_client(self, has_own_client: bool) -> Subject {
         Subject { has_own_client, ..self }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_final_limit(self, final_limit: Option<Duration>) -> Subject {
         Subject { final_limit, ..self }
@@ -204,13 +198,11 @@ impl Subject {
     }
 
     /// The hosts of a system file's servers.
-    #[doc(hidden)]
     pub fn placement(&self) -> Option<&Placement> {
         self.form.system_file().map(|(_, placement)| placement)
     }
 
     /// Set if the cluster of a system file is already up.
-    #[doc(hidden)]
     pub fn endpoints(&self) -> Option<&Endpoints> {
         self.system_file()?.0.running.as_ref()
     }
@@ -224,7 +216,6 @@ impl Subject {
         self.form.routed().is_some()
     }
 
-    #[doc(hidden)]
     pub fn channel(&self) -> &'static Channel {
         self.form.channel()
     }

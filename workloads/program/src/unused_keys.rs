@@ -7,7 +7,6 @@ use nix::unistd::geteuid;
 
 impl Subject {
     /// A note for each key that these hosts or workloads do not use.
-    #[doc(hidden)]
     pub fn unused_keys(&self, workloads: &[WorkloadName]) -> Vec<String> {
         let Some((file, kind)) = self.system_file() else { return Vec::new() };
         let in_containers = kind == Kind::Compose;

@@ -19,44 +19,26 @@ mod request;
 mod trace;
 mod untrapped;
 
-#[doc(hidden)]
 pub use job::DiskModel;
-#[doc(hidden)]
 pub use job::EPOCH;
-#[doc(hidden)]
 pub use job::Job;
-#[doc(hidden)]
 pub use job::Outcome;
-#[doc(hidden)]
 pub use job::Stopped;
-#[doc(hidden)]
 pub use request::Action;
-#[doc(hidden)]
 pub use request::Counts;
-#[doc(hidden)]
 pub use request::DiskState;
-#[doc(hidden)]
 pub use request::Effect;
-#[doc(hidden)]
 pub use request::Failpoint;
-#[doc(hidden)]
 pub use request::Host;
-#[doc(hidden)]
 pub use request::PROBE_PORT;
-#[doc(hidden)]
 pub use request::Request;
-#[doc(hidden)]
 pub use request::Rule;
-#[doc(hidden)]
 pub use request::is_supervised;
 use std::io;
 use std::path::Path;
 use std::process::Command;
-#[doc(hidden)]
 pub use trace::Event;
-#[doc(hidden)]
 pub use trace::first_difference;
-#[doc(hidden)]
 pub use untrapped::Untrapped;
 
 /// Runs `command` until it ends. The caller must have a single thread, and be root in pid and network namespaces of its own,
@@ -64,7 +46,6 @@ pub use untrapped::Untrapped;
 ///
 /// # Errors
 /// If the kernel refuses to trace, or a program cannot run on virtual time. The text has the cause and the remedy.
-#[doc(hidden)]
 pub fn supervise(job: &Job, command: Command) -> io::Result<Outcome> {
     #[cfg(target_arch = "x86_64")]
     return machine::Machine::start(job, command)?.run(job);
@@ -78,7 +59,6 @@ pub fn supervise(job: &Job, command: Command) -> io::Result<Outcome> {
 /// A command that attaches to running processes on real time, and kills or holds the one that makes the call of the failpoint. It
 /// writes that call to the file `report`. It has attached when it has been spawned, and SIGTERM detaches it. `None` on other processors
 /// than x86-64.
-#[doc(hidden)]
 pub fn crash_point(failpoint: &Failpoint, pids: &[u32], report: &Path) -> Option<Command> {
     let pids: Vec<i32> = pids.iter().map(|pid| pid.cast_signed()).collect();
     #[cfg(target_arch = "x86_64")]

@@ -32,7 +32,6 @@ mod watch;
 
 pub use append::Append;
 pub use bank::Bank;
-#[doc(hidden)]
 pub use checker::calls::Scope;
 pub use definition::{Definition, OnlineCheck, Phase, Setup, TxnRevisions, WatchPace};
 pub use election::Election;

@@ -91,7 +91,6 @@ impl WorkloadName {
     }
 
     /// Its name in Maelstrom's protocol, if programs and adapters have it too. Their `lock` is another workload.
-    #[doc(hidden)]
     pub fn protocol_name(self) -> Option<&'static str> {
         match self {
             WorkloadName::Register => Some("lin-kv"),
@@ -119,13 +118,11 @@ impl WorkloadName {
     }
 
     /// Creates the workload's operations. Only `api` depends on the scope.
-    #[doc(hidden)]
     pub fn operations(self, setup: Setup, scope: Scope) -> Box<dyn Operations> {
         self.adjusted(setup, scope, &|shape| shape)
     }
 
     /// The same with changes to the default settings.
-    #[doc(hidden)]
     pub fn adjusted(
         self,
         setup: Setup,

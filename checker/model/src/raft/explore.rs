@@ -7,7 +7,6 @@ use std::time::Instant;
 
 use super::{ALWAYS, Action, RaftModel, Search, State, properties};
 
-#[doc(hidden)]
 pub struct Explored {
     pub distinct: usize,
     pub generated: usize,

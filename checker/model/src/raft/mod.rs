@@ -41,9 +41,7 @@ mod walk;
 
 pub use action::{Act, Action, Reconfiguration};
 pub use bounds::{Bounds, Named};
-#[doc(hidden)]
 pub use compat::Broken;
-#[doc(hidden)]
 pub use explore::Explored;
 pub use properties::ALWAYS;
 pub use replay::{Replay, Replayed};

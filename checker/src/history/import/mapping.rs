@@ -123,13 +123,11 @@ pub struct Mapping {
 
 impl Mapping {
     /// Returns whether another reading of a file may make its verdict unknown, which `doubts=none` rules out.
-    #[doc(hidden)]
     pub fn has_doubts(&self) -> bool {
         !self.has_no_doubts
     }
 
     /// Keeps functions, arguments and answers as they are in the file, for a user's model.
-    #[doc(hidden)]
     #[must_use]
     pub fn verbatim(self) -> Mapping {
         Mapping { is_verbatim: true, ..self }

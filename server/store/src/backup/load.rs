@@ -75,7 +75,6 @@ pub fn status(path: &Path, check: HashCheck) -> Result<Status, BackupError> {
 }
 
 /// Reads a backup in memory, for the simulator. Also returns the last entry that the state contains.
-#[doc(hidden)]
 pub fn read_bytes(backup: &[u8]) -> Result<(StateMachine, u64), BackupError> {
     let (file, len) = open(Cursor::new(backup), HashCheck::Needed)?;
     read_all(file, len, Revisions::default()).map(|(state, cluster)| (state, cluster.applied))

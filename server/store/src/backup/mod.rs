@@ -34,7 +34,6 @@ use page::Meta;
 use std::io::Cursor;
 
 /// Reads arbitrary bytes as the rest of a database after its first two pages, with pages of 1 KiB. Must not panic.
-#[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     const PAGE_BYTES: usize = 1024;
     let pages = 2 + bytes.len() / PAGE_BYTES;

@@ -189,7 +189,6 @@ impl Lessor {
     ///
     /// # Panics
     /// If the timers differ from the leases, or a lease would never be checked.
-    #[doc(hidden)]
     pub fn audit(&self, leading: Option<u64>, leases: &Leases) {
         let Some(timers) = self.timers.as_ref().filter(|timers| Some(timers.term) == leading) else { return };
         let queued: FxHashSet<(Instant, i64)> = timers.heap.iter().map(|entry| entry.0).collect();

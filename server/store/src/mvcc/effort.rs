@@ -40,7 +40,6 @@ impl<'a> Effort<'a> {
 
 impl Store {
     /// Refuses a transaction that would visit too many keys, with [`ApiError::TXN_TOO_COSTLY`].
-    #[doc(hidden)]
     pub fn check_effort(&self, txn: &TxnRequest) -> Result<(), ApiError> {
         let mut effort = Effort::default();
         effort.add(txn);

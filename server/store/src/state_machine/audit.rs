@@ -7,7 +7,6 @@ impl StateMachine {
     ///
     /// # Panics
     /// If derived state differs from its source, or the state is one that no commands can create.
-    #[doc(hidden)]
     pub fn audit(&self) {
         self.kv.audit();
         self.audit_leases();

@@ -48,7 +48,6 @@ impl Cluster {
     }
 
     /// The same on the hosts of a site, if there is one. [`Spec::kind`] must be [`Kind::Local`] then.
-    #[doc(hidden)]
     pub async fn start_on(
         site: Option<&dyn Site>,
         spec: Spec,
@@ -217,7 +216,6 @@ impl Cluster {
     }
 
     /// The URL at which other hosts reach each member. That in [`Cluster::nodes`] may be a tunnel from this machine.
-    #[doc(hidden)]
     pub fn listen_urls(&self) -> &[String] {
         &self.etcd.listen_urls
     }

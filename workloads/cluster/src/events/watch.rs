@@ -195,7 +195,6 @@ impl<'a> Watch<'a> {
 }
 
 /// Returns the type and the sender of the message that a [`Sighting`] describes.
-#[doc(hidden)]
 pub fn message_of(description: &str) -> Option<(&str, &str)> {
     let (name, link) = description.strip_prefix(MESSAGE)?.rsplit_once(' ')?;
     Some((name, link.split_once("->")?.0))

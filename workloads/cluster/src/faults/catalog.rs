@@ -207,7 +207,6 @@ impl Fault {
     }
 
     /// Whether the fault takes effect without any work of the store, so that an event can wait for it.
-    #[doc(hidden)]
     pub fn is_prompt(self) -> bool {
         matches!(
             self,

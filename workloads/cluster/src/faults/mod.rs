@@ -12,7 +12,6 @@ mod failover;
 mod injection;
 mod kinds;
 mod ledger;
-#[doc(hidden)]
 pub mod ordered;
 mod plan;
 mod reach;
@@ -27,41 +26,32 @@ mod words;
 
 pub use crate::testbed::View;
 pub use catalog::{Fault, UnknownFault};
-#[doc(hidden)]
 pub use failover::{FailoverTest, Takeover, Written};
 pub use kinds::admin::Task;
 pub use kinds::clock::ClockTrouble;
-#[doc(hidden)]
 pub use kinds::crash_point::CrashPoint;
-#[doc(hidden)]
 pub use kinds::crash_point::KillPoint;
 pub use kinds::custom::CustomName;
 pub use kinds::disk::DiskTrouble;
 pub use kinds::file::Damage;
 pub use kinds::lag::Laggard;
 pub use kinds::member::Change;
-#[doc(hidden)]
 pub use kinds::message::MessageTrouble;
 pub use kinds::moment::Moment;
 pub use kinds::packet::Effect;
 pub use kinds::power::PowerLoss;
-#[doc(hidden)]
 pub use kinds::rude_client::Rudeness;
 pub use kinds::syscall::Call;
 pub use ledger::Sink;
 pub use plan::file::{PlanFile, PlanHeader, PlanLine};
-#[doc(hidden)]
 pub use plan::rough::Rough;
 pub use plan::schedule::{Options, Pace, Plan, Planned};
 pub use plan::summary::{FaultRecord, Result, Summary};
 pub use plan::turns::Turns;
-#[doc(hidden)]
 pub use reach::Reach;
-#[doc(hidden)]
 pub use run::run_beside_clients;
 pub use run::{run, run_with_recovery};
 pub use set::FaultSet;
 pub use shape::Shape;
-#[doc(hidden)]
 pub use trigger::Trigger;
 pub use words::{Family, Target};

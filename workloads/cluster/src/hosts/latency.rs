@@ -26,7 +26,6 @@ impl Testbed {
     ///
     /// # Errors
     /// If the nodes are not in network namespaces, or no delayed packet was observed on one of the links.
-    #[doc(hidden)]
     pub async fn delay_links(
         self: &Arc<Self>,
         delays: &Delays,

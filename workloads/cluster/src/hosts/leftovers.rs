@@ -6,7 +6,6 @@ use crate::linux::process::orphans;
 use std::fs;
 
 /// The processes and control groups of harnesses that have ended, and all that agents have left.
-#[doc(hidden)]
 pub async fn sweep_this_machine(removes: bool) -> Vec<Leftover> {
     let orphans = orphans();
     let processes = orphans.iter().map(|pid| {

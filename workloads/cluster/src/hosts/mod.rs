@@ -1,7 +1,6 @@
 //! The kinds of hosts on which nodes run. Each implements [`Hosts`](crate::testbed::Hosts).
 
 pub mod compose;
-#[doc(hidden)]
 pub mod kubernetes;
 pub(crate) mod latency;
 pub(crate) mod layout;
@@ -9,6 +8,5 @@ pub(crate) mod leftovers;
 pub mod local;
 pub mod netns;
 pub(crate) mod preflight;
-#[doc(hidden)]
 pub mod remote;
 pub(crate) mod supervised;

@@ -9,7 +9,6 @@ use std::{env, fs};
 impl Lack {
     /// The lack of hosts other than network namespaces. The remedy is `--cluster netns`
     /// only if this machine would accept that.
-    #[doc(hidden)]
     pub fn of_namespaces(need: &str) -> Option<Lack> {
         match netns::available() {
             Ok(()) => Lack::always(format!("{need}; use --cluster netns")),

@@ -8,7 +8,6 @@ pub(crate) mod memory;
 pub(crate) mod place;
 pub(crate) mod probe;
 pub(crate) mod process;
-#[doc(hidden)]
 pub mod relay;
 pub(crate) mod shape;
 pub(crate) mod subnet;

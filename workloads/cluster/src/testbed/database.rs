@@ -36,13 +36,11 @@ pub trait Database: Send + Sync + Debug {
     }
 
     /// Whether a node leads. Unlike [`Database::view`], it need not wait for the other nodes.
-    #[doc(hidden)]
     async fn leads(&self, node: NodeIndex) -> bool {
         self.view().await.is_some_and(|view| view.leader == Some(node))
     }
 
     /// The user's shell command for a node, with the variables that the store's own scripts have.
-    #[doc(hidden)]
     fn script(&self, node: &Node, text: &str) -> Script {
         let variables = [("NODE", node.name.clone()), ("DATA", node.data.display().to_string())];
         let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();

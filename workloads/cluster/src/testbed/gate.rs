@@ -56,7 +56,6 @@ impl Filter {
 
 /// The type of the message that a body wraps: a field such as `kind` or `msg_type`, the `type` of a nested object, or the only key
 /// of one if it is capitalised, as serde writes an enum.
-#[doc(hidden)]
 pub fn inner_type(body: &Value) -> Option<String> {
     tag(body.as_object()?.iter().filter(|(name, _)| *name != "type"))
 }

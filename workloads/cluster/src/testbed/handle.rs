@@ -202,7 +202,6 @@ impl Testbed {
     }
 
     /// The node's client address, if a process listens there that is no part of its server.
-    #[doc(hidden)]
     pub async fn foreign_listener(&self, index: NodeIndex) -> Option<SocketAddr> {
         let port = self.node(index).client_url.rsplit(':').next()?.parse().ok()?;
         let address = SocketAddr::new(self.hosts.address(index), port);
@@ -210,7 +209,6 @@ impl Testbed {
     }
 
     /// The addresses on which a server of this machine listens, unless one of them is its node's.
-    #[doc(hidden)]
     pub async fn other_addresses(&self, index: NodeIndex) -> BTreeSet<SocketAddr> {
         if self.knock(index).await != Port::Refuses {
             return BTreeSet::new();
@@ -278,7 +276,6 @@ impl Testbed {
         self.hosts.remove().await
     }
 
-    #[doc(hidden)]
     pub async fn answers(&self, index: NodeIndex) -> Result<(), String> {
         self.database.answers(self.node(index)).await?;
         lock(&self.unheard).remove(&index);
@@ -291,7 +288,6 @@ impl Testbed {
     }
 
     /// The nodes that have not answered since a fault restarted them.
-    #[doc(hidden)]
     pub fn unheard(&self) -> BTreeSet<NodeIndex> {
         lock(&self.unheard).clone()
     }
@@ -304,7 +300,6 @@ impl Testbed {
         self.servers[index.0].lock().await.identity()
     }
 
-    #[doc(hidden)]
     pub async fn kill(&self, index: NodeIndex) -> Result<Option<Ended>, ClusterError> {
         self.note_hit(index);
         self.servers[index.0].lock().await.kill(self.node(index)).await
@@ -358,7 +353,6 @@ impl Testbed {
 /// Links. New rules take effect atomically; after an error the old ones stay in force.
 impl Testbed {
     /// Blocks links on behalf of a fault.
-    #[doc(hidden)]
     pub async fn cut(&self, fault: u64, links: BTreeMap<Link, Block>) -> Result<(), ClusterError> {
         self.hinder(fault, Hindrance { links, ..Hindrance::default() }).await
     }
@@ -369,7 +363,6 @@ impl Testbed {
     }
 
     /// Removes the hindrance of one fault. A link that another fault also blocks stays blocked.
-    #[doc(hidden)]
     pub async fn mend(&self, fault: u64) -> Result<(), ClusterError> {
         self.change_cuts(|cuts| cuts.remove(fault)).await
     }
@@ -395,7 +388,6 @@ impl Testbed {
     }
 
     /// The members whose links leave them in a minority, if another member reaches a majority.
-    #[doc(hidden)]
     pub async fn cut_off(&self) -> Vec<NodeIndex> {
         let blocked = self.blocked().await;
         let is_cut = |from, to| blocked.get(&Link::new(from, to)) == Some(&Block::Packets);

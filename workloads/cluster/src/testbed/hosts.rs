@@ -40,7 +40,6 @@ pub trait Hosts: Send + Sync + Debug {
     async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child>;
 
     /// A process beside a node on another machine, with its output in `log`; `None` if the node is on this one.
-    #[doc(hidden)]
     fn adapter(&self, _node: NodeIndex, _log: &Path) -> Option<io::Result<Box<dyn Server>>> {
         None
     }
@@ -71,19 +70,16 @@ pub trait Hosts: Send + Sync + Debug {
     }
 
     /// Disturbs the packets that clients send to a node. A loss cuts the connection within that packet.
-    #[doc(hidden)]
     async fn disturb_clients(&self, _node: NodeIndex, _: Disturbance) -> Result<Box<dyn Tap>, ClusterError> {
         Err(ClusterError::Spec(NO_CLIENT_PACKETS.to_owned()))
     }
 
     /// `None` unless these hosts carry each message between the nodes.
-    #[doc(hidden)]
     fn traffic(&self) -> Option<&Traffic> {
         None
     }
 
     /// Whether the supervisor keeps the clocks of these hosts, and sees their system calls.
-    #[doc(hidden)]
     fn has_virtual_time(&self) -> bool {
         false
     }
@@ -101,13 +97,11 @@ pub trait Hosts: Send + Sync + Debug {
         None
     }
 
-    #[doc(hidden)]
     fn has_disk(&self, node: NodeIndex) -> bool {
         self.disk(node).is_some()
     }
 
     /// Has another machine do the work on a node's disk or files; `None` if they are on this one.
-    #[doc(hidden)]
     async fn delegate(&self, _node: NodeIndex, _work: &Work) -> Option<Result<Value, ClusterError>> {
         None
     }
@@ -143,7 +137,6 @@ pub trait Hosts: Send + Sync + Debug {
 }
 
 /// Disturbs packets until it is dropped.
-#[doc(hidden)]
 pub trait Tap: Send + Sync + Debug {
     fn counts(&self) -> Disturbed;
 }
@@ -198,7 +191,6 @@ pub trait Server: Send + Debug {
     }
 
     /// Whether the process that listens on an address is one of its own; `None` if that is not known.
-    #[doc(hidden)]
     async fn owns_listener(&mut self, _address: SocketAddr) -> Option<bool> {
         None
     }

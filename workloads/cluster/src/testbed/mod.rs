@@ -7,7 +7,6 @@ mod child;
 mod clocks;
 mod database;
 mod failpoint;
-#[doc(hidden)]
 pub mod gate;
 mod handle;
 mod hosts;
@@ -18,7 +17,6 @@ mod script;
 mod traffic;
 
 pub use crate::linux::disk::Disk;
-#[doc(hidden)]
 pub use crate::linux::disk::work::Work;
 pub use crate::linux::process::{last_lines, log_arrivals};
 pub use child::Process;
@@ -27,14 +25,11 @@ pub use failpoint::{Armed, Failpoint, Tampering};
 pub(crate) use failpoint::{CREATIONS, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES};
 pub(crate) use handle::lock;
 pub use handle::{Layout, Testbed};
-#[doc(hidden)]
 pub use hosts::Tap;
 pub use hosts::{Hosts, Launcher, Port, Server};
 pub use launch::{Launch, Talk};
 pub use need::Need;
 pub use script::{RunAs, Script};
-#[doc(hidden)]
 pub use traffic::Traffic;
-#[doc(hidden)]
 pub use traffic::Treatment;
 pub(crate) use traffic::{Action, Rule, Types};

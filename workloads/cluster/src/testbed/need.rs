@@ -37,7 +37,6 @@ pub enum Need {
 
 impl Need {
     /// Why hosts lack [`Need::ClientPackets`]. `kind` is `None` unless they are servers on this machine.
-    #[doc(hidden)]
     pub fn lack_of_client_packets(kind: Option<Kind>) -> Option<Lack> {
         match kind {
             Some(Kind::Netns) if !virtual_time::is_chosen() => None,

@@ -41,7 +41,6 @@ pub enum RunAs {
     /// A name that the agent of another machine looks up, if it runs as root. Empty for the default user.
     OnHost(String),
     /// As `User`, but only after the start of the process, which may need root for a namespace.
-    #[doc(hidden)]
     Switched(User),
 }
 

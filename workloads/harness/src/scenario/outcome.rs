@@ -80,7 +80,6 @@ pub struct Played {
     #[serde(skip)]
     pub trail: Vec<String>,
     /// The same for programs, if the steps are those of a file.
-    #[doc(hidden)]
     pub executed: Vec<Executed>,
     /// The calls to the disk that `watch` steps have seen.
     #[serde(skip)]

@@ -55,13 +55,11 @@ pub(super) fn of_missed_fault(place: &str, is_required: bool, why: &str) -> Stri
 }
 
 impl Executed {
-    #[doc(hidden)]
     pub fn write(all: &[Executed], folder: &Path) -> io::Result<()> {
         fs::write(folder.join(EXECUTED), serde_json::to_vec(all)?)
     }
 
     /// `None` for the folder of a release without this file.
-    #[doc(hidden)]
     pub fn read(folder: &Path) -> Option<Vec<Executed>> {
         serde_json::from_slice(&fs::read(folder.join(EXECUTED)).ok()?).ok()
     }

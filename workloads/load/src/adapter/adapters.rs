@@ -55,14 +55,12 @@ impl Adapters {
     }
 
     /// The number of operations that each node has served so far.
-    #[doc(hidden)]
     pub fn served_counts(&self) -> Vec<u64> {
         self.served.iter().map(|count| count.load(Ordering::Relaxed)).collect()
     }
 
     /// Sends writes, which are not recorded, until every node has served one or `limit` has passed. After the first
     /// successful write, reads count too. Returns the nodes that have not served.
-    #[doc(hidden)]
     pub fn silent_nodes(&self, plan: &Plan, limit: Duration, stop: &AtomicBool) -> Vec<String> {
         let until = Instant::now() + limit;
         let before = self.served_counts();
@@ -195,7 +193,6 @@ impl Adapters {
     }
 
     /// The same with their kinds.
-    #[doc(hidden)]
     pub fn flaws(&self, results: &BenchResults) -> Vec<Flaw> {
         let ongoing = &mut self.lock().0;
         let mut doubts = Vec::new();

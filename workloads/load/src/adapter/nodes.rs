@@ -48,7 +48,6 @@ pub trait Requests: Send {
     fn next(&mut self, client: usize, fields: &mut Vec<u8>) -> u8;
 
     /// Returns the kind of a request that is due but not sent.
-    #[doc(hidden)]
     fn skip(&mut self, client: usize) -> u8 {
         let kind = self.next(client, &mut Vec::new());
         self.complete(client, None);
@@ -59,12 +58,10 @@ pub trait Requests: Send {
     fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool;
 
     /// Ends a client's request, which went to `node` with this `msg_id`, without an answer.
-    #[doc(hidden)]
     fn give_up(&mut self, client: usize, _node: &str, _id: u64) {
         self.complete(client, None);
     }
 
     /// Takes the body of an answer to a request that has ended.
-    #[doc(hidden)]
     fn complete_late(&mut self, _id: u64, _body: Option<&[u8]>) {}
 }

@@ -17,7 +17,6 @@ pub use connection::{Connection, Peer, ProtocolError};
 pub use method::Method;
 
 /// Feeds arbitrary bytes to a connection, for fuzzing. It only checks that there is no panic.
-#[doc(hidden)]
 pub fn fuzz(bytes: &[u8]) {
     // The first byte is the number of in-flight requests, the second is the size of the pieces.
     let (&requests, rest) = bytes.split_first().unwrap_or((&0, &[]));

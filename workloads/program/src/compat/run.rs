@@ -242,7 +242,6 @@ async fn phase(
 }
 
 impl Store {
-    #[doc(hidden)]
     #[deprecated = "use `identity`"]
     pub async fn version(&self) -> Option<String> {
         self.identity().await.versions.into_iter().next().map(|(_, version)| version)

@@ -68,13 +68,11 @@ impl Generator {
     }
 
     /// Records all further operations.
-    #[doc(hidden)]
     pub fn record(&mut self, recorder: Arc<Recorder>) {
         self.recorder = Some(recorder);
     }
 
     /// The first failure of the model or the recorder.
-    #[doc(hidden)]
     pub fn failure(&self) -> Option<&str> {
         self.failure.as_deref()
     }
@@ -112,7 +110,6 @@ impl Generator {
     }
 
     /// Ends a client's request, which went to `node` with this `msg_id`, without an answer.
-    #[doc(hidden)]
     pub fn give_up(&mut self, client: usize, node: &str, id: u64) {
         if let Some((request, Some(invocation))) = self.in_flight.get(&client).cloned() {
             self.overdue.insert(id, Overdue { request, node: node.to_owned(), invocation });
@@ -121,7 +118,6 @@ impl Generator {
     }
 
     /// Takes the body of an answer whose client has given up.
-    #[doc(hidden)]
     pub fn complete_late(&mut self, id: u64, body: Option<&[u8]>) {
         let (Some(overdue), Some(recorder)) = (self.overdue.remove(&id), &self.recorder) else { return };
         let completion = judge_text(&overdue.request, body);
@@ -131,7 +127,6 @@ impl Generator {
     }
 
     /// Draws a request that is not sent, and returns its kind. A model is not asked, since it may be the bottleneck.
-    #[doc(hidden)]
     pub fn skip(&mut self, client: usize) -> usize {
         if self.recorder.is_some() || self.names == OF_MODEL {
             return 0;

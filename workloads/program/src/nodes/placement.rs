@@ -4,7 +4,6 @@ use cluster::Kind;
 use cluster::remote::Site;
 use std::sync::Arc;
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Placement {
     ThisMachine(Kind),

@@ -15,7 +15,6 @@ pub(crate) struct EndpointScripts {
 }
 
 /// A cluster that the run neither starts nor breaks.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Endpoints {
     /// Hosts with their ports.

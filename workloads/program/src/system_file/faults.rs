@@ -35,7 +35,6 @@ pub(crate) struct Upgrade {
 
 impl SystemFile {
     /// Whether a script tells that a server answers. Otherwise it only has to accept a connection.
-    #[doc(hidden)]
     pub fn asks_servers(&self) -> bool {
         self.ready.is_some() || self.recovered.is_some()
     }
@@ -52,19 +51,16 @@ impl SystemFile {
     }
 
     /// Whether the store is meant to serve while a minority of its nodes is down.
-    #[doc(hidden)]
     pub fn has_failover(&self) -> bool {
         self.failover.unwrap_or(true)
     }
 
     /// The time that the store may need after a fault, if the file tells.
-    #[doc(hidden)]
     pub fn recovery_limit(&self) -> Option<std::time::Duration> {
         self.time_limits.recovery
     }
 
     /// The most faults at a time that the store survives, if the file tells.
-    #[doc(hidden)]
     pub fn overlap(&self) -> Option<usize> {
         // A run takes no more.
         self.overlap.map(|count| count.get().min(8).into())

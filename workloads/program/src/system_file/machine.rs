@@ -10,7 +10,6 @@ use std::{io, thread};
 
 impl SystemFile {
     /// The name of each requirement whose check fails, with the command that installs it.
-    #[doc(hidden)]
     pub fn missing(&self) -> Vec<(&str, String)> {
         let variables = self.common_variables();
         let server =
@@ -23,7 +22,6 @@ impl SystemFile {
     }
 
     /// Names the command that writes the files of this built-in store into the current folder.
-    #[doc(hidden)]
     pub fn set_export(&mut self, command: &str) {
         self.requires.iter_mut().for_each(|requirement| requirement.export = Some(command.to_owned()));
     }
@@ -46,7 +44,6 @@ impl SystemFile {
     ///
     /// # Errors
     /// If it is absent, or has another version.
-    #[doc(hidden)]
     pub fn check_programs(&self) -> Result<(), SystemError> {
         let server = self.own_server().filter(|server| server.install(&self.environment).is_none());
         server
@@ -58,7 +55,6 @@ impl SystemFile {
     ///
     /// # Errors
     /// The text names what is missing, and how to get it.
-    #[doc(hidden)]
     pub fn check_machine(&self, nodes: usize) -> Result<(), SystemError> {
         let missing = self.missing();
         if !missing.is_empty() {

@@ -110,7 +110,6 @@ pub struct SystemFile {
     #[serde(default)]
     pub about: String,
     /// The guarantee under test, with its source.
-    #[doc(hidden)]
     pub claim: Option<String>,
     #[serde(default, rename = "path", deserialize_with = "list")]
     pub(crate) search_path: Vec<Folder>,
@@ -161,7 +160,6 @@ impl SystemFile {
     ///
     /// # Errors
     /// If the adapter does not keep to keys of its own, or cannot use so many servers.
-    #[doc(hidden)]
     pub fn connect_to(&mut self, endpoints: Endpoints) -> Result<(), SystemError> {
         if self.endpoint_scripts.is_none() {
             let why = "the adapter might change your data; make it use $NAMESPACE, and add [endpoints] to the system file";
@@ -185,7 +183,6 @@ impl SystemFile {
     }
 
     /// [`SystemFile::workloads`] with those of models.
-    #[doc(hidden)]
     pub fn tables(&self) -> Tables {
         Tables {
             built_in: self.workloads.clone(),
@@ -195,20 +192,17 @@ impl SystemFile {
     }
 
     /// Whether the file names a workload with the same requests, or lists none.
-    #[doc(hidden)]
     pub fn serves(&self, workload: WorkloadName) -> bool {
         let mut named = self.workloads.0.keys().chain(self.promises.keys());
         self.workloads.0.is_empty() || named.any(|other| other.shares_requests(workload))
     }
 
     /// The memory that one node needs, if the file says so.
-    #[doc(hidden)]
     pub fn node_memory_bytes(&self) -> Option<u64> {
         self.memory.as_ref().map(|size| size.0)
     }
 
     /// Whether a search may choose the number of nodes.
-    #[doc(hidden)]
     pub fn leaves_size_open(&self) -> bool {
         self.is_size_open
     }
@@ -237,12 +231,10 @@ impl SystemFile {
     }
 
     /// Whether the file tells data from settings.
-    #[doc(hidden)]
     pub fn names_files(&self) -> bool {
         !self.data_files.is_empty() || !self.log_files.is_empty()
     }
 
-    #[doc(hidden)]
     pub fn is_crash_an_anomaly(&self) -> bool {
         self.crash == Crash::Anomaly
     }

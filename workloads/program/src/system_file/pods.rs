@@ -6,7 +6,6 @@ use cluster::kubernetes::Rights;
 
 impl SystemFile {
     /// The least rights for the store's pods under a value of `--faults`.
-    #[doc(hidden)]
     pub fn rights_of_pods(&self, names: &str) -> Rights {
         let changes_user = self.roles(1).any(|role| role.user.is_some_and(|user| user != "nobody"));
         let own = self.own_faults();

@@ -33,7 +33,6 @@ impl SystemFile {
     }
 
     /// The same for a test with its own client, which needs no adapter.
-    #[doc(hidden)]
     pub fn read_for_own_client(path: &Path) -> Result<SystemFile, SystemError> {
         let error = |why: &dyn std::fmt::Display| SystemError(format!("{}: {why}", path.display()));
         let mut file: SystemFile = toml_file::read(path, "`assay init FILE` writes a system file")?;
@@ -49,7 +48,6 @@ impl SystemFile {
     ///
     /// # Errors
     /// If that has a mistake.
-    #[doc(hidden)]
     pub fn built_in(files: &'static [(&'static str, &'static str)]) -> Result<SystemFile, SystemError> {
         let (name, text) = files.first().copied().unwrap_or_default();
         let file: SystemFile = toml::from_str(text).map_err(|why| SystemError(format!("{name}: {why}")))?;

@@ -28,7 +28,6 @@ impl SystemFile {
     }
 
     /// The variables of `[vary]`, each with the values from which a search draws. No list is empty.
-    #[doc(hidden)]
     pub fn varied(&self) -> &BTreeMap<String, Vec<String>> {
         &self.vary
     }

@@ -16,7 +16,6 @@ const NODE_BYTES_MAX: u64 = 64 << 20;
 const TRIM_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A file that may hold assertions of a node.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct AssertionFile {
     pub node: NodeIndex,

@@ -78,12 +78,10 @@ impl Mix {
     }
 
     /// Whether a file or a flag has made this setting.
-    #[doc(hidden)]
     pub fn is_set(&self, name: &str) -> bool {
         self.get(name).is_some() || name == "mix" && self.weights.is_some()
     }
 
-    #[doc(hidden)]
     pub fn get(&self, name: &str) -> Option<u32> {
         let Some(at) = SETTINGS.iter().position(|(other, _)| *other == name) else {
             return self.rate.filter(|_| name == "rate");

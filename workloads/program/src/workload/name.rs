@@ -71,7 +71,6 @@ impl WorkloadName {
     }
 
     /// The names of its settings in a workload file and in `--load`, besides `rate` and `mix`.
-    #[doc(hidden)]
     pub fn settings(self) -> &'static [&'static str] {
         self.definition().settings
     }
@@ -100,14 +99,12 @@ impl WorkloadName {
     }
 
     /// Whether a level of transactions changes its check. Other workloads take only the strongest, which forbids stale reads.
-    #[doc(hidden)]
     pub fn takes_level(self) -> bool {
         use WorkloadName::{Bank, Broadcast, GCounter, GSet, PnCounter};
         self.has_levels() || [Broadcast, GSet, GCounter, PnCounter, Bank].contains(&self)
     }
 
     /// Whether it has read-after-write and the session guarantees as levels.
-    #[doc(hidden)]
     pub fn has_quorum_levels(self) -> bool {
         matches!(self, WorkloadName::LinKv | WorkloadName::GSet | WorkloadName::Broadcast)
     }
@@ -122,7 +119,6 @@ impl WorkloadName {
     }
 
     /// Applies the settings to the defaults of etcd's API.
-    #[doc(hidden)]
     pub fn shape(self, mix: &Mix, defaults: Shape) -> Shape {
         mix.over(defaults, self.definition().weights)
     }

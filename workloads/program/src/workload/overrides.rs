@@ -26,7 +26,6 @@ impl Overrides {
     ///
     /// # Errors
     /// A text that names the remedy.
-    #[doc(hidden)]
     pub fn of_load(text: &str) -> Result<Overrides, String> {
         let mut given = Overrides::default();
         for pair in text.split(',') {
@@ -44,13 +43,11 @@ impl Overrides {
     }
 
     /// The settings of `--load`.
-    #[doc(hidden)]
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         SETTINGS.into_iter().zip(self.load).filter_map(|((name, _), value)| value.and(Some(name)))
     }
 
     /// The reverse of [`Overrides::of_load`].
-    #[doc(hidden)]
     pub fn load_text(&self) -> String {
         let pair = |((name, _), value): (&(&str, u32), Option<u32>)| Some(format!("{name}={}", value?));
         SETTINGS.iter().zip(self.load).filter_map(pair).collect::<Vec<_>>().join(",")
@@ -62,7 +59,6 @@ impl Mix {
     ///
     /// # Errors
     /// A text that names the workload's settings.
-    #[doc(hidden)]
     pub fn check_load(&self, workload: WorkloadName) -> Result<(), String> {
         let Some(name) = self.needless else { return Ok(()) };
         let all =

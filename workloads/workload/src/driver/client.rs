@@ -167,7 +167,6 @@ impl Client {
     }
 
     /// Pads each value to at least this length.
-    #[doc(hidden)]
     pub fn with_value_bytes(self, len_min: usize) -> Client {
         Client { padding: Padding { len_min, ..self.padding }, ..self }
     }

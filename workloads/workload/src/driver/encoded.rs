@@ -17,7 +17,6 @@ const DEADLINE_MIN: Duration = Duration::from_secs(1);
 const STREAMS: [&str; 4] = ["/Watch", "/LeaseKeepAlive", "/Snapshot", "/Observe"];
 
 /// A method of the protocol. Shared with the simulator.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Signature {
     pub path: &'static str,

@@ -40,7 +40,6 @@ impl<S: Default> KeyPool<S> {
         })
     }
 
-    #[doc(hidden)]
     pub fn of(shape: &Shape) -> KeyPool<S> {
         let keys = shape.keys as u64;
         let stagger = if shape.draws == Draws::OfEtcd { shape.uses_per_key } else { 0 };
@@ -54,7 +53,6 @@ impl<S: Default> KeyPool<S> {
     }
 
     /// Picks a key for a write, or for a read.
-    #[doc(hidden)]
     pub fn draw(&mut self, rng: &mut impl Rng, writes: bool) -> (u64, &mut S) {
         let Shape { keys, uses_per_key, writes_per_key, is_skewed, .. } = self.shape;
         let at = if is_skewed {
@@ -72,7 +70,6 @@ impl<S: Default> KeyPool<S> {
     }
 
     /// Draws any key that was used, in half of the cases one of the latest; `None` while all are in use.
-    #[doc(hidden)]
     pub fn any(&self, rng: &mut impl Rng) -> Option<u64> {
         let all = self.next - self.shape.first_key;
         let latest = all.min(self.shape.keys as u64 + LATEST);
@@ -82,13 +79,11 @@ impl<S: Default> KeyPool<S> {
     }
 
     /// The keys in use, and the retired ones. The end has not been written yet.
-    #[doc(hidden)]
     pub fn all(&self) -> Range<u64> {
         self.shape.first_key..self.next
     }
 
     /// Returns a key that was never used.
-    #[doc(hidden)]
     pub fn fresh(&mut self) -> u64 {
         self.next += 1;
         self.next - 1

@@ -12,13 +12,8 @@ mod source;
 pub use keys::KeyPool;
 pub use rng::{Purpose, rng};
 pub use schedule::{Rate, due_ns};
-#[doc(hidden)]
 pub use shape::Shape;
-#[doc(hidden)]
 pub use shape::Weights;
-#[doc(hidden)]
 pub use source::Act;
-#[doc(hidden)]
 pub use source::Source;
-#[doc(hidden)]
 pub use source::Step;

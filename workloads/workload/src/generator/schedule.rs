@@ -9,7 +9,6 @@ pub struct Rate(u64);
 
 impl Rate {
     /// No operation is ever due.
-    #[doc(hidden)]
     pub const ZERO: Rate = Rate(0);
 
     /// Creates a rate of `per_s` operations per second; `None` for 0.
@@ -27,7 +26,6 @@ impl Rate {
         self.part(1, n as u64)
     }
 
-    #[doc(hidden)]
     pub fn part(self, weight: u64, of: u64) -> Rate {
         let share = self.0.saturating_mul(weight) / of.max(1);
         Rate(share.max(1).min(self.0))

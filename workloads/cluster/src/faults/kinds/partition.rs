@@ -228,7 +228,6 @@ fn reach(testbed: &Testbed, dropped: &BTreeMap<Link, u64>) -> Reach {
 
 impl Testbed {
     /// Checks that probes arrive on all links. Otherwise no fault on links can be proved.
-    #[doc(hidden)]
     pub async fn check_links(self: &Arc<Self>) -> Result<(), ClusterError> {
         let all = self.indexes().flat_map(|from| self.indexes().map(move |to| Link::new(from, to)));
         let opened = await_open(self, all.filter(|link| link.from != link.to).collect()).await;

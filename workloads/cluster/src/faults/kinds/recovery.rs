@@ -27,19 +27,16 @@ const CRASHED: &str = "crashed";
 
 impl Crash {
     /// Whether SIGKILL ended the process.
-    #[doc(hidden)]
     pub fn is_kill(&self) -> bool {
         self.status.contains("SIGKILL") || signal(&self.status) == Some(Signal::SIGKILL)
     }
 
     /// Whether the process ended of an invalid memory access.
-    #[doc(hidden)]
     pub fn is_invalid_access(&self) -> bool {
         is_invalid_access(&self.status)
     }
 
     /// The crashes that a fault has seen where it allowed a refusal. The testbed does not list them.
-    #[doc(hidden)]
     pub fn in_proof(proof: &Value) -> Vec<Crash> {
         let crash = |(node, seen): (&String, &Value)| {
             let status = seen[CRASHED].as_str()?;

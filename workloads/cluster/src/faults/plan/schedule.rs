@@ -93,15 +93,12 @@ pub struct Planned {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeIndex>,
     /// The event that the fault waits for after its start time.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trigger: Option<Trigger>,
     /// Whether a step of a scenario has ordered it. A repetition takes it from there, and not from the plan.
     #[serde(skip)]
-    #[doc(hidden)]
     pub is_ordered: bool,
     /// Whether the run has added it after the faults of its seed, to test a failover.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_added: bool,
 }
@@ -142,11 +139,9 @@ pub struct Plan {
     pub gap_min_ms: u64,
     /// Whether faults are so dense that the store need not serve between them. Times then count from when every node
     /// serves, and faults that cannot begin within the time limit are left out.
-    #[doc(hidden)]
     #[serde(skip)]
     pub is_rough: bool,
     /// `None` if failovers are not watched.
-    #[doc(hidden)]
     #[serde(skip)]
     pub failover: Option<FailoverTest>,
 }
@@ -225,7 +220,6 @@ impl Plan {
     }
 
     /// The same faults as a rough plan.
-    #[doc(hidden)]
     #[must_use]
     pub fn roughly(self, overlap: usize) -> Plan {
         Plan { overlap: overlap.max(1), is_rough: true, ..self }

@@ -42,7 +42,6 @@ pub struct FaultRecord {
 
 impl FaultRecord {
     /// A sentence about the fault, if it has failed.
-    #[doc(hidden)]
     pub fn failure(&self) -> Option<String> {
         let Result::Failed { error } = &self.result else { return None };
         Some(format!("fault {}, {}: {error}", self.planned.number, self.planned.fault))
@@ -63,30 +62,24 @@ pub struct Summary {
     /// Processes that ended by themselves during the plan.
     pub crashes: Vec<Crash>,
     /// By the number of the fault, for those that can take effect without touching the store.
-    #[doc(hidden)]
     #[serde(skip)]
     pub reaches: BTreeMap<u64, Reach>,
     /// By the number of the fault, the time from its proof until its undoing began.
-    #[doc(hidden)]
     #[serde(skip)]
     pub in_force: BTreeMap<u64, Duration>,
     /// By the number of the fault, the nodes whose processes ended when it started them again.
-    #[doc(hidden)]
     #[serde(skip)]
     pub ended_at_start: BTreeMap<u64, Vec<NodeIndex>>,
     /// By the number of the fault, for those that may have hit the leader.
-    #[doc(hidden)]
     #[serde(skip)]
     pub takeovers: BTreeMap<u64, Takeover>,
     /// The faults that the test of failovers still lacks.
-    #[doc(hidden)]
     #[serde(skip)]
     pub spared: Vec<Fault>,
 }
 
 impl Summary {
     /// Adds the results of other faults of the same phase.
-    #[doc(hidden)]
     pub fn merge(&mut self, mut other: Summary) {
         self.outcomes.append(&mut other.outcomes);
         self.heal_errors.append(&mut other.heal_errors);

@@ -30,10 +30,8 @@ pub use compat::Services;
 pub use containers::{Containers, Replica, Setup};
 pub(crate) use fleet::Fleet;
 pub use fleet::NODES_MAX;
-#[doc(hidden)]
 pub use host::sweep;
 pub use host::{Front, WATCHDOG, free_subnet, watch};
-#[doc(hidden)]
 pub use images::server_image;
 pub use inside::{PROGRAM, inside, leave};
 pub use machine::machine;

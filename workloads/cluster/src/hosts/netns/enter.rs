@@ -40,13 +40,11 @@ pub(crate) fn entered() -> bool {
 }
 
 /// The id of the process that the user has started, if this one runs in namespaces below it.
-#[doc(hidden)]
 pub fn outer_pid() -> Option<u32> {
     env::var(OUTER).ok().filter(|_| entered())?.parse().ok()
 }
 
 /// Lets another run of this program make namespaces of its own, instead of taking those of this process for them.
-#[doc(hidden)]
 pub fn set_apart(command: &mut Command) {
     command.env_remove(PART).env_remove(Throttle::VARIABLE);
 }
@@ -82,7 +80,6 @@ pub fn available() -> Result<(), Why> {
 }
 
 /// Whether the supervisor of virtual time can run here.
-#[doc(hidden)]
 pub fn allows_virtual_time() -> bool {
     cfg!(target_arch = "x86_64") && available().is_ok()
 }

@@ -19,15 +19,11 @@ mod shaper;
 
 pub(crate) use crate::linux::subnet::address;
 pub use crate::netns_error::Why;
-#[doc(hidden)]
 pub use enter::allows_virtual_time;
 pub(crate) use enter::entered;
-#[doc(hidden)]
 pub use enter::outer_pid;
-#[doc(hidden)]
 pub use enter::set_apart;
 pub use enter::{available, enter};
-#[doc(hidden)]
 pub use forward::Forwarding;
 pub(crate) use lab::{Clients, Lab, raise_loopback};
 pub(crate) use payload::available as payload_available;

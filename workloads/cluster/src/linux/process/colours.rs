@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 /// Removes the escape sequences of ECMA-48, such as colours and links. The text between them stays.
-#[doc(hidden)]
 pub fn without_colours(text: &str) -> Cow<'_, str> {
     let mut parts = text.split('\x1b');
     match parts.next() {

@@ -176,7 +176,6 @@ impl Containers {
     }
 
     /// Docker's description of a node's container.
-    #[doc(hidden)]
     pub async fn describe(&self, node: NodeIndex) -> Result<serde_json::Value, ClusterError> {
         let name = self.container(node);
         self.engine.describe(&name).await.map_err(|error| error.during(format!("looking at {name}")))

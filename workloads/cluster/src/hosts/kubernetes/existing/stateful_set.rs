@@ -122,7 +122,6 @@ impl StatefulSet {
     }
 
     /// Each pod, with the name and the id of the store's image.
-    #[doc(hidden)]
     pub fn images(&self) -> &[(String, String)] {
         &self.images
     }
