@@ -46,8 +46,18 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
     ("workloads/cluster/src/testbed", &["proto::", "tonic", "etcd::", "System::"], "hosts know no store"),
     (
         "workloads/src/judge",
-        &["std::fs", "std::io", "std::process", "std::net", "tokio", "Instant", "println!", "crate::run"],
-        "the judge does no IO, and knows a run only by its observations",
+        &["std::fs", "std::io", "std::process", "std::net", "tokio", "Instant", "println!"],
+        "the judge does no IO",
+    ),
+    (
+        "workloads/src/judge",
+        &["crate::report", "crate::run", "crate::request"],
+        "the judge owns the result, and knows a run only by its observations",
+    ),
+    (
+        "workloads/src/report",
+        &["crate::run", "crate::request", "crate::campaigns"],
+        "reports know only results",
     ),
     ("checker/src", &["server::"], "spec and code must not share a bug"),
 ];

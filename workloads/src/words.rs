@@ -36,6 +36,14 @@ pub(crate) fn counted(number: impl fmt::Display, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
+/// Cuts `text` to at most `chars` characters, and marks the cut with an ellipsis.
+pub(crate) fn cut(text: &str, chars: usize) -> String {
+    match text.char_indices().nth(chars) {
+        Some((at, _)) => format!("{}…", &text[..at]),
+        None => text.to_string(),
+    }
+}
+
 /// Quotes a word for a shell.
 pub(crate) fn quote(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=+@%".contains(c);
@@ -74,6 +82,11 @@ pub(crate) fn unquote(line: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn text_is_cut_between_characters() {
+        assert_eq!([cut("üüü", 3), cut("üüü", 2)], ["üüü", "üü…"]);
+    }
 
     #[test]
     fn a_command_survives_the_shell() {

@@ -3,7 +3,7 @@
 use super::series;
 use crate::failure::{self, Failure};
 use crate::output::{colour, log, print, print_json, tell_ci};
-use crate::report::{self, Conclusion, Doubt, DoubtKind, Results, RunResults};
+use crate::report::{self, Conclusion, Doubt, DoubtKind, Results};
 use crate::request::{Format, Request, ScenarioName};
 use crate::run::runner::{self, Kept, RunError, Stop};
 use crate::run::setup::{Run, Setting};
@@ -101,7 +101,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
             print_results(request, &results, &dir)?;
             recaps += &series::recap(&name, &results);
             verdicts.push((name, results.verdict));
-            all.add_run(results.results);
+            all.add_run(results);
             write_junit(&all)?;
             if let Some((kept, time)) = kept.zip(request.output.keep_cluster) {
                 kept.hold(time, &stop).await;
@@ -124,7 +124,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
 }
 
 /// Prints the results of the run in the folder `dir`.
-fn print_results(request: &Request, results: &RunResults, dir: &Path) -> Result<(), Failure> {
+fn print_results(request: &Request, results: &Results, dir: &Path) -> Result<(), Failure> {
     match request.output.format {
         _ if request.is_driven_by_test() => {
             let summary = report::screen(results, dir, false);
@@ -163,7 +163,7 @@ async fn carry_out(
     Run { store, spec, .. }: Run,
     stop: Stop,
     keep: Option<&mut Option<Kept>>,
-) -> Result<RunResults, Failure> {
+) -> Result<Results, Failure> {
     let dir = spec.out.clone();
 
     runner::run_and_keep(store, spec, stop, keep).await.map_err(|error| match error {

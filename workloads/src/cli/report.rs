@@ -24,7 +24,7 @@ pub(super) fn report(args: &ReportArgs, program: &str) -> Result<u8, Failure> {
         }
         return Ok(0);
     }
-    let results = reports::RunResults::read(&args.dir).map_err(|error| {
+    let results = reports::read(&args.dir).map_err(|error| {
         let dir = args.dir.display();
         Failure::Usage(if load::read_results(&args.dir).is_ok() {
             format!("{dir} is the folder of a bench, whose report cannot be rebuilt; open its report.html")
@@ -32,7 +32,7 @@ pub(super) fn report(args: &ReportArgs, program: &str) -> Result<u8, Failure> {
             format!("{dir} is not the folder of a run ({error}); name one that holds results.json")
         })
     })?;
-    results.write_all(&args.dir)?;
+    reports::write_all(&args.dir, &results)?;
     match args.format {
         Format::Text => print(&reports::text(&results, &args.dir, colour()))?,
         Format::Json => print_json(&results)?,

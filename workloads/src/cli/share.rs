@@ -4,7 +4,7 @@ use super::{Failure, interrupt, print};
 use crate::campaigns::search::Outcome;
 use crate::campaigns::shrink::run::{Effort, Shrinker};
 use crate::cluster::faults::PlanFile;
-use crate::report::RunResults;
+use crate::report::{self, Results};
 use crate::request::Request;
 use crate::run::replay;
 use crate::run::runner::Stop;
@@ -45,7 +45,7 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
     }
     let stop = interrupt::catch(|_| {})?;
     for run in &runs {
-        let results = &RunResults::read(run).map_err(|error| refuse(&error.to_string()))?;
+        let results = &report::read(run).map_err(|error| refuse(&error.to_string()))?;
         let plan = &replay::plan_file(run).map_err(Failure::Usage)?;
         let request = &Request::of_command(&plan.header.args)?;
         let finding = Finding::of(run, results, plan, request, &args.reveal)
@@ -88,7 +88,7 @@ fn contents(finding: &Finding<'_>) -> Vec<String> {
 
 struct Replays<'a> {
     run: &'a Path,
-    results: &'a RunResults,
+    results: &'a Results,
     count: u32,
     stop: &'a Stop,
 }

@@ -32,7 +32,7 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     // The commands that are printed must still work when `store/latest` is another run.
     let args = &ShrinkArgs { dir: without_links(&args.dir), ..args.clone() };
     let usage = |text: String| Failure::Usage(format!("{}: {text}", args.dir.display()));
-    let results = report::RunResults::read(&args.dir)
+    let results = report::read(&args.dir)
         .map_err(|error| usage(format!("{error}; name the folder of a failing run")))?;
     if results.verdict != Conclusion::Anomaly {
         let verdict = &results.verdict;

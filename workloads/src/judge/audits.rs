@@ -1,8 +1,7 @@
 //! The rules about the audits: the nodes served before the first fault, and as widely after healing.
 
-use super::Case;
 use super::findings::{Findings, Rank};
-use crate::report::{DoubtKind, Fact};
+use super::{Case, DoubtKind, Fact};
 use harness::GapKind;
 
 pub(super) fn first_was_served(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {

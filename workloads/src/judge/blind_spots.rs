@@ -1,9 +1,9 @@
 //! Says in a result what could make its verdict mislead. None of this changes the verdict.
 
 use super::findings::Findings;
-use super::{Case, Checked, early_timeout};
+use super::{Case, Checked, Conclusion, ERASING, FaultResult, early_timeout};
 use crate::cluster::faults::{Fault, Target};
-use crate::report::{Conclusion, ERASING, FaultResult, cut};
+use crate::words::cut;
 use checker::history::{Operation, Outcome};
 use checker::{AnomalyKind, History};
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! The inputs of the judge's rules.
 
 use super::observations::{Observations, Part};
-use crate::report::{Availability, FaultResult, WorkloadResult};
+use super::{Availability, FaultResult, WorkloadResult};
 use checker::History;
 
 /// One history with the results of its checks.

@@ -1,8 +1,8 @@
 //! Finds the cause of a lack of service in the errors of the requests, so that an `unknown` verdict names it first.
 
-use super::Case;
 use super::findings::{Findings, Rank};
-use crate::report::{Conclusion, DoubtKind, FaultResult, cut};
+use super::{Case, Conclusion, DoubtKind, FaultResult};
+use crate::words::cut;
 use checker::history::event::OpError;
 use checker::history::{History, Operation, Outcome};
 use harness::duration;

@@ -1,10 +1,10 @@
 //! The rule about processes: the members kept running, started again, and served again.
 
 use super::findings::{Findings, Rank};
-use super::{Case, FaultOutcome, Observations};
+use super::{Anomaly, Case, Check, Conclusion, DoubtKind, FaultOutcome, Observations};
 use crate::cluster::Crash;
 use crate::cluster::faults::{Family, Fault, FaultSet};
-use crate::report::{Anomaly, Check, Conclusion, DoubtKind, cut};
+use crate::words::cut;
 use checker::sort::SharedSort;
 use harness::{Gap, GapKind};
 

@@ -1,10 +1,9 @@
 //! Notices a store that has recovered only in part: the requests on one key fail for good. The second audit uses few keys, so it
 //! does not show that.
 
-use super::Checked;
 use super::cause::{FAILED_MIN, lack_of_service, quote};
 use super::findings::{Findings, Rank};
-use crate::report::DoubtKind;
+use super::{Checked, DoubtKind};
 use checker::history::Operation;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,9 +1,8 @@
 //! Says which faults have reached the leader, and which failovers followed. None of this changes the verdict.
 
 use super::findings::Findings;
-use super::{Case, FaultOutcome};
+use super::{Case, Conclusion, Fact, FaultOutcome, NO_FAILOVER};
 use crate::cluster::faults::{Family, Takeover};
-use crate::report::{Conclusion, Fact, NO_FAILOVER};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! The rules about faults: each took effect and ended, and each family touched the store.
 
 use super::findings::{Findings, Rank};
-use super::{Case, Fate, FaultOutcome, Terms};
+use super::{Case, Conclusion, DoubtKind, Fate, FaultOutcome, FaultResult, Terms};
 use crate::cluster::faults::{Family, Fault, FaultSet};
-use crate::report::{Conclusion, DoubtKind, FaultResult};
 use checker::sort::SharedSort;
 use harness::{Gap, GapKind};
 

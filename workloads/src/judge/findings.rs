@@ -1,6 +1,6 @@
 //! What the rules have found, and the order of the reasons for a verdict.
 
-use crate::report::{Check, Conclusion, Doubt, DoubtKind, Fact, Results};
+use super::{Check, Conclusion, Doubt, DoubtKind, Fact, Results};
 use checker::sort::SharedSort;
 
 /// A reason can follow from those of earlier ranks, so these come first.

@@ -1,9 +1,8 @@
 //! Leaves out a known bug of etcd: a leader that was paused, and has been replaced, can still revoke leases that clients
 //! have renewed since (etcd-io/etcd#16822).
 
-use super::Checked;
 use super::findings::Findings;
-use crate::report::{Conclusion, FaultResult, WorkloadResult};
+use super::{Checked, Conclusion, FaultResult, WorkloadResult};
 
 /// The kind of anomaly that the bug causes.
 const ANOMALY: &str = "lease-expired-early";
@@ -55,7 +54,7 @@ fn leave_out(workload: &mut WorkloadResult, faults: &[FaultResult]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Anomaly, Check};
+    use crate::judge::{Anomaly, Check};
     use serde_json::json;
 
     #[test]

@@ -1,8 +1,7 @@
 //! The rules about the run itself: it has reached the store, and has come to its end.
 
 use super::findings::{Findings, Rank};
-use super::{Case, Incident, Part};
-use crate::report::DoubtKind;
+use super::{Case, DoubtKind, Incident, Part};
 use harness::GapKind;
 
 pub(super) const CHECKER_FAILED: &str = "the checker failed; its message is on stderr";

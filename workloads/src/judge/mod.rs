@@ -20,6 +20,7 @@ mod old_data;
 mod overload;
 mod protocol;
 mod reach;
+mod results;
 mod served;
 mod steps;
 #[cfg(test)]
@@ -32,9 +33,9 @@ pub(crate) use observations::{
     StepTerms, StoreTerms, Terms, VERSION,
 };
 pub(crate) use reach::faults as faults_of;
+pub use results::*;
 pub(crate) use steps::{CHECK as STEPS, SITUATIONS, with_misses};
 
-use crate::report::{self, Check, Conclusion, FaultResult, Results, RunResults, Service, WorkloadResult};
 use case::{Case, Checked};
 use checker::History;
 use findings::Findings;
@@ -138,10 +139,10 @@ impl<'a> Judge<'a> {
         let Judge { observed, findings, loads, .. } = self;
         let Some(load) = loads.get_mut(part.phase.wrapping_sub(1)) else { return };
         let seen = history.as_clients_saw_it();
-        report::measure(&seen, workload);
+        measure(&seen, workload);
         if observed.terms.steps.is_some() {
             // Response times count from a schedule, which the requests of steps and tests lack.
-            workload.response = report::Percentiles::default();
+            workload.response = Percentiles::default();
         }
         // Long operations are limited by the number of processes, so due operations that could not start are no outage.
         load.service.add(&seen, if part.lasts { part.sent.map_or(0, Sent::per_s) } else { part.rate_per_s });
@@ -174,7 +175,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Completes `results`, which have only the description of the run.
-    pub(crate) fn conclude(self, results: &mut RunResults) {
+    pub(crate) fn conclude(self, results: &mut Results) {
         let Judge { observed, mut findings, workloads, loads } = self;
         let mut possible = 0;
         for PhaseLoad { service, mut faults, not_begun } in loads {
@@ -191,7 +192,7 @@ impl<'a> Judge<'a> {
         if !observed.has_lost_host() {
             findings.checks.extend_from_slice(&observed.checks);
         }
-        let Results { faults, availability, .. } = &results.results;
+        let Results { faults, availability, .. } = &*results;
         let case = Case { observed, workloads: &workloads, faults, availability: *availability, possible };
         RUN_RULES.iter().for_each(|rule| rule(&case, &mut findings));
         cause::explain_lack_of_service(&case, &mut findings);
@@ -212,7 +213,7 @@ fn examine_sample(
 ) {
     let lack = match history {
         Ok(history) => {
-            report::measure(history, workload);
+            measure(history, workload);
             if check(history, workload) {
                 // A load of reads writes each key only once.
                 writes::missing(history, false, true).filter(|_| observed.terms.has_built_in_checks)

@@ -1,9 +1,9 @@
 //! All that a run has observed besides its histories. `observations.json` in its folder holds it, so the folder alone gives the
 //! verdict again.
 
+use super::{Availability, Check, FaultResult, WorkloadResult};
 use crate::cluster::Crash;
 use crate::cluster::faults::{Family, Fault, FaultSet, Reach, Takeover};
-use crate::report::{Availability, Check, FaultResult, WorkloadResult};
 use harness::Gap;
 use harness::scenario::Played;
 use program::ComplaintKind;

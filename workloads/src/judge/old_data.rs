@@ -1,9 +1,8 @@
 //! Recognises the queues and locks of an earlier run, which would look like anomalies. Other objects are read before the
 //! load, but no request reads these without changing them.
 
-use super::Part;
 use super::findings::{Findings, Rank};
-use crate::report::DoubtKind;
+use super::{DoubtKind, Part};
 use checker::History;
 use checker::history::{Operation, Outcome};
 use std::collections::BTreeMap;

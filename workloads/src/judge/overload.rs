@@ -1,7 +1,6 @@
 //! Tells an overloaded machine from a store that does not serve.
 
-use super::{Machine, Observations};
-use crate::report::{Conclusion, DoubtKind, Results};
+use super::{Conclusion, DoubtKind, Machine, Observations, Results};
 
 /// With more runnable threads for each core, timeouts and elections say little about the store.
 const RUNNABLE_MAX: usize = 4;
@@ -31,7 +30,7 @@ pub(super) fn explain(results: &mut Results, observed: &Observations, machine: &
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Doubt;
+    use crate::judge::Doubt;
 
     #[test]
     fn overload_explains_only_a_lack_of_service() {

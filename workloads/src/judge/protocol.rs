@@ -1,8 +1,7 @@
 //! The rules about answers: they followed the protocol, and most of them came in time.
 
 use super::findings::{Findings, Rank};
-use super::{Answers, Breach, Case, Observations};
-use crate::report::{DoubtKind, Fact};
+use super::{Answers, Breach, Case, DoubtKind, Fact, Observations};
 use checker::sort::SharedSort;
 use harness::duration;
 use program::ComplaintKind;

@@ -2,8 +2,8 @@
 
 use super::Observations;
 use super::cause::lack_of_service;
+use super::{FaultResult, recorded_faults};
 use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss, Reach};
-use crate::report::{self, FaultResult};
 use checker::History;
 use checker::history::Operation;
 use std::ops::Range;
@@ -17,7 +17,7 @@ const DELAY_MIN_S: f64 = 0.5;
 
 /// The faults in a history of this phase. Each proof also has what the nemesis or the clients have seen on the store's side.
 pub(crate) fn faults(observed: &Observations, phase: usize, history: &History) -> Vec<FaultResult> {
-    let mut faults = report::faults(history, phase);
+    let mut faults = recorded_faults(history, phase);
     let Some(seen) = observed.phases.get(phase - 1) else { return faults };
     let members: Vec<_> = observed.nodes.iter().map(String::as_str).collect();
     for fault in faults.iter_mut().filter(|fault| fault.proof.is_object()) {

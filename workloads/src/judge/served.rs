@@ -1,8 +1,7 @@
 //! The rule about service: the store served enough of the load. A store that rejects nearly every request violates no guarantee.
 
 use super::findings::{Findings, Rank};
-use super::{Case, Terms, failovers};
-use crate::report::{Availability, DoubtKind, FaultResult};
+use super::{Availability, Case, DoubtKind, FaultResult, Terms, failovers};
 
 /// Minimum served share of the whole load.
 const LOAD_MIN: f64 = 0.33;
@@ -132,7 +131,7 @@ fn too_little(case: &Case<'_>, duty: Duty) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::judge::Observations;
-    use crate::report::{Impact, NodeResult, Results};
+    use crate::judge::{Impact, NodeResult, Results};
     use serde_json::json;
 
     fn too_little(results: &Results, possible: u64, duty: Duty) -> Vec<String> {

@@ -1,8 +1,7 @@
 //! The rule about a scenario or a test: every step was reached, and every `assert` held.
 
-use super::Case;
 use super::findings::Findings;
-use crate::report::{Anomaly, Check, Conclusion, FaultResult};
+use super::{Anomaly, Case, Check, Conclusion, FaultResult};
 use harness::scenario::Played;
 use std::collections::BTreeMap;
 

@@ -3,7 +3,6 @@
 use super::*;
 use crate::cluster::Crash;
 use crate::cluster::faults::{Fault, Reach, Takeover};
-use crate::report::{Anomaly, Availability};
 use ::harness::scenario::Played;
 use ::harness::{Gap, GapKind};
 use checker::history::event::{Event, Header, OpError, What};
@@ -131,7 +130,7 @@ impl Run {
     }
 
     /// The observations pass through their file format first.
-    fn judged(&self) -> RunResults {
+    fn judged(&self) -> Results {
         let observed: Observations = serde_json::from_value(json!(self.observed)).unwrap();
         let history = self.history();
         let mut judge = Judge::new(&observed);
@@ -148,7 +147,7 @@ impl Run {
                 },
             );
         }
-        let mut results = RunResults::default();
+        let mut results = Results::default();
         judge.conclude(&mut results);
         results
     }
@@ -219,7 +218,7 @@ fn check(name: &str, verdict: Conclusion) -> Check {
 
 type Change = fn(&mut Run);
 
-fn judged(change: Change) -> RunResults {
+fn judged(change: Change) -> Results {
     let mut run = Run::sound();
     change(&mut run);
     run.judged()

@@ -1,8 +1,7 @@
 //! The rules that add to the checks of one history, or weaken them.
 
-use super::Checked;
 use super::findings::Findings;
-use crate::report::{Anomaly, Check, Conclusion, Counts};
+use super::{Anomaly, Check, Checked, Conclusion, Counts};
 use crate::scenario::WorkloadName;
 
 /// The check during the load cannot improve the verdict of the complete check.

@@ -2,8 +2,7 @@
 //! consistent.
 
 use super::findings::{Findings, Rank};
-use super::{Checked, Observations, Part};
-use crate::report::DoubtKind;
+use super::{Checked, DoubtKind, Observations, Part};
 use checker::History;
 use checker::history::Operation;
 

@@ -4,9 +4,8 @@
 //! machine. So a run is compared with the spread of several baseline runs, and with the speed of the machine itself. A
 //! difference that may be chance is undecided, never an anomaly.
 
-use super::availability::Impact;
-use super::results::{Anomaly, Check, Conclusion, Counts, Results};
 use super::spread::{Judgement, Level, chance_limit};
+use crate::judge::{Anomaly, Check, Conclusion, Counts, Impact, Results};
 use checker::sort::SharedSort;
 use std::collections::BTreeMap;
 use std::slice;

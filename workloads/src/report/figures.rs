@@ -1,7 +1,6 @@
 //! The figures by which Maelstrom's challenges are graded. They are counts of checks, so `results.json` has them too.
 
-use super::fact::UNTESTED;
-use super::results::{Check, Results};
+use crate::judge::{Check, Results, UNTESTED};
 use checker::gap::Gap;
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Writes the report files of a run's folder.
 
-use super::results::Results;
-use super::{RunResults, junit, results, summary};
+use super::{junit, results, summary};
+use crate::judge::Results;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::Path;
@@ -18,13 +18,6 @@ const GITHUB_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 /// The first file that could not be written, and why.
 pub fn write_all(out: &Path, results: &Results) -> io::Result<()> {
     results::write(out, results).and(write_reports(out, results))
-}
-
-impl RunResults {
-    /// See [`write_all`].
-    pub(crate) fn write_all(&self, out: &Path) -> io::Result<()> {
-        self.write(out).and(write_reports(out, self))
-    }
 }
 
 fn write_reports(out: &Path, results: &Results) -> io::Result<()> {

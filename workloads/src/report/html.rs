@@ -1,8 +1,8 @@
 //! The results of a run as one HTML page.
 
 use super::inert::inert;
-use super::results::Results;
 use super::{page, series};
+use crate::judge::Results;
 use checker::History;
 use std::path::Path;
 

@@ -3,10 +3,9 @@
 //! An anomaly is a `failure` whose type is the anomaly's kind. A result that says nothing about the store is an
 //! `error`: of type `unknown` for a check that could not decide, and otherwise of the doubt's kind.
 
-use super::doubt::{Doubt, DoubtKind};
 use super::inert::inert;
 use super::progress::{describe, plain};
-use super::results::{Anomaly, Check, Conclusion, FaultResult, Results};
+use crate::judge::{Anomaly, Check, Conclusion, Doubt, DoubtKind, FaultResult, Results};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite, XmlString};
 use std::time::Duration;
 
@@ -124,8 +123,8 @@ fn bad(kind: NonSuccessKind, of: &str, message: &str, text: &str) -> TestCaseSta
 
 #[cfg(test)]
 mod tests {
-    use super::super::results::WorkloadResult;
     use super::*;
+    use crate::judge::WorkloadResult;
     use serde_json::json;
 
     fn check(name: &str, verdict: Conclusion) -> Check {

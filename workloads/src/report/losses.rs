@@ -1,16 +1,12 @@
 //! How much a store lost, as a sentence.
 
 use super::progress;
-use super::results::{Check, FaultResult, Results};
+use crate::judge::{Check, ERASING, FaultResult, Results};
 
 /// A write that was acknowledged up to this long before a fault or after it, in s, may have been lost by that fault.
 const NEAR_S: f64 = 1.0;
 /// With additions up to this size, a dozen unanswered ones explain most wrong totals.
 const SMALL_ADDITION_MAX: u64 = 1000;
-/// The families whose faults can also take older writes.
-pub(crate) const ERASING: [&str; 11] = [
-    "kill", "kill-all", "stop", "vanish", "disk", "file", "memory", "syscall", "member", "upgrade", "delete",
-];
 
 /// Describes the counts `lost` and `excused` of a check; `None` if it has none, or they tell nothing.
 pub(super) fn describe(check: &Check) -> Option<String> {

@@ -4,25 +4,20 @@
 //! All reports are made from [`Results`] and the stored histories, so they can be rebuilt from a run's folder. Reports
 //! are written even if the run fails.
 
-mod availability;
 mod baseline;
 mod bench;
 mod chart;
-mod doubt;
-mod fact;
 pub(crate) mod figures;
 mod folder;
 mod html;
 mod inert;
 mod junit;
-mod latency;
 mod losses;
 mod page;
 mod priority;
 mod progress;
 mod proof;
 mod results;
-mod run_results;
 mod schema;
 mod screen;
 mod series;
@@ -31,10 +26,13 @@ mod status_line;
 mod summary;
 mod text;
 mod time;
-mod weigh;
 
-pub use availability::{Availability, Impact};
-pub(crate) use availability::{Service, set_impacts};
+pub use crate::judge::{
+    Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, Fact, FaultResult, Impact,
+    NodeResult, Percentiles, RESULTS_VERSION as VERSION, Results, Run, WorkloadResult, measure,
+};
+pub(crate) use crate::judge::{CONTRAST, NO_FAILOVER, UNTESTED, set_impacts};
+pub(crate) use crate::words::cut;
 pub use baseline::{
     CHECK as BASELINE, FaultService, Tolerance, compare, compare_all, differs, service_by_fault,
 };
@@ -43,29 +41,17 @@ pub(crate) use bench::{
     JudgedBench, judged_curve_html, judged_html, judged_screen, judged_summary, judged_text,
 };
 pub(crate) use chart::{Axis, HEIGHT, Line};
-pub use doubt::{Doubt, DoubtKind};
-pub(crate) use fact::{CONTRAST, Fact, NO_FAILOVER, UNTESTED};
 pub use folder::{PAGE, tell_ci, write_all};
 pub use html::html;
 pub(crate) use inert::line as inert_line;
 pub use junit::{FILE as JUNIT, junit};
-pub use latency::Percentiles;
-pub(crate) use losses::ERASING;
-pub(crate) use page::{
-    Across, Head, badge, cut, document, log_excerpt, mark, message_text, shown_line, story,
-};
+pub(crate) use page::{Across, Head, badge, document, log_excerpt, mark, message_text, shown_line, story};
 pub(crate) use priority::Priority;
 pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
-pub use results::{
-    Anomaly, Check, Conclusion, Counts, FILE as RESULTS, FaultResult, NodeResult, Results, Run, VERSION,
-    WorkloadResult, read, write,
-};
-pub(crate) use run_results::RunResults;
+pub use results::{FILE as RESULTS, read, write};
 pub use schema::schema;
 pub(crate) use screen::{LEFT_OUT, Screen, impossible_faults, screen, untested_by_run};
-pub(crate) use series::faults;
-pub use series::measure;
 pub(crate) use status_line::StatusLine;
 pub use summary::{FILE as SUMMARY, summary};
 pub(crate) use summary::{escape as escape_markdown, fenced, percent};

@@ -1,8 +1,8 @@
 //! Live progress: one line that is redrawn on a terminal, or now and then a new line elsewhere.
 
-use super::results::Counts;
 use super::status_line::StatusLine;
 use crate::cluster::starting;
+use crate::judge::Counts;
 use crate::recorder::{Record, Recorder};
 use crate::workload::Completion;
 use checker::history::event::What;

@@ -1,21 +1,8 @@
 //! Proofs of faults in words. The program's own shape of a proof is JSON, which the reports' data keep.
 
 use super::progress::plain;
-use super::results::FaultResult;
 use checker::sort::SharedSort;
 use serde_json::{Map, Value};
-
-impl FaultResult {
-    /// The observation that the fault took effect without touching the store, and the remedy.
-    pub(crate) fn miss(&self) -> Option<&str> {
-        self.proof["missed"].as_str()
-    }
-
-    /// When the fault was caused, in s from the start of the run. Its proof took until `start_s`. Readers get this time, as in a witness.
-    pub(crate) fn act_s(&self) -> f64 {
-        self.start_s - self.proof["proved_after_ms"].as_f64().unwrap_or_default() / 1e3
-    }
-}
 
 /// Formats the evidence that a fault took effect. Values without words of their own are shown as `name value`.
 pub(super) fn proof_text(proof: &Value) -> String {

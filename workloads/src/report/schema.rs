@@ -1,7 +1,6 @@
 //! The JSON schema of `results.json`, generated from the Rust types.
 
-use super::RunResults;
-use super::results::VERSION;
+use super::{Results, VERSION};
 use serde_json::Value;
 
 /// The JSON schema, stored in the repository as `workloads/results.schema.json`. Later versions may add fields, so
@@ -10,7 +9,7 @@ use serde_json::Value;
 /// # Panics
 /// Never: the schema always converts to JSON.
 pub fn schema() -> Value {
-    let mut schema = serde_json::to_value(schemars::schema_for!(RunResults)).expect("a schema is JSON");
+    let mut schema = serde_json::to_value(schemars::schema_for!(Results)).expect("a schema is JSON");
     schema["title"] = format!("results.json of an Assay run, version {VERSION}").into();
     schema["properties"]["v"]["const"] = VERSION.into();
     schema
@@ -18,11 +17,10 @@ pub fn schema() -> Value {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Results;
-    use super::super::availability::{Availability, Impact};
-    use super::super::doubt::{Doubt, DoubtKind};
-    use super::super::results::{Anomaly, Check, FaultResult, NodeResult, WorkloadResult};
     use super::*;
+    use crate::judge::{
+        Anomaly, Availability, Check, Doubt, DoubtKind, FaultResult, Impact, NodeResult, WorkloadResult,
+    };
     use serde_json::json;
     use std::fs;
     use std::path::Path;

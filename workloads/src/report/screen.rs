@@ -1,13 +1,11 @@
 //! The results of a run on one screen: the verdict and its reason, what was covered, and where the rest is.
 
-use super::availability::Availability;
-use super::fact::{Fact, UNTESTED};
 use super::inert::{inert, without_commands};
 use super::page::without_middle;
 use super::priority::Priority;
-use super::results::{Conclusion, Results};
 use super::text::{paint, reasons, verdict_line};
 use super::{figures, losses};
+use crate::judge::{Availability, Conclusion, Fact, Results, UNTESTED};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -97,7 +95,7 @@ fn message_line(log: &str) -> usize {
     lines.iter().rposition(|line| !line.is_empty() && message.starts_with(line)).unwrap_or(lines.len())
 }
 
-pub(crate) fn screen(results: &super::RunResults, dir: &Path, colour: bool) -> String {
+pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     let results = &inert(results);
     let mut screen = Screen::default();
     screen.always("");
@@ -280,7 +278,7 @@ mod tests {
 
     #[track_caller]
     fn shown(results: &Results) -> String {
-        let text = screen(&results.clone().into(), Path::new("out"), false);
+        let text = screen(results, Path::new("out"), false);
         assert_eq!(text.lines().count(), LINES_MAX, "{text}");
         assert!(text.ends_with("report    out/report.html\nrepeat    \n"), "{text}");
         text

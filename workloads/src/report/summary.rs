@@ -4,8 +4,8 @@ use super::inert::inert;
 use super::losses;
 use super::progress::describe;
 use super::proof::proof_text;
-use super::results::{Check, Conclusion, FaultResult, Results, WorkloadResult};
 use super::text::outcomes;
+use crate::judge::{Check, Conclusion, FaultResult, Results, WorkloadResult};
 use std::fmt::{self, Write as _};
 
 /// Name of the file in a run's folder.
@@ -167,8 +167,8 @@ pub(crate) fn fenced(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::results::{Anomaly, Run};
     use super::*;
+    use crate::judge::{Anomaly, Run};
 
     #[test]
     fn the_page_says_what_and_why_and_nothing_in_it_is_markup() {

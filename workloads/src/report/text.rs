@@ -1,13 +1,13 @@
 //! The results of a run as text for the terminal.
 
-use super::availability::Availability;
 use super::inert::inert;
-use super::latency::Percentiles;
 use super::progress::describe;
 use super::proof::proof_text;
-use super::results::{Anomaly, Check, Conclusion, Counts, FaultResult, Results, Run, WorkloadResult};
 use super::summary::percent;
 use super::{figures, losses};
+use crate::judge::{
+    Anomaly, Availability, Check, Conclusion, Counts, FaultResult, Percentiles, Results, Run, WorkloadResult,
+};
 use crate::words::counted;
 use checker::sort::SharedSort;
 use std::collections::BTreeMap;

@@ -10,7 +10,7 @@ mod split;
 
 use crate::catalogue::Entry;
 use crate::cluster::faults::PlanFile;
-use crate::report::{Anomaly, Check, RunResults};
+use crate::report::{Anomaly, Check, Results};
 use crate::request::Request;
 use crate::run::runner::SCENARIO;
 use checker::History;
@@ -29,7 +29,7 @@ const FOLDER: &str = "finding";
 
 pub(crate) struct Finding<'a> {
     run: &'a Path,
-    results: &'a RunResults,
+    results: &'a Results,
     workload: &'a str,
     check: &'a Check,
     anomaly: &'a Anomaly,
@@ -47,7 +47,7 @@ impl<'a> Finding<'a> {
     /// `None` if the run has no anomaly. `revealed` are names of files and variables that hold no secret.
     pub(crate) fn of(
         run: &'a Path,
-        results: &'a RunResults,
+        results: &'a Results,
         plan: &PlanFile,
         request: &Request,
         revealed: &[String],
@@ -118,7 +118,7 @@ impl<'a> Finding<'a> {
 }
 
 /// The folder to which the run's flags are relative. The results have the full path of the system file, which tells it.
-fn working_folder(results: &RunResults, request: &Request) -> PathBuf {
+fn working_folder(results: &Results, request: &Request) -> PathBuf {
     let of_system_file = || {
         let named = request.store.system_file.as_deref()?;
         let named = named.strip_prefix(".").unwrap_or(named);

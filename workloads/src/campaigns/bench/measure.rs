@@ -8,7 +8,7 @@ use crate::load::{self, Checked, FlawKind, Judged, Outcome, Slo};
 use crate::output::tell_ci;
 use crate::report::{
     self, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, Fact, JudgedBench, Results,
-    RunResults, WorkloadResult,
+    WorkloadResult,
 };
 use crate::run::runner::{self, Evidence, Started};
 use checker::History;
@@ -109,9 +109,9 @@ impl Session<'_> {
         Ok(measured)
     }
 
-    fn join(&self, measured: &Measured, run: RunResults, objectives: Vec<Judged>) -> JudgedBench {
-        let RunResults { mut results, facts } = run;
-        let failovers = facts.iter().find(|fact| matches!(fact, Fact::Failovers { .. })).map(Fact::to_string);
+    fn join(&self, measured: &Measured, mut results: Results, objectives: Vec<Judged>) -> JudgedBench {
+        let failovers =
+            results.facts.iter().find(|fact| matches!(fact, Fact::Failovers { .. })).map(Fact::to_string);
         let mut figures = measured.figures.clone();
         let lag =
             measured.flaws.iter().find(|flaw| flaw.kind == FlawKind::Lag).map(|flaw| flaw.sentence.clone());

@@ -1,6 +1,6 @@
 //! Fits the load of the rounds to what the store has been seen to serve. A backlog would take the time of the faults.
 
-use crate::report::{Fact, RunResults};
+use crate::report::{Fact, Results};
 
 const RATE_MIN: u64 = 5;
 /// The rounds get this share of the store's throughput, since it has to catch up after each fault.
@@ -18,7 +18,7 @@ pub(super) struct Capacity {
 impl Capacity {
     /// By Little's law, clients get at most their number divided by the time of a request. If that time includes a queue, this is the
     /// store's throughput.
-    pub(super) fn learn(&mut self, results: &RunResults) {
+    pub(super) fn learn(&mut self, results: &Results) {
         let times = || results.workloads.iter().flat_map(|workload| workload.service.values());
         let count: u64 = times().map(|time| time.count).sum();
         let sum_s: f64 = times().map(|time| time.count as f64 * time.p50_ms / 1e3).sum();
@@ -51,7 +51,7 @@ mod tests {
         for (p50_ms, is_late, rate_max) in
             [(500.0, false, 10), (50.0, false, 100), (500.0, false, 100), (50.0, true, 40)]
         {
-            let mut results = RunResults::default();
+            let mut results = Results::default();
             results.run.concurrency = 10;
             results.run.rate_per_s = 80;
             let service =

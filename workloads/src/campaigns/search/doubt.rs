@@ -1,7 +1,7 @@
 //! Why a round has no verdict, and whether another run may give it one.
 
 use crate::failure::Failure;
-use crate::report::{Conclusion, DoubtKind, Fact, Results, RunResults};
+use crate::report::{Conclusion, DoubtKind, Fact, Results};
 use crate::request::Request;
 use crate::run::runner::ASSERTIONS;
 use crate::run::setup::rounds::VALUE_BYTES;
@@ -21,7 +21,7 @@ impl NoVerdict {
         NoVerdict { kind: DoubtKind::NoStore.name(), sentence: failure.to_string(), may_repeat: true }
     }
 
-    pub(super) fn of(request: &Request, results: &RunResults, is_overloaded: bool) -> Option<NoVerdict> {
+    pub(super) fn of(request: &Request, results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
         let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
         let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery")
             && (results.verdict == Conclusion::Anomaly || find(DoubtKind::NotSettled).is_some());
@@ -101,7 +101,7 @@ mod tests {
         for (kind, is_overloaded, is_finding) in
             [("no-recovery", true, false), ("no-recovery", false, true), ("crash", true, true)]
         {
-            let mut results = RunResults::default();
+            let mut results = Results::default();
             let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
             results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
             assert_eq!(
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn store_with_mostly_late_answers_gets_a_gentler_round() {
-        let mut results = RunResults::default();
+        let mut results = Results::default();
         results.doubt(Doubt::new(DoubtKind::NotSettled, "n1 did not serve"));
         results.facts.push(Fact::MostlyLate { late: 3360, answers: 4724, deadline: "500ms".into() });
         assert!(NoVerdict::of(&Request::default(), &results, false).is_some_and(|doubt| doubt.may_repeat));
@@ -127,7 +127,7 @@ mod tests {
             (DoubtKind::MalformedAnswers, false),
             (DoubtKind::HardlyServed, true),
         ] {
-            let mut results = RunResults::default();
+            let mut results = Results::default();
             results.doubt(Doubt::new(kind, ""));
             assert_eq!(
                 NoVerdict::of(&Request::default(), &results, false).unwrap().may_repeat,

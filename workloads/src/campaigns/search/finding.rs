@@ -2,7 +2,7 @@
 
 use super::coverage::proved_faults;
 use crate::campaigns::shrink::scenario::Reliability;
-use crate::report::{Fact, RunResults};
+use crate::report::{Fact, Results};
 use checker::AnomalyKind;
 use checker::isolation::levels::STRONGEST;
 use serde::{Deserialize, Serialize};
@@ -100,7 +100,7 @@ impl Finding {
     }
 
     /// Takes the evidence of a smaller run in this folder.
-    pub(super) fn shrink_to(&mut self, results: &RunResults, folder: PathBuf) {
+    pub(super) fn shrink_to(&mut self, results: &Results, folder: PathBuf) {
         let Some(small) = Finding::of(results, folder) else { return };
         self.kind = small.kind;
         self.sentence = small.sentence;
@@ -112,7 +112,7 @@ impl Finding {
         self.exactness = small.exactness.or(self.exactness.take());
     }
 
-    pub(super) fn of(results: &RunResults, folder: PathBuf) -> Option<Finding> {
+    pub(super) fn of(results: &Results, folder: PathBuf) -> Option<Finding> {
         let (workload, check, anomaly) = results.clearest_anomaly()?;
         let mut levels = Vec::new();
         let mut known = Vec::new();

@@ -5,7 +5,7 @@ use super::finding::Finding;
 use super::named::Named;
 use super::spent::Account;
 use super::tour::Checklist;
-use crate::report::{self, Conclusion, RunResults};
+use crate::report::{self, Conclusion, Results};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -97,7 +97,7 @@ impl Outcome {
     }
 
     /// Adds a round with a verdict that has just ended. Returns whether it has the first anomaly of its kind.
-    pub(super) fn add_round(&mut self, results: &RunResults, run: &Path, kind: &str) -> bool {
+    pub(super) fn add_round(&mut self, results: &Results, run: &Path, kind: &str) -> bool {
         self.coverage.add_round(results, self.duration_s);
         if !self.lacks_leader {
             let leaders: Vec<&str> =
@@ -113,7 +113,7 @@ impl Outcome {
 
     /// The same for a round that the time limit has ended. Its last faults may have had no time to reach the store, so their misses do
     /// not count. The first line lists their family as not tested, unless another round has tested it.
-    pub(super) fn add_wound_up_round(&mut self, results: &RunResults, run: &Path, kind: &str) -> bool {
+    pub(super) fn add_wound_up_round(&mut self, results: &Results, run: &Path, kind: &str) -> bool {
         let misses = self.coverage.misses.clone();
         let is_first = self.add_round(results, run, kind);
         self.coverage.misses = misses;
@@ -121,7 +121,7 @@ impl Outcome {
     }
 
     /// Adds the anomaly of a calm run, if it has one. Returns whether it is the first of its kind.
-    pub(super) fn add_finding(&mut self, results: &RunResults, run: &Path) -> bool {
+    pub(super) fn add_finding(&mut self, results: &Results, run: &Path) -> bool {
         self.name_store(&results.run.system, &results.run.started);
         Finding::of(results, name(run)).is_some_and(|finding| self.group(finding))
     }
@@ -267,7 +267,7 @@ mod tests {
 
     #[test]
     fn miss_in_a_wound_up_round_is_no_doubt() {
-        let mut results = RunResults::default();
+        let mut results = Results::default();
         results.faults.push(FaultResult {
             value: json!({"fault": "cpu-one"}),
             proof: json!({"missed": "the node was idle"}),
@@ -303,7 +303,7 @@ mod tests {
             let results =
                 Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
             let facts = similar.map(|name| Fact::Similar { name: name.into() }).into_iter().collect();
-            outcome.add_finding(&RunResults { results, facts }, Path::new("round"))
+            outcome.add_finding(&Results { facts, ..results }, Path::new("round"))
         });
         assert_eq!(are_kept, [true, true, true, false]);
     }

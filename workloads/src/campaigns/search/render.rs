@@ -67,7 +67,7 @@ impl Outcome {
         screen.always(visible(&finding.headline()));
         screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
         let run = out.join(&finding.smallest);
-        let story = report::RunResults::read(&run).map(|results| report::story(&results, &run));
+        let story = report::read(&run).map(|results| report::story(&results, &run));
         screen.add_story(&story.unwrap_or_default());
         screen.always("");
         screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));

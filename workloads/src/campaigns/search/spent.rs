@@ -1,7 +1,7 @@
 //! Where the time of a search has gone, in sum and for each of its first runs.
 
 use crate::campaigns::course::Course;
-use crate::report::{Conclusion, FaultResult, RunResults};
+use crate::report::{Conclusion, FaultResult, Results};
 use crate::request::Request;
 use crate::run::runner::may_be_secret;
 use crate::run::trial::Trial;
@@ -109,7 +109,7 @@ impl Account {
     pub(super) fn add_run(&mut self, kind: &str, request: &Request, trial: &Trial, folder: &Path) {
         let spent = Spent::of(trial, &Course::all(request, folder));
         self.sum.add(spent);
-        let RunResults { results, .. } = &trial.results;
+        let results = &trial.results;
         let settings = request.store.env.iter().filter(|(name, value)| !may_be_secret(name, value));
         self.runs.push(RunRow {
             folder: folder.file_name().unwrap_or_default().into(),
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn overlapping_faults_count_once_and_the_rest_is_waiting() {
-        let mut results = RunResults::default();
+        let mut results = Results::default();
         for [start_s, end_s] in [[6.0, 9.0], [5.0, 8.0], [7.0, 7.5], [12.0, 13.0]] {
             results.faults.push(FaultResult {
                 start_s,

@@ -14,7 +14,7 @@ use crate::campaigns::course::Course;
 use crate::campaigns::turns::set_turns;
 use crate::cluster::faults::Family;
 use crate::failure::Failure;
-use crate::report::{Conclusion, DoubtKind, Results, RunResults, figures, parse_time};
+use crate::report::{Conclusion, DoubtKind, Results, figures, parse_time};
 use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::{Choice, Space, calm};
@@ -98,7 +98,7 @@ impl Survey<'_> {
     }
 
     /// Learns from the messages of a program whether and how it chooses a leader. Returns the reign of a leader that was not elected.
-    fn observe(&mut self, served: &[(Order<usize>, RunResults)], habits: &mut Habits) -> Option<Reign> {
+    fn observe(&mut self, served: &[(Order<usize>, Results)], habits: &mut Habits) -> Option<Reign> {
         let mut has_leader = !self.space.shows_messages;
         let mut reign = None;
         for (order, results) in served {
@@ -241,7 +241,7 @@ impl Survey<'_> {
         })
     }
 
-    fn accept(&mut self, mut served: Vec<(Order<usize>, RunResults)>) -> Result<(), Failure> {
+    fn accept(&mut self, mut served: Vec<(Order<usize>, Results)>) -> Result<(), Failure> {
         let space = &mut *self.space;
         served.shared_sort_by_key(|(order, _)| order.tag);
         if space.guesses_workloads && !served.is_empty() {
@@ -270,7 +270,7 @@ impl Survey<'_> {
             // The faults that remain need nothing of the machine.
             space.gaps_of_promise.clear();
         }
-        let is_silent = |(_, results): &(_, RunResults)| figures::message_types(results).next().is_none();
+        let is_silent = |(_, results): &(_, Results)| figures::message_types(results).next().is_none();
         if space.guesses_durability && !served.is_empty() && served.iter().all(is_silent) {
             let on_links = BTreeSet::from([Family::Partition, Family::Message]);
             for family in &space.faults.families() & &on_links {

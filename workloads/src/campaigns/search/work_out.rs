@@ -156,7 +156,7 @@ impl Search {
 
     fn shrink(&self, finding: &mut Finding, budget: Duration) -> Result<(), Failure> {
         let first = self.out.join(&finding.first);
-        let results = report::RunResults::read(&first)?;
+        let results = report::read(&first)?;
         let file = PlanFile::read(&plan_folder(&first)).map_err(Failure::Unknown)?;
         let effort = Effort { tries: 2, budget, width: self.width };
         let mut shrinker = Shrinker::new(&results, &file, first.join("shrink"), effort, &self.stop);

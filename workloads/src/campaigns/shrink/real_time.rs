@@ -11,7 +11,7 @@ use super::starts;
 use crate::campaigns::course::Course;
 use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns};
 use crate::failure::Failure;
-use crate::report::{RunResults, StatusLine};
+use crate::report::{self, Results, StatusLine};
 use crate::request::Request;
 use crate::run::replay;
 use crate::run::runner::{SCENARIO, Stop};
@@ -46,7 +46,7 @@ pub(crate) struct Task<'a> {
 pub(crate) struct Shrunk {
     /// A failing run of the scenario.
     pub(crate) folder: PathBuf,
-    pub(crate) results: RunResults,
+    pub(crate) results: Results,
     pub(crate) reliability: Reliability,
 }
 
@@ -57,13 +57,13 @@ struct Hit {
     /// Whether it was the first turn of its cluster, so that no other one can have helped it.
     was_first: bool,
     folder: PathBuf,
-    results: RunResults,
+    results: Results,
 }
 
 /// The state of a task.
 struct Shrinker<'a> {
     task: &'a Task<'a>,
-    finding: RunResults,
+    finding: Results,
     runs: u64,
     status: StatusLine,
 }
@@ -78,7 +78,7 @@ impl Task<'_> {
     /// # Errors
     /// The reason why there is no scenario.
     pub(crate) fn run(&self) -> Result<Option<Shrunk>, Failure> {
-        let finding = RunResults::read(self.folder)?;
+        let finding = report::read(self.folder)?;
         let plan = replay::plan_file(self.folder).map_err(Failure::Unknown)?;
         let request = Request::of_command(&plan.header.args)?.with(forget_unused_rate);
         if obstacle(&request, &finding).is_some() {

@@ -10,7 +10,7 @@ use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns, turns_of};
 use crate::cluster::faults::{PlanFile, PlanLine};
 use crate::failure::Failure;
 use crate::generator::Rate;
-use crate::report::{Conclusion, DoubtKind, Results, RunResults, StatusLine, WorkloadResult};
+use crate::report::{Conclusion, DoubtKind, Results, StatusLine, WorkloadResult};
 use crate::request::{Concurrency, Request};
 use crate::run::replay;
 use crate::run::runner::{SCENARIO, Stop};
@@ -53,7 +53,7 @@ pub(crate) struct Effort {
 /// Searches for the smallest run that fails like the one with these results and this plan, and describes it. The runs go
 /// into `folder`. `on_smaller` gets the folder of each new best one.
 pub(crate) fn shrink(
-    results: &RunResults,
+    results: &Results,
     file: &PlanFile,
     folder: PathBuf,
     effort: Effort,
@@ -177,13 +177,13 @@ pub(crate) struct Shrinker {
     starts: Vec<Candidate>,
     /// The smallest failing candidate, and the folder and results of its run.
     best: Candidate,
-    smallest: Option<(PathBuf, RunResults)>,
+    smallest: Option<(PathBuf, Results)>,
 }
 
 impl Shrinker {
     /// The runs go into `folder`.
     pub(crate) fn new(
-        results: &RunResults,
+        results: &Results,
         file: &PlanFile,
         folder: PathBuf,
         effort: Effort,
@@ -266,7 +266,7 @@ impl Shrinker {
         Ok(())
     }
 
-    pub(crate) fn smallest(&self) -> Option<&(PathBuf, RunResults)> {
+    pub(crate) fn smallest(&self) -> Option<&(PathBuf, Results)> {
         self.smallest.as_ref()
     }
 

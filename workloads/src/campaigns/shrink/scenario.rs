@@ -8,7 +8,7 @@ use super::steps;
 use crate::campaigns::turns::{Turn, forget_unused_rate, turns_of};
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
-use crate::report::{self, DoubtKind, Results, RunResults};
+use crate::report::{self, DoubtKind, Results};
 use crate::request::Request;
 use crate::run::runner::SCENARIO;
 use crate::run::trial::{self, Order, Pool};
@@ -125,7 +125,7 @@ pub(super) fn try_out(
     stem: &Path,
     pool: &mut Pool<()>,
     limit: Duration,
-) -> (Reliability, Option<(PathBuf, RunResults)>) {
+) -> (Reliability, Option<(PathBuf, Results)>) {
     let order = |seed: u32| {
         let mut out = stem.as_os_str().to_owned();
         out.push(format!("-{seed}"));

@@ -32,7 +32,7 @@ pub(super) fn cluster_of(started: &Started) -> &Cluster {
 
 /// Ends a cluster. Fails if a member has crashed.
 pub(super) fn end(runtime: &tokio::runtime::Runtime, started: Started) -> Result<(), Failure> {
-    let reasons = runtime.wait_for(started.end(Evidence::default())).results.reasons;
+    let reasons = runtime.wait_for(started.end(Evidence::default())).reasons;
     if reasons.is_empty() { Ok(()) } else { Err(Failure::Unknown(reasons.join("; "))) }
 }
 

@@ -118,7 +118,7 @@ fn judge_again(folder: &Path, observed: &Observations, checked: &mut [&mut Workl
     });
     // A run that was stopped has not checked its histories, which may still show an anomaly.
     if observed.is_stopped() {
-        return run.results;
+        return run;
     }
     for result in checked {
         if let Some(judged) =
@@ -129,7 +129,7 @@ fn judge_again(folder: &Path, observed: &Observations, checked: &mut [&mut Workl
             result.checks.extend(judged.checks.iter().cloned());
         }
     }
-    run.results
+    run
 }
 
 /// The doubts of a run, and those of its own checks that have not passed.

@@ -1,7 +1,5 @@
-use super::super::availability::Availability;
-use super::super::latency::Percentiles;
-use super::super::results::{FaultResult, Run, WorkloadResult};
 use super::*;
+use crate::judge::{Availability, FaultResult, Percentiles, Run, WorkloadResult};
 
 const TOLERANCE: Tolerance = Tolerance { share: 0.25 };
 

@@ -1,8 +1,8 @@
 //! The figures of a benchmark together with its verdict.
 
+use crate::judge::{Check, Conclusion, FaultResult};
 use crate::load::{BenchResults, Judged, Outcome};
 use crate::report::inert_line;
-use crate::report::results::{Check, Conclusion, FaultResult};
 use serde::Serialize;
 
 /// The content of a benchmark's `results.json`. Apart from the figures, the fields are as in the results of a run.

@@ -2,7 +2,7 @@
 
 use super::judged::JudgedBench;
 use super::text::{QUANTILES_HEAD, quantiles, throughput};
-use crate::report::fact::UNTESTED;
+use crate::judge::UNTESTED;
 use crate::report::priority::Priority;
 use crate::report::screen::Screen;
 use crate::report::{PAGE, paint};

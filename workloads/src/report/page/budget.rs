@@ -37,15 +37,7 @@ pub(super) fn json_bytes(text: &str) -> usize {
     text.len() + 3 + text.bytes().map(more).sum::<usize>()
 }
 
-/// Cuts `text` to at most `chars` characters, and marks the cut with an ellipsis.
-pub(crate) fn cut(text: &str, chars: usize) -> String {
-    match text.char_indices().nth(chars) {
-        Some((at, _)) => format!("{}…", &text[..at]),
-        None => text.to_string(),
-    }
-}
-
-/// The same for a text whose end matters too: a remedy, the last words of a log, or the newest entry of a message.
+/// Like `cut`, for a text whose end matters too: a remedy, the last words of a log, or the newest entry of a message.
 pub(crate) fn without_middle(text: &str, chars_max: usize) -> String {
     let chars: Vec<char> = text.chars().collect();
     if chars.len() <= chars_max {
@@ -85,10 +77,5 @@ mod tests {
             let json = serde_json::to_string(text).unwrap().replace('<', "\\u003c");
             assert_eq!(json_bytes(text), json.len() + 1, "{text}");
         }
-    }
-
-    #[test]
-    fn a_cut_text_shows_that_it_is_cut() {
-        assert_eq!([cut("üüü", 3), cut("üüü", 2)], ["üüü".to_string(), "üü…".to_string()]);
     }
 }

@@ -1,13 +1,13 @@
 //! Selects what happened around the operations of a witness: faults, changes of the leader, log lines and messages.
 
 use super::super::progress::describe;
-use super::super::results::{Anomaly, Results};
 use super::super::time;
 use super::excerpt::{LogLine, lines_around};
 use super::focus::{Best, Focus, MARGIN_S};
 use super::logs::shown;
 use super::roles::{Roles, elections};
 use super::traffic::{Message, leading_to, message_text};
+use crate::judge::{Anomaly, Results};
 use checker::sort::SharedSort;
 use checker::{History, render};
 use program::{Fate, Journaled};

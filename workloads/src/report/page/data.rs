@@ -1,11 +1,11 @@
 //! The data for the page's script, as JSON.
 
 use super::super::progress::describe;
-use super::super::results::{FaultResult, Results};
 use super::budget::{FAULTS_MAX, OPERATIONS_MAX, TEXTS_BYTES, shares};
 use super::logs::{Log, logs};
 use super::operations::{Focus, Operations};
 use super::roles::{Roles, elections};
+use crate::judge::{FaultResult, Results};
 use checker::History;
 use serde::Serialize;
 use std::path::Path;

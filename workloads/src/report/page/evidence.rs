@@ -1,11 +1,12 @@
 //! The anomalies with their witnesses.
 
-use super::super::results::{Anomaly, Check, Results};
-use super::budget::{ANOMALIES_MAX, CAUSES_MAX, DRAWINGS_BYTES, WITNESS_CHARS, cut};
+use super::budget::{ANOMALIES_MAX, CAUSES_MAX, DRAWINGS_BYTES, WITNESS_CHARS};
 use super::cause::{Cause, causes};
 use super::data::Histories;
 use super::roles::Roles;
 use super::sequence::sequence;
+use crate::judge::{Anomaly, Check, Results};
+use crate::words::cut;
 use checker::sort::SharedSort;
 use maud::{Markup, html};
 use std::collections::BTreeMap;

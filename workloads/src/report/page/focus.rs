@@ -1,7 +1,7 @@
 //! The operations of a witness whose surroundings are shown, and how relevant an event is to each.
 
 use super::super::progress::plain;
-use super::super::results::Anomaly;
+use crate::judge::Anomaly;
 use checker::History;
 use checker::history::Operation;
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! What all pages share: the document with its style sheet, and the header with the verdict.
 
-use super::super::results::Conclusion;
+use crate::judge::Conclusion;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 const STYLE: &str = include_str!("page.css");

@@ -1,16 +1,15 @@
 //! Layout of the page: the verdict and its reasons, the evidence, the timeline, and then the details.
 
-use super::super::fact::{CONTRAST, UNTESTED};
-use super::super::results::{self, Results};
 use super::super::series::Timeline;
 use super::super::summary::{self, percent};
-use super::super::{folder, junit, losses};
+use super::super::{folder, junit, losses, results};
 use super::data::{Data, Histories};
 use super::evidence::anomalies;
 use super::frame::Head;
 use super::roles::roles;
 use super::stack::stack;
 use super::tables::{faults, nodes, workloads};
+use crate::judge::{CONTRAST, Results, UNTESTED};
 use maud::{Markup, PreEscaped, html};
 use std::path::Path;
 
@@ -138,10 +137,8 @@ fn footer(results: &Results) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::results::{
-        Anomaly, Check, Conclusion, Counts, FaultResult, NodeResult, Run, WorkloadResult,
-    };
     use super::*;
+    use crate::judge::{Anomaly, Check, Conclusion, Counts, FaultResult, NodeResult, Run, WorkloadResult};
     use serde_json::json;
     use std::collections::BTreeMap;
     use std::fs;

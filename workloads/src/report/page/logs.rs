@@ -1,11 +1,12 @@
 //! Lines of the nodes' logs on the run's clock. Lines near important events take precedence.
 
 use super::super::progress::plain;
-use super::super::results::Results;
 use super::super::time;
-use super::budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, cut, json_bytes};
+use super::budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, json_bytes};
 use crate::cluster::testbed::log_arrivals;
 use crate::cluster::without_colours;
+use crate::judge::Results;
+use crate::words::cut;
 use checker::sort::SharedSort;
 use serde::Serialize;
 use std::collections::VecDeque;

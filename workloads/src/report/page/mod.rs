@@ -25,7 +25,7 @@ mod tables;
 mod trace;
 mod traffic;
 
-pub(crate) use budget::{cut, without_middle};
+pub(crate) use budget::without_middle;
 pub(crate) use excerpt::log_excerpt;
 pub(crate) use figure::Across;
 pub(crate) use frame::{Head, badge, document, mark};

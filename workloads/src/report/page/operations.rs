@@ -1,6 +1,7 @@
 //! The operations of a workload in columns, for the timeline.
 
-use super::budget::{TEXT_CHARS, cut, json_bytes};
+use super::budget::{TEXT_CHARS, json_bytes};
+use crate::words::cut;
 use checker::history::{Operation, Outcome};
 use checker::sort::SharedSort;
 use checker::{History, render};

@@ -1,9 +1,9 @@
 //! Draws the events around a witness as a sequence diagram: time runs down, and each node has a line. It is plain HTML, so its
 //! texts wrap on a phone and can be searched.
 
-use super::budget::cut;
 use super::cause::{Cause, Event, What};
 use super::traffic::client;
+use crate::words::cut;
 use checker::render::visible;
 use checker::sort::SharedSort;
 use maud::{Markup, html};

@@ -2,11 +2,11 @@
 
 use super::super::chart::{Axis, HEIGHT, Line, Scale, chart, label, ticks};
 use super::super::progress::describe;
-use super::super::results::{FaultResult, Results};
 use super::super::series::Timeline;
 use super::budget::{FAULTS_MAX, ROLES_MAX};
 use super::data::Data;
 use super::roles::Roles;
+use crate::judge::{FaultResult, Results};
 use checker::sort::SharedSort;
 use maud::{Markup, html};
 

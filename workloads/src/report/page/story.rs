@@ -1,7 +1,6 @@
 //! The few events of a diagram that a terminal has room for.
 
-use super::super::results::Results;
-use super::super::{Fact, Priority, RunResults, time};
+use super::super::{Fact, Priority, time};
 use super::budget::without_middle;
 use super::cause::{Event, What, causes};
 use super::excerpt::reports_new_leader;
@@ -10,6 +9,7 @@ use super::roles::roles;
 use super::sequence::label;
 use super::trace;
 use super::traffic::client;
+use crate::judge::Results;
 use checker::History;
 use checker::render::visible;
 use checker::sort::SharedSort;
@@ -27,7 +27,7 @@ const LINE_CHARS: usize = 220;
 type Line = (f64, Priority, String);
 
 /// Returns a line for each of the events before the last answer of the clearest anomaly; nothing if the run shows none.
-pub(crate) fn story(results: &RunResults, dir: &Path) -> Vec<(Priority, String)> {
+pub(crate) fn story(results: &Results, dir: &Path) -> Vec<(Priority, String)> {
     let mut lines = tell(results, dir).unwrap_or_default();
     for fact in &results.facts {
         if let Fact::Rivals { nodes: [old, new], at_ms } = fact {

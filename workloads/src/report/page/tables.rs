@@ -2,11 +2,12 @@
 
 use super::super::progress::describe;
 use super::super::proof::proof_text;
-use super::super::results::{Check, Results, WorkloadResult};
 use super::super::summary::percent;
-use super::budget::{FAULTS_MAX, cut};
+use super::budget::FAULTS_MAX;
 use super::frame::badge;
 use super::logs::tail;
+use crate::judge::{Check, Results, WorkloadResult};
+use crate::words::cut;
 use maud::{Markup, html};
 use std::path::Path;
 

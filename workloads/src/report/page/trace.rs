@@ -2,10 +2,10 @@
 
 use super::super::cut;
 use super::super::progress::describe;
-use super::super::results::FaultResult;
 use super::carried::Carried;
 use super::focus::{Focus, MARGIN_S};
 use super::traffic::{client, fields, message_text};
+use crate::judge::FaultResult;
 use checker::history::Operation;
 use checker::render;
 use program::{Fate, Journaled};

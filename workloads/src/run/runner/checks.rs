@@ -3,7 +3,7 @@
 use super::spec::{Recorded, RunSpec};
 use super::store::Store;
 use crate::judge::{Part, Terms};
-use crate::report::{Anomaly, Check, Conclusion, Fact, RunResults, WorkloadResult};
+use crate::report::{Anomaly, Check, Conclusion, Fact, Results, WorkloadResult};
 use crate::scenario::WorkloadName;
 use checker::history::Operation;
 use checker::isolation::levels;
@@ -83,7 +83,7 @@ pub(super) fn check_guarded(
 }
 
 /// Tells which checks judge a run with a model, since the name of its workload suggests the usual ones.
-pub(super) fn name_checks(store: &dyn Store, spec: &RunSpec, results: &mut RunResults) {
+pub(super) fn name_checks(store: &dyn Store, spec: &RunSpec, results: &mut Results) {
     if spec.recorded != Recorded::Nothing
         && let Some(model) = &spec.model
         && let Some(workload) = store.phases().iter().flatten().next()

@@ -4,7 +4,7 @@
 use super::sign::has_signs;
 use crate::catalogue::Entry;
 use crate::catalogue::findings::{Evidence, Findings, ListedFinding};
-use crate::report::{Anomaly, Check, Fact, FaultResult, RunResults};
+use crate::report::{Anomaly, Check, Fact, FaultResult, Results};
 use checker::History;
 use checker::history::{Operation, Outcome};
 use serde_json::Value;
@@ -20,13 +20,13 @@ struct Case<'a> {
     anomaly: &'a Anomaly,
     /// All of its workload.
     operations: &'a [Operation],
-    results: &'a RunResults,
+    results: &'a Results,
     folder: &'a Path,
 }
 
 /// Names the findings, if they fit every anomaly of the run. They are only similar unless all the evidence is specific, and the run has
 /// tested the build in which they were found.
-pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut RunResults) {
+pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut Results) {
     let findings = explain(store, folder, results).unwrap_or_default();
     let is_known = findings.values().all(|is_specific| *is_specific) && has_default_build(store, results);
     for name in findings.keys().map(|name| format!("{}/{name}", store.name)) {
@@ -34,7 +34,7 @@ pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut RunResults) 
     }
 }
 
-fn has_default_build(store: &Entry, results: &RunResults) -> bool {
+fn has_default_build(store: &Entry, results: &Results) -> bool {
     let file: Value = toml::from_str(store.files[0].1).expect("a test reads all system files");
     let mut of_build = settings(results)
         .filter_map(|setting| setting.split_once('='))
@@ -43,7 +43,7 @@ fn has_default_build(store: &Entry, results: &RunResults) -> bool {
 }
 
 /// Each as `NAME=VALUE`.
-fn settings(results: &RunResults) -> impl Iterator<Item = &String> {
+fn settings(results: &Results) -> impl Iterator<Item = &String> {
     results.facts.iter().flat_map(|fact| match fact {
         Fact::Tested { part, values } if part == "settings" => &values[..],
         _ => &[],
@@ -51,7 +51,7 @@ fn settings(results: &RunResults) -> impl Iterator<Item = &String> {
 }
 
 /// Returns the name of each finding, and whether its evidence is specific.
-fn explain(store: &Entry, folder: &Path, results: &RunResults) -> Option<BTreeMap<String, bool>> {
+fn explain(store: &Entry, folder: &Path, results: &Results) -> Option<BTreeMap<String, bool>> {
     let Findings { finding, rare, .. } = Findings::parse(store.findings);
     let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
     let mut names = BTreeMap::new();
@@ -198,7 +198,7 @@ mod tests {
         };
         let values = text.split(", ").map(str::to_owned).collect();
         let mut results =
-            RunResults { results, facts: vec![Fact::Tested { part: "settings".into(), values }] };
+            Results { facts: vec![Fact::Tested { part: "settings".into(), values }], ..results };
         recognise(Entry::named(store).unwrap(), folder.path(), &mut results);
         results.facts.get(1).cloned()
     }
@@ -239,7 +239,7 @@ mod tests {
     #[test]
     fn all_evidence_is_well_formed() {
         for store in STORES {
-            assert_eq!(explain(store, Path::new("."), &RunResults::default()), Some(BTreeMap::new()));
+            assert_eq!(explain(store, Path::new("."), &Results::default()), Some(BTreeMap::new()));
         }
     }
 

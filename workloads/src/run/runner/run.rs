@@ -13,7 +13,7 @@ use crate::cluster::faults::{FailoverTest, Plan, PlanFile, Rough};
 use crate::cluster::testbed::{Need, Testbed};
 use crate::judge::{Incident, Machine};
 use crate::machine_load;
-use crate::report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run, RunResults};
+use crate::report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run};
 use cluster::task::erased;
 use harness::duration;
 use std::path::Path;
@@ -46,7 +46,7 @@ impl std::error::Error for RunError {}
 /// # Errors
 /// See [`RunError`]. Errors after the start are doubts in the results instead.
 pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) -> Result<Results, RunError> {
-    run_and_keep(store, spec, stop, None).await.map(|run| run.results)
+    run_and_keep(store, spec, stop, None).await
 }
 
 /// The same. Unless the run is valid or interrupted, its cluster stays up in `keep`, and the caller must end it.
@@ -55,7 +55,7 @@ pub(crate) async fn run_and_keep(
     spec: RunSpec,
     stop: Stop,
     keep: Option<&mut Option<Kept>>,
-) -> Result<RunResults, RunError> {
+) -> Result<Results, RunError> {
     let started = SystemTime::now();
     // The results give the start in whole ms. Histories begin at just that moment, so that logs and messages line up with them.
     let fraction_ns = started.duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos() % 1_000_000;
@@ -123,7 +123,7 @@ pub(crate) async fn run_and_keep(
     }
     if is_virtual {
         // The process above the supervisor completes the results.
-        return results.write(&spec.out).map(|()| results).map_err(RunError::Report);
+        return report::write(&spec.out, &results).map(|()| results).map_err(RunError::Report);
     }
     results.run.duration_s = start.elapsed().as_secs_f64();
     if let Some((baselines, tolerance)) = &spec.baseline
@@ -142,17 +142,17 @@ pub(crate) async fn run_and_keep(
 }
 
 /// Writes the results, and the report if there is something to see.
-pub(crate) fn write_results(spec: &RunSpec, results: &RunResults, stop: &Stop) -> io::Result<()> {
+pub(crate) fn write_results(spec: &RunSpec, results: &Results, stop: &Stop) -> io::Result<()> {
     if spec.is_round
         && (results.verdict == Conclusion::Valid
             || stop.is_stopped() && results.verdict == Conclusion::Unknown)
     {
-        return results.write(&spec.out);
+        return report::write(&spec.out, results);
     }
     if results.verdict == Conclusion::Valid {
         remove_data(&spec.out.join("nodes"));
     }
-    results.write_all(&spec.out)
+    report::write_all(&spec.out, results)
 }
 
 /// Removes the nodes' data, which is large and useless if nothing is wrong. Their logs stay.
@@ -341,8 +341,8 @@ pub(super) fn skeleton(
     spec: &RunSpec,
     collected: &Collected,
     started: SystemTime,
-) -> RunResults {
-    let results = Results {
+) -> Results {
+    let mut results = Results {
         v: report::VERSION,
         verdict: Conclusion::Valid,
         run: Run {
@@ -361,9 +361,9 @@ pub(super) fn skeleton(
         notes: spec.notes.iter().chain(&collected.notes).cloned().collect(),
         left_out: spec.left_out.clone(),
         nodes: collected.nodes.clone(),
+        facts: collected.facts.clone(),
         ..Results::default()
     };
-    let mut results = RunResults { results, facts: collected.facts.clone() };
     super::checks::name_checks(store, spec, &mut results);
     if spec.recorded == Recorded::All {
         store.levels().into_iter().for_each(|level| results.state(level));

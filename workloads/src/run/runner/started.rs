@@ -11,7 +11,7 @@ use super::verdict::judge_run;
 use crate::cluster::faults::{self, Plan};
 use crate::failure::Failure;
 use crate::judge::{self, Bench, Incident, Part};
-use crate::report::{FaultResult, Progress, RunResults};
+use crate::report::{FaultResult, Progress, Results};
 use checker::History;
 use checker::history::event::Header;
 use harness::{Flag, Job, Phase};
@@ -131,7 +131,7 @@ impl Started {
 
     /// Ends the store, and judges the run. The first workload of the results stands for the load, and the others for the
     /// histories.
-    pub(crate) async fn end(self, evidence: Evidence) -> RunResults {
+    pub(crate) async fn end(self, evidence: Evidence) -> Results {
         if !self.is_stopped() {
             // Notes a host that was lost outside of a phase.
             while_hosts_last(async {}, self.running.testbed(), &self.collected, &self.stop).await;
@@ -165,7 +165,7 @@ fn verdict(
     collected: Collected,
     stop: &Stop,
     Evidence { bench, histories }: Evidence,
-) -> RunResults {
+) -> Results {
     let mut results = skeleton(store, spec, &collected, SystemTime::now());
     let mut observed = collected.observed;
     observed.bench = Some(bench);

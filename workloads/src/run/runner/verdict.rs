@@ -4,12 +4,12 @@ use super::checks::{self, CHECK_LIMIT};
 use super::spec::RunSpec;
 use super::{known, steps};
 use crate::judge::{Judge, Observations, Part};
-use crate::report::{Conclusion, Doubt, DoubtKind, RunResults, WorkloadResult};
+use crate::report::{self, Conclusion, Doubt, DoubtKind, Results, WorkloadResult};
 use checker::{Cancel, History, Options};
 use std::path::Path;
 
 /// Completes the results of a run that has just ended.
-pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel, results: &mut RunResults) {
+pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel, results: &mut Results) {
     // The histories of benchmarks are long.
     let time_limit = if observed.bench.is_some() { 2 * CHECK_LIMIT } else { CHECK_LIMIT };
     let options = Options { time_limit, cancel: cancel.clone(), ..Options::default() };
@@ -34,7 +34,7 @@ pub(crate) fn judge_folder(
     folder: &Path,
     observed: &Observations,
     mut check: impl FnMut(&Part, &mut WorkloadResult),
-) -> RunResults {
+) -> Results {
     let mut judge = Judge::new(observed);
     for part in &observed.parts {
         examine(&mut judge, folder, part, |_, workload| {
@@ -42,7 +42,7 @@ pub(crate) fn judge_folder(
             true
         });
     }
-    let mut results = RunResults::default();
+    let mut results = Results::default();
     judge.conclude(&mut results);
     results
 }
@@ -61,10 +61,10 @@ fn examine(
 }
 
 /// Writes preliminary results, so that the evidence survives a check that crashes this process.
-pub(super) fn write_early(out: &Path, mut early: RunResults) {
+pub(super) fn write_early(out: &Path, mut early: Results) {
     let sentence = "this was written before all checks had ended: the harness has not come to its end since";
     early.doubt(Doubt::new(DoubtKind::HarnessError, sentence));
-    if let Err(error) = early.write_all(out) {
+    if let Err(error) = report::write_all(out, &early) {
         tracing::warn!(%error, "the early report is not written");
     }
 }

@@ -4,7 +4,7 @@ use super::interruption::Interruption;
 use crate::cluster::faults::PlanFile;
 use crate::cluster::netns;
 use crate::failure::Failure;
-use crate::report::RunResults;
+use crate::report::{self, Results};
 use crate::request::Request;
 use crate::run::runner::WIND_UP;
 use nix::sys::prctl::set_pdeathsig;
@@ -95,12 +95,12 @@ impl Child {
     }
 
     /// The error is the run's own message, if it has one.
-    pub(super) fn results(&mut self) -> Result<RunResults, Failure> {
+    pub(super) fn results(&mut self) -> Result<Results, Failure> {
         let status = self.process.wait()?;
         if self.is_wound_up {
             let _ = fs::remove_file(self.out.join(WIND_UP));
         }
-        RunResults::read(&self.out).map_err(|error| {
+        report::read(&self.out).map_err(|error| {
             let log = fs::read_to_string(log_path(&self.out)).unwrap_or_default();
             Failure::of_child(status, &log, || {
                 format!("the run into {} ended ({status}) without results: {error}", self.out.display())

@@ -6,7 +6,7 @@ mod interruption;
 mod machine;
 
 use crate::failure::Failure;
-use crate::report::{Results, RunResults};
+use crate::report::Results;
 use crate::request::Request;
 use crate::run::runner::Stop;
 use child::{Child, THIS_PROGRAM};
@@ -38,7 +38,7 @@ pub(crate) struct Order<T> {
 /// The results of a run.
 #[derive(Debug)]
 pub(crate) struct Trial {
-    pub(crate) results: RunResults,
+    pub(crate) results: Results,
     /// Total duration of the run, including its start and its checks.
     pub(crate) took: Duration,
     /// The part of it until the cluster was up.
@@ -215,6 +215,6 @@ impl Request {
         }
         let cannot_start =
             |error| Failure::Usage(format!("{} cannot run into {}: {error}", assay.display(), out.display()));
-        Child::start(assay, self, out, false).map_err(cannot_start)?.results().map(|run| run.results)
+        Child::start(assay, self, out, false).map_err(cannot_start)?.results()
     }
 }

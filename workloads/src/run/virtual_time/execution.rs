@@ -4,7 +4,7 @@ use super::record::{FOLDER, MOUNT, OUTPUT, Record};
 use crate::cluster::faults::PlanFile;
 use crate::cluster::netns;
 use crate::failure::{self, Failure};
-use crate::report::{self, Conclusion, RunResults};
+use crate::report::{self, Conclusion, Results};
 use crate::run::runner::{RunSpec, Stop};
 use crate::run::trial::Interruption;
 use std::fs::{self, File};
@@ -41,7 +41,7 @@ impl Execution<'_> {
         command.process_group(0).kill_on_drop(true).spawn()
     }
 
-    pub(super) async fn complete(&self) -> Result<(RunResults, Record), Failure> {
+    pub(super) async fn complete(&self) -> Result<(Results, Record), Failure> {
         let status = self.follow(self.start(None)?).await?;
         let record = Record::read(self.folder).map_err(|_| self.failure(status))?;
         let results = if status.success() { self.results() } else { Err(self.failure(status)) };
@@ -96,11 +96,11 @@ impl Execution<'_> {
         Failure::of_child(status, &self.with_real_paths(&output), without_message)
     }
 
-    fn results(&self) -> Result<RunResults, Failure> {
+    fn results(&self) -> Result<Results, Failure> {
         let quoted = serde_json::Value::from(self.folder.to_string_lossy()).to_string();
         let text = fs::read_to_string(self.folder.join(report::RESULTS))?
             .replace(MOUNT, &quoted[1..quoted.len() - 1]);
-        let mut results: RunResults = serde_json::from_str(&text).map_err(io::Error::from)?;
+        let mut results: Results = serde_json::from_str(&text).map_err(io::Error::from)?;
         results.run.command.clone_from(&self.spec.command);
         results.notes.splice(..0, self.spec.notes.iter().cloned());
         // The supervised run was asked only for the possible faults.

@@ -14,7 +14,7 @@ mod stop_at;
 mod supervise;
 
 use crate::failure::Failure;
-use crate::report::{Conclusion, RunResults};
+use crate::report::{Conclusion, Results};
 use crate::request::DiskModel;
 use crate::run::runner::{self, RunSpec, Stop, Store};
 use execution::Execution;
@@ -30,7 +30,7 @@ pub(crate) async fn run(
     spec: &RunSpec,
     replayed: Option<&Path>,
     stop: &Stop,
-) -> Result<RunResults, Failure> {
+) -> Result<Results, Failure> {
     let plan = runner::plan_file(spec, &runner::plans(store, spec).map_err(Failure::Usage)?);
     let execution = Execution { spec, plan: &plan, folder: &spec.out, stop };
     let (mut results, record) = execution.complete().await?;

@@ -14,7 +14,7 @@ use super::survey::{CALM, Calm};
 use super::tour::Tour;
 use super::variants::{self, Variant};
 use crate::failure::Failure;
-use crate::report::{Conclusion, DoubtKind, RunResults, StatusLine};
+use crate::report::{Conclusion, DoubtKind, Results, StatusLine};
 use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::{Draw, Space};
@@ -447,7 +447,7 @@ impl<'a> Schedule<'a> {
         self.add_verdict(round, request, &results, out)
     }
 
-    fn add_verdict(&mut self, round: Round, request: &Request, results: &RunResults, out: &Path) -> bool {
+    fn add_verdict(&mut self, round: Round, request: &Request, results: &Results, out: &Path) -> bool {
         self.unknown_in_a_row = 0;
         self.tried.add_verdict(request, results.verdict == Conclusion::Anomaly);
         if matches!(round.kind, Kind::Situations | Kind::Tour) {

@@ -13,7 +13,7 @@ use super::scenario::{Reliability, obstacle};
 use super::starts;
 use crate::campaigns::turns::forget_unused_rate;
 use crate::failure::Failure;
-use crate::report::{CONTRAST, Conclusion, RunResults, StatusLine};
+use crate::report::{self, CONTRAST, Conclusion, Results, StatusLine};
 use crate::request::Request;
 use crate::run::replay;
 use crate::run::runner::{SCENARIO, Stop};
@@ -43,7 +43,7 @@ const REAL_TIME_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct Shrunk {
     /// A failing run of the scenario.
     pub(crate) folder: PathBuf,
-    pub(crate) results: RunResults,
+    pub(crate) results: Results,
     pub(crate) steps: usize,
     pub(crate) reliability: Reliability,
     pub(crate) tries: u64,
@@ -69,7 +69,7 @@ impl Task<'_> {
     /// # Errors
     /// The reason why there is no scenario.
     pub(crate) fn run(&self, situations: Situations<'_>) -> Result<Shrunk, Failure> {
-        let finding = Run::new(self.folder, RunResults::read(self.folder)?, true);
+        let finding = Run::new(self.folder, report::read(self.folder)?, true);
         let plan = replay::plan_file(self.folder).map_err(Failure::Unknown)?;
         let request = Request::of_command(&plan.header.args)?.with(|run| {
             forget_unused_rate(run);
@@ -166,7 +166,7 @@ impl Task<'_> {
         trials.end_at(self.end);
         if let Some(note) = compare(trials, shown, seed, &run) {
             run.results.notes.push(note);
-            run.results.write_all(&run.folder)?;
+            report::write_all(&run.folder, &run.results)?;
         }
         let fails_on_real_time = |seed| {
             let request = draft.run("", seed).with(|run| run.clock = Default::default());

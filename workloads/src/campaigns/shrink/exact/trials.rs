@@ -3,7 +3,7 @@
 use crate::campaigns::shrink::draft::Draft;
 use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
-use crate::report::{DoubtKind, Results, RunResults, StatusLine};
+use crate::report::{DoubtKind, Results, StatusLine};
 use crate::request::Request;
 use crate::run::runner::TRAIL;
 use crate::run::trial::{self, Order, Pool};
@@ -18,13 +18,13 @@ const SEEDS: u32 = 3;
 /// A run that has ended by itself. Its files go with it, unless it is kept.
 pub(super) struct Run {
     pub(super) folder: PathBuf,
-    pub(super) results: RunResults,
+    pub(super) results: Results,
     pub(super) trail: Vec<Executed>,
     pub(super) is_kept: bool,
 }
 
 impl Run {
-    pub(super) fn new(folder: &Path, results: RunResults, is_kept: bool) -> Run {
+    pub(super) fn new(folder: &Path, results: Results, is_kept: bool) -> Run {
         let of_release = || Executed::all_of(&fs::read_to_string(folder.join(TRAIL)).unwrap_or_default());
         let trail = Executed::read(folder).unwrap_or_else(of_release);
         Run { folder: folder.to_owned(), results, trail, is_kept }

@@ -1,6 +1,6 @@
 //! The verdict on one run or on many. Many runs are weighed as [`Results`] too, with the parts of all runs or a check for each.
 
-use super::results::{Conclusion, Results};
+use super::run::{Conclusion, Results, Run};
 
 impl Results {
     /// Sets the verdict to the worst one of all workloads and checks. A doubt rules out `valid`, and so does the lack of any part.
@@ -15,7 +15,7 @@ impl Results {
     /// Adds the parts of another run, and weighs all.
     pub(crate) fn add_run(&mut self, run: Results) {
         let duration_s = self.run.duration_s + run.run.duration_s;
-        self.run = super::Run { duration_s, ..run.run };
+        self.run = Run { duration_s, ..run.run };
         self.workloads.extend(run.workloads);
         self.checks.extend(run.checks);
         self.doubts.extend(run.doubts);
@@ -29,7 +29,7 @@ impl Results {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Check, Doubt, DoubtKind, WorkloadResult};
+    use crate::judge::{Check, Doubt, DoubtKind, WorkloadResult};
     use Conclusion::{Anomaly, Unknown, Valid};
 
     /// A run for each place in which a verdict can stand.

@@ -5,7 +5,7 @@
 //! overloaded) do not count. Clients are spread evenly over all members and keep their member, so an isolated member
 //! costs its share of the service for the whole isolation.
 
-use super::results::FaultResult;
+use super::run::FaultResult;
 use crate::load::{Demand, Outage, Timeline};
 use checker::History;
 use checker::history::{Operation, Outcome};
@@ -168,7 +168,7 @@ fn ns(s: f64) -> u64 {
 }
 
 /// Start of the phase `load` and start of the next phase, in ns.
-pub(super) fn load_span(history: &History) -> (u64, u64) {
+pub(crate) fn load_span(history: &History) -> (u64, u64) {
     let phases = history.phases();
     let Some(index) = phases.iter().position(|phase| phase.f == "load") else { return (0, u64::MAX) };
     (phases[index].at.t, phases.get(index + 1).map_or(u64::MAX, |next| next.at.t))

@@ -43,7 +43,7 @@ impl Latencies {
 
 impl Percentiles {
     /// One of its times for a table, or a dash if nothing was measured.
-    pub(super) fn cell(self, ms: f64) -> String {
+    pub(crate) fn cell(self, ms: f64) -> String {
         if self.count == 0 { "-".to_owned() } else { format!("{ms:.1}") }
     }
 }

@@ -17,7 +17,7 @@ pub(crate) const CONTRAST: &str = "without step ";
 /// A fact about a run, for programs. Most are also stated in a note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "fact", rename_all = "kebab-case")]
-pub(crate) enum Fact {
+pub enum Fact {
     /// The outcome of a comparison with another execution on virtual time.
     Exactness { is_exact: bool, evidence: String },
     /// The tested `version`, `image` or `settings`.
@@ -47,7 +47,7 @@ pub(crate) enum Fact {
 
 impl Fact {
     /// Reads a note of a release whose results had no facts. These words are those of the releases, whatever is printed today.
-    pub(super) fn of_released_note(note: &str) -> Option<Fact> {
+    pub(crate) fn of_released_note(note: &str) -> Option<Fact> {
         let fact = if let Some(evidence) = note.strip_prefix("exact: ") {
             Fact::Exactness { is_exact: true, evidence: evidence.into() }
         } else if let Some(evidence) = note.strip_prefix("not exact: ") {
