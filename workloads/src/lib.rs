@@ -4,7 +4,6 @@
 mod campaigns;
 mod catalogue;
 pub mod cli;
-mod compat;
 mod failure;
 mod judge;
 mod machine_load;
@@ -18,14 +17,6 @@ mod usage;
 mod viewer;
 mod words;
 
-pub use checker::history::recorder;
-pub use cluster;
-#[expect(deprecated, reason = "a released name")]
-pub use cluster::nemesis;
-#[expect(deprecated, reason = "a released name")]
-pub use compat::store;
-pub use load;
-pub use program;
-pub use run::runner;
-pub use sim;
-pub use workload::{self, driver, generator, scenario};
+use checker::history::recorder;
+use workload::{self, driver, generator, scenario};
+use {cluster, load, sim};

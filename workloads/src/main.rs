@@ -17,5 +17,5 @@ fn main() -> ExitCode {
 /// Whether this is the name of a server: `assay-server`, or `etcd` for tools that start it by that name.
 fn is_server_name(program: Option<&Path>) -> bool {
     let name = program.and_then(Path::file_name);
-    name.is_some_and(|name| name == workloads::cluster::SERVER_ARGV0 || name == "etcd")
+    name.is_some_and(|name| name == cluster::SERVER_ARGV0 || name == "etcd")
 }

@@ -3,8 +3,9 @@
 use super::turns::{Turn, set_steps};
 use crate::cluster::events::Kinds;
 use crate::cluster::without_colours;
-use crate::report::{self, cut};
+use crate::report::cut;
 use crate::request::{Output, Request, Series};
+use crate::run::folder::RunFolder;
 use crate::run::runner::DISK_CALLS;
 use crate::run::setup::scenario_draft::ScenarioDraft;
 use checker::render::visible;
@@ -59,7 +60,7 @@ pub(crate) fn request_of_tour(request: &Request) -> Request {
 impl Events {
     /// Adds those that the folder of a run has.
     pub(crate) fn add_run(&mut self, run: &Path) {
-        let nodes = report::read(run).map(|results| results.nodes).unwrap_or_default();
+        let nodes = RunFolder::at(run).results().map(|results| results.nodes).unwrap_or_default();
         let is_node = |name: &String| nodes.iter().any(|node| node.name == *name);
         let (journal, _) = program::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
         for entry in journal.iter().filter(|entry| is_node(&entry.from) && is_node(&entry.to)) {

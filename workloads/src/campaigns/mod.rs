@@ -1,5 +1,6 @@
 //! Commands that consist of many runs.
 
+mod announce;
 pub(crate) mod bench;
 mod course;
 pub(crate) mod events;

@@ -3,8 +3,8 @@
 use super::{Failure, Format, interrupt, print, print_json};
 use crate::campaigns::events::{Events, request_of_tour};
 use crate::request::RunArgs;
+use crate::run::folder::RunFolder;
 use crate::run::out;
-use crate::run::replay;
 use crate::run::trial::{Order, Pool};
 use clap::Arg;
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ pub(super) fn events(args: &EventsArgs) -> Result<u8, Failure> {
     let tour = match &args.dir {
         Some(dir) => {
             events.add_run(dir);
-            request_of_tour(&replay::request(dir)?)
+            request_of_tour(&RunFolder::at(dir).replay()?)
         }
         None => request_of_tour(&typed),
     };

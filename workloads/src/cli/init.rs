@@ -19,7 +19,7 @@ pub(super) struct InitArgs {
     #[arg(default_value = "store.toml")]
     file: PathBuf,
     /// The store that the file describes; `example` is a small server in Python.
-    #[arg(long, alias = "system", value_name = "NAME", default_value = "example", ignore_case = true, value_parser = stores::names(&["example", "assay", "etcd"]))]
+    #[arg(long, value_name = "NAME", default_value = "example", ignore_case = true, value_parser = stores::names(&["example", "assay", "etcd"]))]
     store: String,
     /// Write an example with a guarantee and a workload of its own: the model of a versioned register.
     #[arg(long, conflicts_with = "store")]

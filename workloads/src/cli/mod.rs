@@ -34,9 +34,9 @@ use crate::cluster::{compose, remote};
 use crate::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
 use crate::output::{colour, log, print, print_json};
 use crate::request::bench::BenchArgs;
-use crate::request::model::rename_levels;
 use crate::request::{Format, RunArgs};
-use crate::run::{replay, trial, virtual_time};
+use crate::run::folder::RunFolder;
+use crate::run::{trial, virtual_time};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
@@ -205,8 +205,7 @@ pub fn parse_arguments<T: Into<OsString> + Clone>(args: &[T]) -> Result<(), Stri
     }
 }
 
-fn parse(mut args: Vec<OsString>) -> Result<Cli, clap::Error> {
-    rename_levels(&mut args);
+fn parse(args: Vec<OsString>) -> Result<Cli, clap::Error> {
     let mut command = definition();
     let matches = command.try_get_matches_from_mut(args)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
@@ -227,18 +226,16 @@ fn parse_with_replay(args: &[OsString]) -> Result<Cli, Replay> {
     let lacks_recorded = |error: &clap::Error| error.kind() == ErrorKind::MissingRequiredArgument;
     let folder = if typed.as_ref().err().is_none_or(lacks_recorded) { replayed_folder(args) } else { None };
     let Some(folder) = folder else { return typed.map_err(Replay::Arguments) };
-    let file = replay::plan_file(&folder).map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
+    let plan = RunFolder::at(&folder).plan().map_err(|error| Replay::Folder(format!("--replay: {error}")))?;
     let own = args.iter().skip(1).skip_while(|word| *word == "run").cloned();
-    let mut recorded = file.header.args;
+    let mut recorded = plan.file.header.args;
     // Another scenario replaces the recorded steps too.
     if args.iter().any(|word| word == "--scenario" || word.as_encoded_bytes().starts_with(b"--scenario="))
         && let Some(at) = recorded.iter().position(|word| word == "--scenario-text")
     {
         recorded.drain(at..recorded.len().min(at + 2));
     }
-    // Under its released name, the recorded store would take precedence over an additional --store.
-    let recorded = recorded.iter().map(|word| if word == "--system" { "--store" } else { word });
-    let words = args.first().cloned().into_iter().chain(recorded.map(OsString::from)).chain(own);
+    let words = args.first().cloned().into_iter().chain(recorded.into_iter().map(OsString::from)).chain(own);
     parse(words.collect()).map_err(Replay::Arguments)
 }
 
@@ -246,8 +243,6 @@ fn replayed_folder(args: &[OsString]) -> Option<PathBuf> {
     if !args.iter().any(|word| word.as_encoded_bytes().starts_with(b"--replay")) {
         return None;
     }
-    let mut args = args.to_vec();
-    rename_levels(&mut args);
     let matches = definition().ignore_errors(true).try_get_matches_from(args).ok()?;
     let of_run = if matches.subcommand().is_some() { matches.subcommand_matches("run")? } else { &matches };
     of_run.get_one("replay").cloned()
@@ -280,24 +275,6 @@ mod tests {
     #[test]
     fn the_definition_is_sound() {
         definition().debug_assert();
-    }
-
-    #[test]
-    fn released_names_are_hidden_aliases() {
-        for (command, old, new, rest) in [
-            ("init", "--system", "--store", "etcd"),
-            ("check", "--model", "--level", "serializable file"),
-            ("search", "--model", "--level", "serializable"),
-            ("bench", "--workers", "--threads", "2"),
-            ("sim", "--jobs", "--threads", "2"),
-            ("model", "--jobs", "--threads", "2"),
-        ] {
-            let parsed =
-                |flag| parse(format!("assay {command} {flag} {rest}").split(' ').map(Into::into).collect());
-            assert_eq!(format!("{:?}", parsed(old).unwrap()), format!("{:?}", parsed(new).unwrap()));
-            let shown = if old == "--model" { "--model <LEVEL>".to_owned() } else { format!("{old} ") };
-            assert!(!parsed("--help").unwrap_err().to_string().contains(&shown), "{command}");
-        }
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub(super) struct ModelArgs {
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     symmetry: bool,
     /// Number of threads [default: all cores].
-    #[arg(long, alias = "jobs", value_name = "N")]
+    #[arg(long, value_name = "N")]
     threads: Option<usize>,
     /// Stop after this number of distinct states; the rest is then unknown.
     #[arg(long, value_name = "COUNT")]

@@ -3,6 +3,7 @@
 use super::{Failure, Format, colour, print, print_json};
 use crate::campaigns::search::Outcome;
 use crate::report as reports;
+use crate::run::folder::RunFolder;
 use std::path::PathBuf;
 
 /// Arguments of `assay report`.
@@ -24,7 +25,7 @@ pub(super) fn report(args: &ReportArgs, program: &str) -> Result<u8, Failure> {
         }
         return Ok(0);
     }
-    let results = reports::read(&args.dir).map_err(|error| {
+    let results = RunFolder::at(&args.dir).results().map_err(|error| {
         let dir = args.dir.display();
         Failure::Usage(if load::read_results(&args.dir).is_ok() {
             format!("{dir} is the folder of a bench, whose report cannot be rebuilt; open its report.html")

@@ -2,11 +2,11 @@
 
 use super::{Failure, interrupt, print};
 use crate::campaigns::search::Outcome;
-use crate::campaigns::shrink::run::{Effort, Shrinker};
+use crate::campaigns::shrink::replays::{Limits, Shrinker};
 use crate::cluster::faults::PlanFile;
-use crate::report::{self, Results};
+use crate::report::Results;
 use crate::request::Request;
-use crate::run::replay;
+use crate::run::folder::{RecordedPlan, RunFolder};
 use crate::run::runner::Stop;
 use crate::run::trial::Width;
 use crate::share::{Finding, Lack};
@@ -45,9 +45,8 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
     }
     let stop = interrupt::catch(|_| {})?;
     for run in &runs {
-        let results = &report::read(run).map_err(|error| refuse(&error.to_string()))?;
-        let plan = &replay::plan_file(run).map_err(Failure::Usage)?;
-        let request = &Request::of_command(&plan.header.args)?;
+        let results = &RunFolder::at(run).results().map_err(|error| refuse(&error.to_string()))?;
+        let RecordedPlan { request, file: plan } = &RunFolder::at(run).plan()?;
         let finding = Finding::of(run, results, plan, request, &args.reveal)
             .ok_or_else(|| refuse("the run has no anomaly (a crash is one only with --must-recover)"))?;
         // Writing a page must not put load on a cluster that Assay did not start.
@@ -122,8 +121,9 @@ impl Replays<'_> {
 
     fn count_failures(&self, plan: &PlanFile, what: &str) -> Result<(u32, u32), Failure> {
         writeln!(io::stderr(), "replaying {what} {}, which Ctrl-C cuts short", counted(self.count, "time"))?;
-        let effort = Effort { tries: 1, budget: UNLIMITED, width: Width::ONE };
-        Shrinker::new(self.results, plan, self.run.join("replays"), effort, self.stop)
+        let limits = Limits { tries: 1, budget: UNLIMITED, width: Width::ONE };
+        let plan = RecordedPlan { request: Request::of_command(&plan.header.args)?, file: plan.clone() };
+        Shrinker::new(self.results, &plan, self.run.join("replays"), limits, self.stop)
             .count_failures(self.count)
     }
 }

@@ -1,17 +1,15 @@
 //! `assay shrink`: reduces a failing run to the parts that are needed for the failure.
 
 use super::{Failure, interrupt, print};
-use crate::campaigns::shrink::exact::{Shrunk, Task};
-use crate::campaigns::shrink::run::{self, Effort};
-use crate::cluster::faults::PlanFile;
+use crate::campaigns::shrink::{self, Effort, Shrunk};
 use crate::report::{self, Conclusion, Priority, Results, Screen};
+use crate::run::folder::RunFolder;
 use crate::run::runner::{SCENARIO, Stop};
-use crate::run::{replay, trial};
+use crate::run::trial::Width;
 use crate::words::quote;
 use harness::duration;
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fs, io};
 
 /// Arguments of `assay shrink`.
@@ -32,52 +30,39 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     // The commands that are printed must still work when `store/latest` is another run.
     let args = &ShrinkArgs { dir: without_links(&args.dir), ..args.clone() };
     let usage = |text: String| Failure::Usage(format!("{}: {text}", args.dir.display()));
-    let results = report::read(&args.dir)
+    let results = RunFolder::at(&args.dir).results()
         .map_err(|error| usage(format!("{error}; name the folder of a failing run")))?;
     if results.verdict != Conclusion::Anomaly {
         let verdict = &results.verdict;
         return Err(usage(format!("the verdict of this run is {verdict}; only a failing one can be shrunk")));
     }
-    let folder = args.dir.join("shrink");
-    match fs::remove_dir_all(&folder) {
+    match fs::remove_dir_all(args.dir.join("shrink")) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
         Ok(()) | Err(_) => {}
     }
     interrupt::tell_how_far()?;
     interrupt::reached("no smaller run has failed yet");
-    let mut file = replay::plan_file(&args.dir).map_err(Failure::Usage)?;
-    let end = Instant::now() + args.budget;
-    let task = Task { folder: &args.dir, end, stop: &Stop::default(), runs_on_three_nodes: false };
-    match task.run(&mut |_| None) {
-        Ok(shrunk) => {
-            print(&describe(&shrunk, &results, &args.dir))?;
-            return Ok(Conclusion::Anomaly.exit_code());
-        }
-        Err(why) => {
-            writeln!(io::stderr(), "{}; replaying the whole run", report::inert_line(&why.to_string()))?
-        }
+    let effort = Effort {
+        budget: args.budget,
+        tries: args.tries,
+        width: Width::ONE,
+        stop: &Stop::default(),
+        on_smaller: Some(|run| interrupt::reached(format!("the smallest failing run so far is {}", run.display()))),
+        search: None,
+    };
+    let shrunk = shrink::shrink(&args.dir, effort)?;
+    if let (None, Err(why)) = (&shrunk.smallest, &shrunk.scenario) {
+        return Err(Failure::Unknown(why.clone()));
     }
-    if file.lines.is_empty() && !results.faults.is_empty() {
-        // An earlier version wrote no plan, so the run is repeated to get one.
-        let again = folder.join("0");
-        let limit = Duration::from_secs_f64(results.run.time_limit_s) + trial::OVERHEAD;
-        trial::run(replay::request(&args.dir)?, &again, limit)
-            .map_err(|failure| Failure::Unknown(failure.to_string()))?;
-        file = PlanFile::read(&again).map_err(Failure::Unknown)?;
-    }
-    let on_smaller =
-        |run: &Path| interrupt::reached(format!("the smallest failing run so far is {}", run.display()));
-    let budget = end.saturating_duration_since(Instant::now());
-    let effort = Effort { tries: args.tries, budget, width: trial::Width::ONE };
-    print(&run::shrink(&results, &file, folder, effort, on_smaller)?)?;
+    print(&describe(&shrunk, &results, &args.dir))?;
     Ok(Conclusion::Anomaly.exit_code())
 }
 
-fn describe(
-    Shrunk { folder, results, steps, reliability, tries }: &Shrunk,
-    whole: &Results,
-    dir: &Path,
-) -> String {
+fn describe(shrunk: &Shrunk, whole: &Results, dir: &Path) -> String {
+    let (folder, results): (&Path, &Results) = match &shrunk.smallest {
+        Some((folder, results)) => (folder, results),
+        None => (dir, whole),
+    };
     let mut screen = Screen::default();
     for reason in results.reasons.iter().take(3) {
         screen.always(report::inert_line(&format!("anomaly  {reason}")));
@@ -86,20 +71,22 @@ fn describe(
         screen.add_witness(&anomaly.text.lines().map(report::inert_line).collect::<Vec<_>>().join("\n"));
     }
     screen.add_story(&report::story(results, folder));
-    let rows = [
-        String::new(),
-        format!("faults      {} of {}", results.faults.len(), whole.faults.len()),
-        format!("steps       {steps}"),
+    let mut rows = vec![String::new(), format!("faults      {} of {}", results.faults.len(), whole.faults.len())];
+    rows.extend(shrunk.steps.map(|steps| format!("steps       {steps}")));
+    rows.extend([
         format!("operations  {}", results.total().total()),
         format!(
             "witness     {} operations",
             results.clearest_anomaly().map_or(0, |(.., anomaly)| anomaly.operations.len())
         ),
-        format!("tries       {tries}"),
+        format!("tries       {}", shrunk.tries),
         format!("report      {}", folder.join(report::PAGE).display()),
         format!("repeat      assay run --replay {}", quote(&folder.to_string_lossy())),
-        format!("scenario    {}, which {}", dir.join(SCENARIO).display(), reliability.sentence()),
-    ];
+        match &shrunk.scenario {
+            Ok(tried) => format!("scenario    {}, which {}", dir.join(SCENARIO).display(), tried.sentence()),
+            Err(why) => format!("scenario    none: {why}"),
+        },
+    ]);
     screen.add(Priority::Always, rows.iter().map(|row| report::inert_line(row)));
     screen.text(false)
 }

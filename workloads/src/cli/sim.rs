@@ -48,7 +48,7 @@ pub(super) struct SimArgs {
     #[arg(long, hide = true, default_value_t = FAILURES_MAX)]
     failures_max: usize,
     /// Number of threads; with --on, of each worker [default: all cores].
-    #[arg(long, alias = "jobs", value_name = "N")]
+    #[arg(long, value_name = "N")]
     threads: Option<usize>,
     /// Simulate each seed twice, and check that both runs are identical.
     #[arg(long)]

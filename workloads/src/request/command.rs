@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn lines_have_every_flag() {
-        let others = ["hosts", "system", "node", "nodes-file", "latency-dist"];
+        let others = ["hosts", "node", "nodes-file", "latency-dist"];
         let command = RunArgs::augment_args(Command::new("run"));
         for name in
             command.get_arguments().filter_map(clap::Arg::get_long).filter(|name| !others.contains(name))

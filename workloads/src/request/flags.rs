@@ -1,12 +1,9 @@
 //! Makes a request from the flags of `assay run`. Each field of a request is a flag; this file has the other spellings.
 
-use super::model::rename_levels;
-use super::stores::StoreName;
 use super::{Given, Nodes, Request};
 use crate::failure::Failure;
 use checker::text_file;
 use clap::{Args, Command, FromArgMatches};
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 /// Arguments of `assay run`.
@@ -17,9 +14,6 @@ pub(crate) struct RunArgs {
     given: Given,
     #[command(flatten)]
     request: Request,
-    /// The released name of --store. It is no alias, since `--system assay` is accepted beside any other store.
-    #[arg(long, value_parser = ["assay", "etcd"], hide = true)]
-    system: Option<String>,
     /// Name of a node; may be repeated.
     #[arg(long, short, value_name = "NAME", requires = "program", help_heading = "Flags of Maelstrom")]
     node: Vec<String>,
@@ -40,10 +34,7 @@ impl RunArgs {
 
     /// The request, and the flags that the command line has.
     pub(crate) fn into_request(self) -> Result<(Request, Given), Failure> {
-        let RunArgs { given, mut request, system, node, nodes_file, latency_dist } = self;
-        if let Some(name) = system {
-            request.name_server(name)?;
-        }
+        let RunArgs { given, mut request, node, nodes_file, latency_dist } = self;
         if request.built_in_scenario().is_some() && request.faults.names.is_some() {
             return Err(Failure::Usage(
                 "--scenario NAME cannot be used with --faults, since it has its own".to_owned(),
@@ -82,8 +73,6 @@ impl RunArgs {
 impl Request {
     /// Reads the arguments of `assay run` as a fault plan records them, with `run` as their first word.
     pub(crate) fn of_command(words: &[String]) -> Result<Request, Failure> {
-        let mut words: Vec<OsString> = words.iter().map(OsString::from).collect();
-        rename_levels(&mut words);
         let matches = RunArgs::augment_args(Command::new("run")).try_get_matches_from(words);
         let args = matches.and_then(|matches| RunArgs::from_arg_matches(&matches)).map_err(|error| {
             // The rest of the message is the usage of the command.
@@ -93,22 +82,5 @@ impl Request {
             )
         })?;
         Ok(args.into_request()?.0)
-    }
-
-    /// Applies `--system`. In a replay, it takes precedence over the recorded store.
-    fn name_server(&mut self, name: String) -> Result<(), Failure> {
-        let refuse = |text: &str| Err(Failure::Usage(format!("{text}; leave out one of them")));
-        if self.store.speaks_protocol() {
-            return if name == "assay" {
-                Ok(())
-            } else {
-                refuse("--system does not apply: another flag names the store")
-            };
-        }
-        if self.replay.is_none() && self.store.store_with_etcd_api().is_some_and(|named| named != name) {
-            return refuse("--store does not apply: --system names another store");
-        }
-        self.store.name = Some(StoreName::named(name));
-        Ok(())
     }
 }

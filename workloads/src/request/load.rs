@@ -41,7 +41,7 @@ pub struct Load {
     #[serde(with = "text")]
     pub rate: Option<Rate>,
     /// Number of client processes per workload; 2n is two for each node [default: 9, or one for each node if there are more].
-    #[arg(long, alias = "clients", value_name = "N")]
+    #[arg(long, value_name = "N")]
     #[serde(with = "text")]
     pub concurrency: Option<Concurrency>,
     /// Timeout of an operation, after which its outcome counts as unknown [default: 1s].

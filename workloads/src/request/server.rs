@@ -76,7 +76,7 @@ pub enum Rewrites {
 pub struct Running {
     /// Test a running store: the endpoints of its members, separated by commas. No faults are injected. The run writes
     /// only below its own prefix, and removes its keys at the end. With a ready --store or a --system-file, write HOST:PORT.
-    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "hosts", "system", "etcd_bin", "nodes", "plant"])]
+    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["cluster", "hosts", "etcd_bin", "nodes", "plant"])]
     pub endpoints: Vec<String>,
     /// Leave the run's keys in a running store.
     #[arg(long, requires = "endpoints")]

@@ -10,4 +10,4 @@ mod index;
 mod scan;
 mod web;
 
-pub use web::{Served, serve};
+pub(crate) use web::serve;

@@ -2,6 +2,7 @@
 
 use crate::campaigns::search::Outcome;
 use crate::report::{self, Conclusion, Results};
+use crate::run::folder::RunFolder;
 use checker::sort::SharedSort;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -157,7 +158,7 @@ impl RunFolders {
     /// # Errors
     /// If there is no such run, or its folder is outside the store.
     pub(super) fn results(&self, path: &str) -> io::Result<Results> {
-        report::read(&self.resolve(path)?)
+        RunFolder::at(&self.resolve(path)?).results()
     }
 
     /// Resolves a path in the store, including links. Links that lead outside the store are refused.
@@ -212,7 +213,7 @@ impl RunFolders {
             return Arc::clone(summary);
         }
         let dir = results.parent().unwrap_or(&self.root);
-        let summary = Arc::new(match report::read(dir) {
+        let summary = Arc::new(match RunFolder::at(dir).results() {
             Ok(read) => RunSummary::of(name, &read),
             Err(error) => Outcome::read(dir)
                 .ok()

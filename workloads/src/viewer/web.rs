@@ -21,10 +21,10 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 
 /// A bound server, ready to run.
-pub struct Served {
+pub(crate) struct Served {
     listener: TcpListener,
     /// The address on which it listens.
-    pub address: SocketAddr,
+    pub(crate) address: SocketAddr,
     router: Router,
 }
 
@@ -32,7 +32,7 @@ pub struct Served {
 ///
 /// # Errors
 /// A text for the user: the folder does not exist, or the address is unavailable.
-pub async fn serve(store: &FilePath, address: SocketAddr) -> Result<Served, String> {
+pub(crate) async fn serve(store: &FilePath, address: SocketAddr) -> Result<Served, String> {
     let opened = RunFolders::open(store).map_err(|error| {
         let store = store.display();
         format!("{store}: {error}; name the folder that holds runs, which `assay run` makes as ./store")
@@ -62,7 +62,7 @@ impl Served {
     ///
     /// # Errors
     /// When the listener fails.
-    pub async fn run(self, stop: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
+    pub(crate) async fn run(self, stop: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
         axum::serve(self.listener, self.router).with_graceful_shutdown(stop).await
     }
 }

@@ -13,7 +13,6 @@ fn usage_errors_exit_with_2_and_leave_no_files() {
         ("run --workload banks", "`assay list`"),
         ("run --faults meteor", "known are all, none"),
         ("run --store oracle", "possible values: assay, etcd"),
-        ("run --store etcd --system assay", "names another store"),
         ("run --store assay --env A=1", "--env does not apply"),
         ("run --store etcd", "--etcd-bin PATH"),
         ("run --cluster local --store etcd --etcd-bin /nonexistent", "/nonexistent/etcd"),

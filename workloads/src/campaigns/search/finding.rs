@@ -1,7 +1,7 @@
 //! A finding of a search: its anomaly, its runs, and the result of shrinking it.
 
 use super::coverage::proved_faults;
-use crate::campaigns::shrink::scenario::Reliability;
+use crate::campaigns::shrink::Reliability;
 use crate::report::{Fact, Results};
 use checker::AnomalyKind;
 use checker::isolation::levels::STRONGEST;

@@ -13,7 +13,6 @@ mod envelope;
 mod finding;
 mod growth;
 mod habits;
-mod handover;
 mod kinds;
 mod lesson;
 mod named;
@@ -22,7 +21,6 @@ mod outcome;
 mod page;
 mod point;
 mod render;
-mod say;
 mod schedule;
 mod situations;
 mod spent;
@@ -30,7 +28,7 @@ mod survey;
 mod tour;
 mod untested;
 mod variants;
-mod work_out;
+mod shrink_findings;
 
 use crate::failure::Failure;
 use crate::request::Request;
@@ -41,7 +39,7 @@ use habits::Habits;
 use kinds::Kind;
 use named::Named;
 pub(crate) use outcome::Outcome;
-use say::say;
+use crate::campaigns::announce::announce;
 use schedule::{Schedule, Setting, Surveyed};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -90,7 +88,7 @@ impl Search {
         let has_ended_early = outcome.new_findings() > 0 && !self.keeps_going || self.stop.is_stopped();
         outcome.tour.needs_s.take_if(|_| has_ended_early || outcome.coverage.rounds == 0);
         self.tries_virtual_time &= !outcome.needs_real_time;
-        self.work_out_all(&mut outcome.findings, &habits);
+        self.shrink_findings(&mut outcome.findings, &habits);
         self.note_gaps(outcome, &tour);
         outcome.left_out = self.space.left_out;
         Ok(())
@@ -113,7 +111,7 @@ impl Search {
         let mut surveyed = Surveyed::default();
         // On virtual time, only a calm run tells how long a round will take.
         if tour.is_none() || user.clock.virtual_time {
-            say("trying the store without faults");
+            announce("trying the store without faults");
             let capacity = &mut surveyed.capacity;
             let end = start + *time_limit;
             let (calm, habits) =
@@ -121,7 +119,7 @@ impl Search {
             surveyed.calm = Some(calm);
             surveyed.habits = habits;
         } else {
-            say("starting the store for the tour");
+            announce("starting the store for the tour");
         }
         space.demand_restart();
         outcome.named = Named::of(space);

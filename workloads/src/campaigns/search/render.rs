@@ -7,6 +7,7 @@ use super::outcome::Outcome;
 use super::untested::{self, Untested};
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut};
 use crate::run::runner::SCENARIO;
+use crate::run::folder::RunFolder;
 use crate::words::{counted, quote};
 use checker::render::visible;
 use harness::duration;
@@ -67,7 +68,7 @@ impl Outcome {
         screen.always(visible(&finding.headline()));
         screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
         let run = out.join(&finding.smallest);
-        let story = report::read(&run).map(|results| report::story(&results, &run));
+        let story = RunFolder::at(&run).results().map(|results| report::story(&results, &run));
         screen.add_story(&story.unwrap_or_default());
         screen.always("");
         screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));

@@ -9,7 +9,7 @@ use super::habits::Habits;
 use super::kinds::has_own_pace;
 use super::lesson;
 use super::outcome::Outcome;
-use super::say::say;
+use crate::campaigns::announce::announce;
 use crate::campaigns::course::Course;
 use crate::campaigns::turns::set_turns;
 use crate::cluster::faults::Family;
@@ -178,7 +178,7 @@ impl Survey<'_> {
         let mut candidates: Vec<usize> = (0..if guesses { self.space.workloads.len() } else { 1 }).collect();
         for length in LENGTHS {
             if failure.is_some() {
-                say(&format!("the store served too little; trying it for {}", duration::format(length)));
+                announce(&format!("the store served too little; trying it for {}", duration::format(length)));
             }
             let mut waiting = candidates.clone().into_iter();
             let mut answered = Vec::new();

@@ -1,10 +1,16 @@
-//! Reduces a failure to the parts that it needs.
+//! Reduces a failure to the parts that it needs. [`shrink`] is the entry for runs, and [`simulation`] that for simulated clusters.
 
 mod draft;
-pub(crate) mod exact;
-pub(crate) mod real_time;
-pub(crate) mod run;
-pub(crate) mod scenario;
+mod exact;
+mod exact_replay;
+mod failing;
+mod methods;
+mod real_time;
+pub(crate) mod replays;
+mod scenario;
 pub(crate) mod simulation;
 mod starts;
 mod steps;
+
+pub(crate) use methods::{Effort, FromSearch, Shrunk, shrink};
+pub(crate) use scenario::Reliability;

@@ -6,21 +6,20 @@
 //! ```
 
 use super::draft::{Draft, REPEATS};
+use super::failing::FailingRun;
 use super::scenario::{self, Reliability, obstacle};
 use super::starts;
 use crate::campaigns::course::Course;
 use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns};
 use crate::failure::Failure;
-use crate::report::{self, Results, StatusLine};
-use crate::request::Request;
-use crate::run::replay;
+use crate::report::{Results, StatusLine};
 use crate::run::runner::{SCENARIO, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
 use checker::sort::SharedSort;
 use harness::duration;
 use harness::scenario::{Check, Executed, Step, Vocabulary, shrink};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -33,21 +32,24 @@ const CLUSTERS: usize = 3;
 /// A reader gains little from a shorter scenario.
 const STEPS_ENOUGH: usize = 6;
 
-pub(crate) struct Task<'a> {
-    /// The failing run, into which the scenario is written.
-    pub(crate) folder: &'a Path,
-    pub(crate) end: Instant,
-    pub(crate) stop: &'a Stop,
-    pub(crate) width: Width,
+pub(super) struct Task<'a> {
+    pub(super) failing: &'a FailingRun<'a>,
+    pub(super) end: Instant,
+    pub(super) stop: &'a Stop,
+    pub(super) width: Width,
     /// The time of a start of the store.
-    pub(crate) start_up: Duration,
+    pub(super) start_up: Duration,
+    /// The flag that gives more time.
+    pub(super) budget_flag: &'static str,
 }
 
-pub(crate) struct Shrunk {
+pub(super) struct Shrunk {
     /// A failing run of the scenario.
-    pub(crate) folder: PathBuf,
-    pub(crate) results: Results,
-    pub(crate) reliability: Reliability,
+    pub(super) folder: PathBuf,
+    pub(super) results: Results,
+    pub(super) steps: usize,
+    pub(super) reliability: Reliability,
+    pub(super) tries: u64,
 }
 
 /// A candidate that has failed.
@@ -63,7 +65,7 @@ struct Hit {
 /// The state of a task.
 struct Shrinker<'a> {
     task: &'a Task<'a>,
-    finding: Results,
+    finding: &'a Results,
     runs: u64,
     status: StatusLine,
 }
@@ -77,26 +79,25 @@ impl Task<'_> {
     ///
     /// # Errors
     /// The reason why there is no scenario.
-    pub(crate) fn run(&self) -> Result<Option<Shrunk>, Failure> {
-        let finding = report::read(self.folder)?;
-        let plan = replay::plan_file(self.folder).map_err(Failure::Unknown)?;
-        let request = Request::of_command(&plan.header.args)?.with(forget_unused_rate);
-        if obstacle(&request, &finding).is_some() {
+    pub(super) fn run(&self) -> Result<Option<Shrunk>, Failure> {
+        let FailingRun { folder, results: finding, plan } = self.failing;
+        let request = plan.request.with(forget_unused_rate);
+        if obstacle(&request, finding).is_some() {
             return Ok(None);
         }
         if self.left() < self.start_up + TRY_MIN {
             let start_up = duration::format(Duration::from_secs(self.start_up.as_secs()));
             return Err(Failure::Unknown(format!(
-                "no try fits beside a start of {start_up}; raise --shrink-time"
+                "no try fits beside a start of {start_up}; raise {}", self.budget_flag
             )));
         }
-        fs::create_dir_all(self.folder.join("shrink"))?;
-        let trail = Executed::read(self.folder).unwrap_or_default();
-        let mut batches = match starts::without_faults(&finding, &request) {
+        fs::create_dir_all(folder.join("shrink"))?;
+        let trail = Executed::read(folder).unwrap_or_default();
+        let mut batches = match starts::without_faults(finding, &request) {
             Some(draft) => vec![vec![draft]],
             // A real server mostly needs its load for the failure.
             None => {
-                starts::of(&finding, &trail, &request, &plan).into_iter().rev().map(likeliest_twice).collect()
+                starts::of(finding, &trail, &request, &plan.file).into_iter().rev().map(likeliest_twice).collect()
             }
         };
         batches.retain(|batch| !batch.is_empty());
@@ -159,7 +160,7 @@ impl Shrinker<'_> {
             let request = drafts[0].run("", self.runs).with(|run| set_turns(run, &turns));
             Some(Order {
                 request,
-                out: self.task.folder.join(format!("shrink/batch-{}", self.runs)),
+                out: self.task.failing.folder.join(format!("shrink/batch-{}", self.runs)),
                 limit,
                 tag: drafts,
             })
@@ -167,7 +168,7 @@ impl Shrinker<'_> {
         while let Some((Order { request, out, tag: mut drafts, .. }, trial)) = pool.next(&mut next_order) {
             let courses = Course::all(&request, &out);
             if let Ok(trial) = trial
-                && trial.results.shares_anomaly(&self.finding)
+                && trial.results.shares_anomaly(self.finding)
                 && let Some(turn) = Course::of_anomaly(&courses, &trial.results)
             {
                 let played = courses[turn..].iter().skip(1).map(Course::took_s).sum::<f64>();
@@ -236,9 +237,9 @@ impl Shrinker<'_> {
             self.status.show(&format!("running the scenario of {} steps on new clusters", draft.steps.len()));
             let mut pool = self.pool();
             let has_time = self.task.left() > self.task.start_up + hit.took;
-            let folder = self.task.folder.join(format!("shrink/scenario-{number}"));
+            let folder = self.task.failing.folder.join(format!("shrink/scenario-{number}"));
             let (mut reliability, failing) = if has_time {
-                scenario::try_out(&draft, &self.finding, &folder, &mut pool, self.task.left())
+                scenario::try_out(&draft, self.finding, &folder, &mut pool, self.task.left())
             } else {
                 Default::default()
             };
@@ -248,10 +249,10 @@ impl Shrinker<'_> {
                 let (folder, results) = failing.unwrap_or_else(|| (hit.folder.clone(), hit.results.clone()));
                 let about = results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
                 reliability.make_up(&mut draft);
-                fs::write(self.task.folder.join(SCENARIO), draft.text(about))?;
-                return Ok(Shrunk { folder, results, reliability });
+                fs::write(self.task.failing.folder.join(SCENARIO), draft.text(about))?;
+                return Ok(Shrunk { folder, results, steps: draft.steps.len(), reliability, tries: self.runs });
             }
         }
-        Err(Failure::Unknown("no part of it failed again in time; raise --shrink-time".to_owned()))
+        Err(Failure::Unknown(format!("no part of it failed again in time; raise {}", self.task.budget_flag)))
     }
 }

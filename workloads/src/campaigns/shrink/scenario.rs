@@ -6,10 +6,10 @@
 use super::draft::{Draft, REPEATS};
 use super::steps;
 use crate::campaigns::turns::{Turn, forget_unused_rate, turns_of};
-use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
-use crate::report::{self, DoubtKind, Results};
+use crate::report::{DoubtKind, Results};
 use crate::request::Request;
+use crate::run::folder::{RecordedPlan, RunFolder};
 use crate::run::runner::SCENARIO;
 use crate::run::trial::{self, Order, Pool};
 use harness::scenario::Step;
@@ -76,9 +76,9 @@ pub(crate) fn write(
     budget: Duration,
 ) -> Result<Reliability, Failure> {
     let end = Instant::now() + budget;
-    let results = report::read(smallest)?;
-    let plan = PlanFile::read(smallest).map_err(Failure::Unknown)?;
-    let request = Request::of_command(&plan.header.args)?.with(forget_unused_rate);
+    let results = RunFolder::at(smallest).results()?;
+    let RecordedPlan { request, file: plan } = RunFolder::at(smallest).plan()?;
+    let request = request.with(forget_unused_rate);
     let about = results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
     let drawn: Vec<Step> = turns_of(&request).iter().flat_map(Turn::steps).cloned().collect();
     if let Some(why) = obstacle(&request, &results) {

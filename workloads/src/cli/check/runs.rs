@@ -3,19 +3,14 @@
 use super::{CheckArgs, JUDGED_AS};
 use crate::judge::{Observations, Part, Terms};
 use crate::report::{self, Check, Conclusion, Results, WorkloadResult, inert_line};
+use crate::run::folder::{RunFolder, VerdictBasis};
 use crate::run::runner;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// The name of the check that stands for the doubts of a run.
 const CHECK: &str = "run";
-
-enum Record {
-    Observed(Box<Observations>),
-    /// Releases up to 64fcb07b wrote only the results.
-    Released(Box<Results>),
-    Unreadable(String),
-}
 
 pub(super) struct Runs {
     /// The histories that the user has named one by one.
@@ -24,7 +19,7 @@ pub(super) struct Runs {
     has_own_guarantee: bool,
     has_model: bool,
     /// By folder, each with its histories.
-    all: BTreeMap<PathBuf, (Record, Vec<PathBuf>)>,
+    all: BTreeMap<PathBuf, (io::Result<VerdictBasis>, Vec<PathBuf>)>,
 }
 
 impl Runs {
@@ -49,24 +44,19 @@ impl Runs {
             .filter(|folder| self.named.iter().any(|named| folder.starts_with(named)));
         let folder = folders.find(|folder| folder.join(report::RESULTS).is_file())?;
         if !self.all.contains_key(folder) {
-            self.all.insert(folder.to_owned(), (self.record(folder)?, Vec::new()));
+            self.all.insert(folder.to_owned(), (self.basis(folder)?, Vec::new()));
         }
-        let (record, histories) = self.all.get_mut(folder)?;
+        let (basis, histories) = self.all.get_mut(folder)?;
         histories.push(file.to_owned());
-        let Record::Observed(observed) = record else { return None };
+        let Ok(VerdictBasis::Observations(observed)) = basis else { return None };
         let part = observed.parts.iter().find(|part| folder.join(&part.history) == file)?;
         Some((&observed.terms, part))
     }
 
-    fn record(&self, folder: &Path) -> Option<Record> {
-        match runner::read_observations(folder) {
-            Ok(Some(observed)) if self.has_model && !observed.terms.has_model => None,
-            Ok(Some(observed)) => Some(Record::Observed(Box::new(observed))),
-            // The results of a benchmark have another format.
-            Ok(None) => report::read(folder).ok().map(|results| Record::Released(Box::new(results))),
-            Err(error) => {
-                Some(Record::Unreadable(format!("{error}; name the history itself to check only that")))
-            }
+    fn basis(&self, folder: &Path) -> Option<io::Result<VerdictBasis>> {
+        match RunFolder::at(folder).verdict_basis().transpose()? {
+            Ok(VerdictBasis::Observations(observed)) if self.has_model && !observed.terms.has_model => None,
+            basis => Some(basis),
         }
     }
 
@@ -79,13 +69,13 @@ impl Runs {
             untested.extend(report::untested_by_run(run));
             checks_of(run)
         };
-        for (folder, (record, histories)) in &self.all {
+        for (folder, (basis, histories)) in &self.all {
             let mut own: Vec<_> =
                 results.iter_mut().filter(|result| histories.contains(&result.history)).collect();
-            let checks = match record {
-                Record::Observed(observed) => checks_of(&judge_again(folder, observed, &mut own)),
-                Record::Released(results) => checks_of(results),
-                Record::Unreadable(why) => vec![doubts(vec![why.clone()])],
+            let checks = match basis {
+                Ok(VerdictBasis::Observations(observed)) => checks_of(&judge_again(folder, observed, &mut own)),
+                Ok(VerdictBasis::Results(results)) => checks_of(results),
+                Err(error) => vec![doubts(vec![format!("{error}; name the history itself to check only that")])],
             };
             let of_histories = own.iter().map(|result| result.verdict).max();
             let Some((first, worst)) = own.first_mut().zip(checks.iter().max_by_key(|check| check.verdict))

@@ -45,39 +45,6 @@ pub enum Fact {
     DiskModel { is_on_ext4: bool, evidence: String },
 }
 
-impl Fact {
-    /// Reads a note of a release whose results had no facts. These words are those of the releases, whatever is printed today.
-    pub(crate) fn of_released_note(note: &str) -> Option<Fact> {
-        let fact = if let Some(evidence) = note.strip_prefix("exact: ") {
-            Fact::Exactness { is_exact: true, evidence: evidence.into() }
-        } else if let Some(evidence) = note.strip_prefix("not exact: ") {
-            Fact::Exactness { is_exact: false, evidence: evidence.into() }
-        } else if let Some(name) = note.strip_prefix("the evidence fits the catalogued finding ") {
-            Fact::Known { name: name.into() }
-        } else if let Some(list) = note.strip_prefix("tested files: ") {
-            let files = list.trim_end_matches(')').split("), ").filter_map(|file| file.rsplit_once(" ("));
-            Fact::Files {
-                files: files.map(|(name, fingerprint)| (name.into(), fingerprint.into())).collect(),
-            }
-        } else if let Some(model) = note.strip_prefix("tested guarantee: the model ") {
-            match model.rsplit_once(" and the usual checks of ") {
-                Some((name, workload)) => Fact::Model { name: name.into(), beside: Some(workload.into()) },
-                None => {
-                    Fact::Model { name: model.strip_suffix(" alone").unwrap_or(model).into(), beside: None }
-                }
-            }
-        } else if let Some((part, values)) =
-            note.strip_prefix("tested ").and_then(|rest| rest.split_once(": "))
-        {
-            Fact::Tested { part: part.into(), values: values.split(", ").map(str::to_owned).collect() }
-        } else {
-            let (of, level) = note.split_once(" are checked against the level ")?;
-            Fact::Level { of: of.into(), level: level.into() }
-        };
-        Some(fact)
-    }
-}
-
 impl fmt::Display for Fact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -146,47 +113,6 @@ fn failovers(faults: &str, is_leader_known: bool, times_ms: &[u64]) -> String {
         (false, None) => format!("no leader is known; during {faults}, no other node took a write"),
         (false, Some([_, most])) => {
             format!("no leader is known; during {faults}, the other nodes took writes after at most {most}")
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::{Value, json};
-
-    #[test]
-    fn notes_of_releases_keep_their_meaning() {
-        for (note, fact) in [
-            (
-                "exact: a second run",
-                json!({"fact": "exactness", "is_exact": true, "evidence": "a second run"}),
-            ),
-            (
-                "not exact: it differs",
-                json!({"fact": "exactness", "is_exact": false, "evidence": "it differs"}),
-            ),
-            ("tested version: db: 7", json!({"fact": "tested", "part": "version", "values": ["db: 7"]})),
-            (
-                "tested files: /a (2) (sha256:1), /b (sha256:2)",
-                json!({"fact": "files", "files": [["/a (2)", "sha256:1"], ["/b", "sha256:2"]]}),
-            ),
-            (
-                "tested guarantee: the model m.py alone",
-                json!({"fact": "model", "name": "m.py", "beside": null}),
-            ),
-            (
-                "tested guarantee: the model m and the usual checks of set",
-                json!({"fact": "model", "name": "m", "beside": "set"}),
-            ),
-            (
-                "reads are checked against the level linearizable",
-                json!({"fact": "level", "of": "reads", "level": "linearizable"}),
-            ),
-            ("the evidence fits the catalogued finding a/b", json!({"fact": "known", "name": "a/b"})),
-            ("not tested: kills", Value::Null),
-        ] {
-            assert_eq!(json!(Fact::of_released_note(note)), fact);
         }
     }
 }

@@ -26,12 +26,6 @@ const DRAWINGS_MAX: usize = 20;
 /// At least one of this many operations must have succeeded.
 const OK_SHARE: u64 = 20;
 
-/// Checks a history, and stores the verdict and its evidence in `result`. If the run's folder `out` is given, witnesses
-/// are drawn into files next to the history.
-pub fn judge(history: &History, options: &Options, result: &mut WorkloadResult, out: Option<&Path>) {
-    conclude(&report(history, options, None, false), result, out);
-}
-
 /// See [`Terms::needs_few_operations`].
 fn report(history: &History, options: &Options, model: Option<&Model>, may_be_brief: bool) -> CheckReport {
     let least = match lasts(history) {
@@ -100,7 +94,7 @@ pub(super) fn name_checks(store: &dyn Store, spec: &RunSpec, results: &mut Resul
     }
 }
 
-/// Converts a check report to `result`, and draws witnesses like [`judge`].
+/// Converts a check report to `result`. If the run's folder `out` is given, witnesses are drawn into files next to the history.
 pub fn conclude(report: &CheckReport, result: &mut WorkloadResult, out: Option<&Path>) {
     result.verdict = conclusion(&report.verdict);
     result.checks = checks(report);
@@ -266,7 +260,7 @@ mod tests {
         fs::create_dir(out.path().join("set")).unwrap();
         let judged = |last: Value| {
             let mut result = WorkloadResult { name: "set".into(), ..WorkloadResult::default() };
-            judge(&two_sets(last), &Options::default(), &mut result, Some(out.path()));
+            conclude(&report(&two_sets(last), &Options::default(), None, false), &mut result, Some(out.path()));
             result
         };
         let all: Vec<u64> = (1..=30).collect();
@@ -284,7 +278,7 @@ mod tests {
     fn too_few_operations_are_no_verdict() {
         let mut result = WorkloadResult { name: "set".into(), ..WorkloadResult::default() };
         let few = history(op("add", "s0", json!(1), Value::Null).into());
-        judge(&few, &Options::default(), &mut result, None);
+        conclude(&report(&few, &Options::default(), None, false), &mut result, None);
         assert_eq!(result.verdict, Conclusion::Unknown, "{result:?}");
         let lint = &result.checks[0];
         assert!(lint.reasons.iter().any(|reason| reason.contains("needed")), "{lint:?}");

@@ -12,7 +12,6 @@
 mod assertions;
 mod checks;
 mod collected;
-mod compat;
 mod etcd;
 mod identity;
 mod kept;
@@ -33,29 +32,19 @@ mod wind_up;
 mod yardstick;
 
 pub(crate) use assertions::CHECK as ASSERTIONS;
-pub use checks::{conclude, judge};
-pub(crate) use checks::{draw, report_as_run};
-#[expect(deprecated, reason = "released names")]
-pub use compat::Config;
-#[expect(deprecated, reason = "released names")]
-pub use compat::ProgramRun;
-#[expect(deprecated, reason = "released names")]
-pub use compat::run;
-#[expect(deprecated, reason = "released names")]
-pub use compat::run_program;
-pub(crate) use etcd::{Deployment, EtcdStore};
-pub use etcd::{Member, Target, remove_keys, settle};
+pub(crate) use checks::{conclude, draw, report_as_run};
+pub(crate) use etcd::{Deployment, EtcdStore, Member};
 pub(crate) use identity::may_be_secret;
 pub(crate) use kept::Kept;
-pub(crate) use observed::{amend, read as read_observations};
+pub(crate) use observed::amend;
 pub(crate) use protocol::ProtocolStore;
-pub use run::RunError;
-pub(crate) use run::{plan_file, plans, run_and_keep, run_store, write_results};
+pub(crate) use run::RunError;
+pub(crate) use run::{plan_file, plans, run_and_keep, write_results};
 pub(crate) use sign::has_signs;
 pub(crate) use spec::{Recorded, RunSpec};
 pub(crate) use started::{Evidence, Started};
 pub(crate) use steps::{DISK_CALLS, SCENARIO, Steps, TRAIL};
-pub use stop::Stop;
+pub(crate) use stop::Stop;
 pub(crate) use store::{Api, Store, weight};
 pub(crate) use verdict::judge_folder;
 pub(crate) use wind_up::WIND_UP;

@@ -1,42 +1,24 @@
 //! The file with a run's observations, and how the results of the run loop become part of them.
 
 use crate::cluster::faults::{self, FaultRecord};
-use crate::judge::{Fate, FaultOutcome, Observations, Phase, VERSION};
-use checker::text_file;
+use crate::judge::{Fate, FaultOutcome, Observations, Phase};
+use crate::run::folder::{OBSERVATIONS, RunFolder};
 use harness::PhaseResult;
 use std::path::Path;
 use std::{fs, io};
 
-const FILE: &str = "observations.json";
-
 pub(super) fn write(folder: &Path, observed: &Observations) {
     let written = serde_json::to_vec(observed)
         .map_err(io::Error::from)
-        .and_then(|json| fs::write(folder.join(FILE), json));
+        .and_then(|json| fs::write(folder.join(OBSERVATIONS), json));
     if let Err(error) = written {
-        tracing::warn!(%error, "{FILE} cannot be written, so the folder cannot be judged again");
+        tracing::warn!(%error, "{OBSERVATIONS} cannot be written, so the folder cannot be judged again");
     }
-}
-
-/// `None` for a folder without the file, such as one of an earlier release.
-pub(crate) fn read(folder: &Path) -> io::Result<Option<Observations>> {
-    let path = folder.join(FILE);
-    if !path.is_file() {
-        return Ok(None);
-    }
-    let invalid =
-        |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()));
-    let observed: Observations =
-        serde_json::from_str(&text_file::read(&path)?).map_err(|error| invalid(error.to_string()))?;
-    if observed.v != VERSION {
-        return Err(invalid(format!("version {} of the format, this program knows {VERSION}", observed.v)));
-    }
-    Ok(Some(observed))
 }
 
 /// Adds what has become known only after the verdict.
 pub(crate) fn amend(folder: &Path, change: impl FnOnce(&mut Observations)) {
-    if let Ok(Some(mut observed)) = read(folder) {
+    if let Ok(Some(mut observed)) = RunFolder::at(folder).observations() {
         change(&mut observed);
         write(folder, &observed);
     }

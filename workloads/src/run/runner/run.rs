@@ -41,15 +41,11 @@ impl fmt::Display for RunError {
 
 impl std::error::Error for RunError {}
 
-/// Does a complete run, and writes the results and the report into the run's folder.
+/// Does a complete run, and writes the results and the report into the run's folder. Unless the run is valid or interrupted, its
+/// cluster stays up in `keep`, and the caller must end it.
 ///
 /// # Errors
 /// See [`RunError`]. Errors after the start are doubts in the results instead.
-pub(crate) async fn run_store(store: Arc<dyn Store>, spec: RunSpec, stop: Stop) -> Result<Results, RunError> {
-    run_and_keep(store, spec, stop, None).await
-}
-
-/// The same. Unless the run is valid or interrupted, its cluster stays up in `keep`, and the caller must end it.
 pub(crate) async fn run_and_keep(
     store: Arc<dyn Store>,
     spec: RunSpec,

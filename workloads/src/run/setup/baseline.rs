@@ -3,6 +3,7 @@
 use crate::failure::Failure;
 use crate::report::{self, RESULTS, Results};
 use crate::request::Request;
+use crate::run::folder::RunFolder;
 use checker::sort::SharedSort;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,7 +23,7 @@ fn read(folders: &Path) -> Result<Vec<Results>, String> {
         let runs = if folder.join(RESULTS).exists() { Vec::new() } else { runs_in(&folder) };
         let runs = if runs.is_empty() { vec![folder] } else { runs };
         for run in runs {
-            all.push(report::read(&run).map_err(|error| {
+            all.push(RunFolder::at(&run).results().map_err(|error| {
                 let run = run.display();
                 format!("--baseline {run}: {error}; name the folder of a run, one with results.json")
             })?);

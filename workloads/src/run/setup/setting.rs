@@ -10,7 +10,7 @@ use crate::cluster::faults::{Family, FaultSet, PlanFile};
 use crate::failure::Failure;
 use crate::report::{Results, Tolerance};
 use crate::request::{Request, model};
-use crate::run::replay::plan_file;
+use crate::run::folder::{RecordedPlan, RunFolder};
 use crate::run::runner::{self, RunSpec, Steps, Store};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -158,12 +158,11 @@ fn replay(
     tested: &dyn StoreUnderTest,
     pinned: &Request,
 ) -> Result<Option<PlanFile>, Failure> {
-    let Some(folder) = request.replay.as_deref().filter(|folder| folder.join(PlanFile::NAME).exists()) else {
+    let Some(folder) = request.replay.as_deref().map(RunFolder::at).filter(|folder| folder.has_plan_file()) else {
         return Ok(None);
     };
-    let refuse = |error: String| Failure::Usage(format!("--replay: {error}"));
-    let file = plan_file(folder).map_err(refuse)?;
-    let recorded = Request::of_command(&file.header.args).map_err(|error| refuse(error.to_string()))?;
+    let RecordedPlan { request: recorded, file } =
+        folder.plan().map_err(|error| Failure::Usage(format!("--replay: {error}")))?;
     let faults =
         |of: &Request| (of.faults.names.clone(), of.faults.fault_time, of.overlap(), of.faults.rough);
     let turns = |of: &Request| {

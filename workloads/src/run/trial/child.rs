@@ -4,7 +4,8 @@ use super::interruption::Interruption;
 use crate::cluster::faults::PlanFile;
 use crate::cluster::netns;
 use crate::failure::Failure;
-use crate::report::{self, Results};
+use crate::report::Results;
+use crate::run::folder::RunFolder;
 use crate::request::Request;
 use crate::run::runner::WIND_UP;
 use nix::sys::prctl::set_pdeathsig;
@@ -100,7 +101,7 @@ impl Child {
         if self.is_wound_up {
             let _ = fs::remove_file(self.out.join(WIND_UP));
         }
-        report::read(&self.out).map_err(|error| {
+        RunFolder::at(&self.out).results().map_err(|error| {
             let log = fs::read_to_string(log_path(&self.out)).unwrap_or_default();
             Failure::of_child(status, &log, || {
                 format!("the run into {} ended ({status}) without results: {error}", self.out.display())

@@ -19,7 +19,6 @@ use crate::request::DiskModel;
 use crate::run::runner::{self, RunSpec, Stop, Store};
 use execution::Execution;
 use proof::Proof;
-pub(crate) use record::plan_folder;
 use std::path::Path;
 pub(crate) use stop_at::stop_replay;
 pub(crate) use supervise::supervise;

@@ -1,12 +1,12 @@
 //! The folder `virtual-time` of a run: the input of its execution, and the evidence.
 
 use crate::cluster::faults::PlanFile;
+pub(super) use crate::run::folder::VIRTUAL_TIME as FOLDER;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-pub(super) const FOLDER: &str = "virtual-time";
 pub(super) const TRACE: &str = "virtual-time/calls";
 /// The messages of the supervised run.
 pub(super) const OUTPUT: &str = "virtual-time/output.log";
@@ -39,14 +39,6 @@ impl Record {
     pub(super) fn write(&self, run: &Path) -> io::Result<()> {
         fs::write(run.join(RECORD), serde_json::to_string_pretty(self)? + "\n")
     }
-}
-
-/// The folder with the plan that repeats a run. On virtual time that is the plan before the run, since even a fault that was
-/// never reached has had its timer.
-pub(crate) fn plan_folder(run: &Path) -> PathBuf {
-    Some(run.join(FOLDER))
-        .filter(|inner| inner.join(PlanFile::NAME).exists())
-        .unwrap_or_else(|| run.to_owned())
 }
 
 /// Whether a run was on virtual time, with just these flags and faults.

@@ -3,7 +3,8 @@
 
 use super::record::FOLDER;
 use crate::failure::Failure;
-use crate::report::{self, Conclusion, Results};
+use crate::report::{Conclusion, Results};
+use crate::run::folder::RunFolder;
 use crate::request::{Clock, Request};
 use crate::run::runner::{self, RunSpec, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
@@ -32,7 +33,7 @@ pub(super) async fn review(
     }
     // That run has kept its anomaly only after a confirmation.
     if replayed
-        .and_then(|folder| report::read(folder).ok())
+        .and_then(|folder| RunFolder::at(folder).results().ok())
         .is_some_and(|earlier| earlier.shares_anomaly(results))
     {
         return results.notes.push(format!("{refused}; the replayed run has the same kind of anomaly"));

@@ -7,6 +7,7 @@ use crate::cluster::virtual_time::node_at;
 use crate::failure::Failure;
 use crate::report::{self, Results};
 use crate::request::StopAt;
+use crate::run::folder::RunFolder;
 use crate::run::runner::{self, RunSpec, Stop, Store};
 use crate::words::quote;
 use checker::render::visible;
@@ -64,7 +65,7 @@ pub(crate) async fn stop_replay(
     if !record::has_plan(earlier, plan) {
         return Err(usage("it takes the replay of a run on virtual time, without flags that change the run"));
     }
-    let results = report::read(earlier)?;
+    let results = RunFolder::at(earlier).results()?;
     let time = event.time(earlier, &results)?;
     let started_ms = (report::parse_time(&results.run.started).unwrap_or_default() * 1e3).round();
     let start = Duration::from_millis(started_ms as u64).saturating_sub(supervisor::EPOCH);

@@ -3,10 +3,22 @@
 mod chromium;
 mod runs;
 
+use crate::support::program::assay_command;
 use chromium::Browser;
 use serde_json::json;
-use std::net::SocketAddr;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
+use std::process::{Child, Stdio};
+
+/// The process of `assay serve`, which must also end if the test fails.
+struct Viewer(Child);
+
+impl Drop for Viewer {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
 
 /// Starts the browser, or prints that there is none.
 fn browser(test: &str) -> Option<Browser> {
@@ -119,11 +131,11 @@ fn the_store_lists_filters_compares_and_shows() {
     for (name, forged) in [("all/1", false), ("all/2", true)] {
         runs::make(&dir.path().join(name), 300, forged);
     }
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let any = SocketAddr::from(([127, 0, 0, 1], 0));
-    let served = runtime.block_on(workloads::store::serve(dir.path(), any)).unwrap();
-    let address = format!("http://{}", served.address);
-    runtime.spawn(served.run(std::future::pending()));
+    let mut serve = assay_command();
+    serve.args(["serve", "--listen", "127.0.0.1:0"]).arg(dir.path()).stdout(Stdio::piped());
+    let mut viewer = Viewer(serve.spawn().unwrap());
+    let line = BufReader::new(viewer.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let address = line.rsplit(' ').next().unwrap().trim_end_matches('/').to_owned();
     browser.resize(1280, 700, false);
     let rows = "document.querySelectorAll('tbody tr').length";
     browser.open(&address, &format!("{rows} === 2"));

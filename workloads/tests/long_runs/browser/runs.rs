@@ -1,14 +1,14 @@
 //! Creates folders of artificial runs, with histories of sets and with faults.
 
+use checker::history::recorder::ROLE;
 use checker::history::event::{Event, Header, OpError, What};
-use checker::{History, Options};
+use crate::support::program::assay_command;
+use checker::History;
 use serde_json::{Value, json};
 use std::fs;
 use std::io::Write;
 use std::path::Path;
-use workloads::recorder::ROLE;
 use workloads::report::{self, Conclusion, FaultResult, NodeResult, Results, Run, WorkloadResult};
-use workloads::runner;
 
 /// Operations per second of the histories.
 const RATE: u64 = 2000;
@@ -35,7 +35,10 @@ pub fn make(dir: &Path, operations: u64, forged: bool) -> usize {
         ..WorkloadResult::default()
     };
     report::measure(&history, &mut workload);
-    runner::judge(&history, &Options::default(), &mut workload, Some(dir));
+    let checked = assay_command().args(["check", "--format", "json"]).arg(&path).output().unwrap();
+    let checked: WorkloadResult = serde_json::from_slice(&checked.stdout).unwrap();
+    workload.verdict = checked.verdict;
+    workload.checks = checked.checks;
     let faults: Vec<FaultResult> = history
         .faults()
         .iter()

@@ -3,7 +3,7 @@
 use super::{Job, Round, Schedule};
 use crate::campaigns::search::doubt::{NoVerdict, lacks_evidence, malformed, shows_wrong_answer};
 use crate::campaigns::search::kinds::Kind;
-use crate::campaigns::search::say::say;
+use crate::campaigns::announce::announce;
 use crate::failure::Failure;
 use crate::report::Conclusion;
 use crate::request::Request;
@@ -22,7 +22,7 @@ impl Schedule<'_> {
         if let Some((_, begun)) = self.first_start.take_if(|(out, _)| trial::has_started(out)) {
             let start_up = begun.elapsed();
             if self.toured == 1 {
-                say(&format!("the store has started in {} s; its faults begin now", start_up.as_secs()));
+                announce(&format!("the store has started in {} s; its faults begin now", start_up.as_secs()));
             }
             self.note_start_up(start_up);
         }

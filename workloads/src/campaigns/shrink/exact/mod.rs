@@ -9,19 +9,20 @@ mod reduce;
 mod trials;
 
 use super::draft::{Draft, REPEATS};
+use super::failing::FailingRun;
 use super::scenario::{Reliability, obstacle};
 use super::starts;
 use crate::campaigns::turns::forget_unused_rate;
 use crate::failure::Failure;
-use crate::report::{self, CONTRAST, Conclusion, Results, StatusLine};
+use crate::report::{CONTRAST, Conclusion, Results, StatusLine};
 use crate::request::Request;
-use crate::run::replay;
+use crate::run::folder::RecordedPlan;
 use crate::run::runner::{SCENARIO, Stop};
 use crate::run::trial::{Pool, Width};
 use harness::scenario::{Step, shrink};
 use reduce::Reducer;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use trials::{Run, Trials};
 
@@ -50,8 +51,7 @@ pub(crate) struct Shrunk {
 }
 
 pub(crate) struct Task<'a> {
-    /// The failing run, into which the scenario is written.
-    pub(crate) folder: &'a Path,
+    pub(super) failing: &'a FailingRun<'a>,
     pub(crate) end: Instant,
     pub(crate) stop: &'a Stop,
     pub(crate) runs_on_three_nodes: bool,
@@ -69,9 +69,9 @@ impl Task<'_> {
     /// # Errors
     /// The reason why there is no scenario.
     pub(crate) fn run(&self, situations: Situations<'_>) -> Result<Shrunk, Failure> {
-        let finding = Run::new(self.folder, report::read(self.folder)?, true);
-        let plan = replay::plan_file(self.folder).map_err(Failure::Unknown)?;
-        let request = Request::of_command(&plan.header.args)?.with(|run| {
+        let FailingRun { folder, results, plan: RecordedPlan { request, file: plan } } = self.failing;
+        let finding = Run::new(folder, results.clone(), true);
+        let request = request.with(|run| {
             forget_unused_rate(run);
             run.clock.virtual_time = true;
         });
@@ -79,8 +79,8 @@ impl Task<'_> {
             return Err(Failure::Unknown(why.to_owned()));
         }
         let pool = Pool::new(Width::ONE, self.stop);
-        let trials = &mut Trials::new(&finding.results, &request, self.folder.join("shrink/steps"), pool)?;
-        let [without_load, with_load] = starts::of(&finding.results, &finding.trail, &request, &plan);
+        let trials = &mut Trials::new(&finding.results, &request, folder.join("shrink/steps"), pool)?;
+        let [without_load, with_load] = starts::of(&finding.results, &finding.trail, &request, plan);
         trials.end_at(self.after(if with_load.is_empty() { 0.4 } else { 0.15 }));
         let mut start = first_failing(trials, &without_load)?;
         trials.end_at(self.after(0.4));
@@ -90,7 +90,7 @@ impl Task<'_> {
         {
             if let Some(run) = trials.run_once(round.clone()).filter(|run| trials.shows_finding(run)) {
                 let [drafts, _] =
-                    starts::of(&run.results, &run.trail, &round.with(forget_unused_rate), &plan);
+                    starts::of(&run.results, &run.trail, &round.with(forget_unused_rate), plan);
                 start = first_failing(trials, &drafts)?;
             }
         }
@@ -176,7 +176,7 @@ impl Task<'_> {
             || Instant::now() + real_time > self.end
             || !(1..=REAL_RUNS).all(fails_on_real_time);
         let about = run.results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
-        fs::write(self.folder.join(SCENARIO), draft.text(about))?;
+        fs::write(self.failing.folder.join(SCENARIO), draft.text(about))?;
         Ok(Some(Shrunk {
             folder: run.folder.clone(),
             results: run.results.clone(),

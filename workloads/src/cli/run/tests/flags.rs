@@ -1,4 +1,4 @@
-use super::bed::Bed;
+use super::bed::{Bed, LEAST};
 use crate::cli::Failure;
 
 /// A `netns` cluster resolves like a `local` one, and the threads of tests cannot enter its namespaces.
@@ -45,9 +45,8 @@ const VALUES: &str = "
     final-reads 7s; without pause; scenario-text steps=[{sleep=1}]";
 
 /// Flags that choose another store or other hosts. Their refusal may name a flag of the scene instead.
-const OF_SCENE: [&str; 9] = [
+const OF_SCENE: [&str; 8] = [
     "cluster",
-    "system",
     "program",
     "store",
     "system-file",
@@ -116,23 +115,23 @@ fn inherited_flag_gets_a_note_and_is_not_repeated() {
 }
 
 #[test]
-fn released_names_give_the_same_run() {
+fn flag_without_effect_gets_a_note() {
     let mut bed = Bed::new();
-    for (scene, old, new) in [
-        ("run --cluster local --etcd-bin @", "--system etcd", "--store etcd"),
-        ("run --cluster local", "--system assay", "--store assay"),
-        ("run --cluster local --etcd-bin @ --replay @ --store assay", "--system etcd", "--store etcd"),
-        ("run --program /bin/sh -w txn-list-append", "--model serializable", "--level serializable"),
+    bed.write("s.toml", &format!("{LEAST}promises.total-queue = 'linearizable'"));
+    for (line, name) in [
+        ("run --cluster local --level read-committed", "--level"),
+        ("run --endpoints http://a --trace", "--trace"),
+        ("run --program /bin/sh -w total-queue --level strict-serializable", "--level"),
+        ("run --cluster local --system-file @/s.toml -w total-queue", "promises.total-queue"),
     ] {
-        let [before, after] = [old, new].map(|flag| bed.resolve(&format!("{scene} {flag}")).unwrap());
-        assert_eq!(before.behaviour, after.behaviour, "{old}");
-        assert!(before.repeat.contains(new), "{}", before.repeat);
+        let outcome = bed.resolve(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+        assert!(outcome.notes.concat().contains(name), "{line}: {:?}", outcome.notes);
     }
 }
 
 #[test]
 fn spelled_out_defaults_are_accepted() {
-    let line = "run --program /bin/sh -w echo --nodes 1 --cluster auto --system assay --settings default \
+    let line = "run --program /bin/sh -w echo --nodes 1 --cluster auto --settings default \
                 --latency 0 --loss 0 --overlap 1";
     assert_eq!(Bed::new().resolve(line).unwrap().notes, [""; 0]);
 }

@@ -3,4 +3,3 @@
 mod bed;
 mod flags;
 mod keys;
-mod released;

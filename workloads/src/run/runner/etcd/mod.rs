@@ -12,9 +12,7 @@ mod store;
 mod target;
 mod users;
 
-pub use guest::remove_keys;
-pub use member::Member;
-pub use settle::settle;
+use guest::remove_keys;
+pub(crate) use member::Member;
 pub(crate) use store::EtcdStore;
 pub(crate) use target::Deployment;
-pub use target::Target;

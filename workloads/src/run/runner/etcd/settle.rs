@@ -64,15 +64,10 @@ pub(super) async fn refusal(members: &[Member]) -> Option<String> {
 /// `hashkv` of each member at that time.
 ///
 /// First, one entry is written, because a member that was restored from a snapshot reports an old applied index until
-/// the next entry. The entry deletes a missing key, so it creates no revision.
+/// the next entry. The entry deletes `absent`, which no client of the store writes, so it creates no revision.
 ///
 /// # Errors
 /// A text that tells which condition was not met within `within`.
-pub async fn settle(members: &[Member], within: Duration, stop: &Stop) -> Result<Vec<What>, String> {
-    settle_with(members, ABSENT, within, stop).await
-}
-
-/// Like [`settle`]. `absent` is the key to delete, which no client of the store writes.
 pub(super) async fn settle_with(
     members: &[Member],
     absent: &str,
@@ -232,7 +227,7 @@ mod tests {
     #[tokio::test]
     async fn settle_reports_an_unreachable_store() {
         let stop = Stop::default();
-        let error = settle(&members(), Duration::ZERO, &stop).await.unwrap_err();
+        let error = settle_with(&members(), ABSENT, Duration::ZERO, &stop).await.unwrap_err();
         assert!(error.contains("n1 does not answer: refused"), "{error}");
         let error = newest_revision(&members(), Duration::ZERO).await.unwrap_err();
         assert!(error.contains("no member answers"), "{error}");

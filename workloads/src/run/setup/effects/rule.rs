@@ -11,7 +11,7 @@ pub(super) enum Severity {
     /// The verdict would seem to cover something untested: a usage error. A replay and a round of a search inherit their
     /// flags, so they get a note.
     Misleading,
-    /// A note. Scripts share such flags among runs, and released versions print them in repeat commands.
+    /// A note. Scripts share such flags among runs, and recorded plans have them.
     Harmless,
 }
 

@@ -1,10 +1,10 @@
-//! The lines in which a search says what it begins.
+//! The lines that announce the next stage of a search, or of shrinking.
 
 use crate::report::{StatusLine, inert_line};
 use std::io::{self, Write};
 
 /// Prints a line in place of the progress line. There is no way to report a failure to print.
-pub(super) fn say(line: &str) {
+pub(super) fn announce(line: &str) {
     StatusLine::clear();
     let _ = writeln!(io::stderr(), "{}", inert_line(line));
 }

@@ -1,19 +1,18 @@
-//! Reduces a failing run to the parts that are needed for the failure.
+//! Shrinks a failing run by replaying it with less.
 //!
 //! A candidate is a run with fewer workloads, faults, operations or processes, or less time. It is executed again,
 //! several times if necessary, unless it is on virtual time. It replaces the run if it fails with an
 //! anomaly of the same kind. Faults are removed in halves, then in quarters, and so on down to single ones (Zeller and
 //! Hildebrandt, delta debugging).
 
-use super::scenario;
 use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns, turns_of};
 use crate::cluster::faults::{PlanFile, PlanLine};
 use crate::failure::Failure;
 use crate::generator::Rate;
-use crate::report::{Conclusion, DoubtKind, Results, StatusLine, WorkloadResult};
-use crate::request::{Concurrency, Request};
-use crate::run::replay;
-use crate::run::runner::{SCENARIO, Stop};
+use crate::report::{Conclusion, DoubtKind, Results, WorkloadResult};
+use crate::request::Concurrency;
+use crate::run::folder::{RecordedPlan, RunFolder};
+use crate::run::runner::Stop;
 use crate::run::trial::{self, Order, Pool, Width};
 use harness::duration;
 use std::collections::BTreeSet;
@@ -41,46 +40,12 @@ struct Candidate {
     processes: u64,
 }
 
-/// The limits of a search.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Effort {
+pub(crate) struct Limits {
     /// Executions of a candidate before it counts as one that does not fail.
     pub(crate) tries: u32,
     pub(crate) budget: Duration,
     pub(crate) width: Width,
-}
-
-/// Searches for the smallest run that fails like the one with these results and this plan, and describes it. The runs go
-/// into `folder`. `on_smaller` gets the folder of each new best one.
-pub(crate) fn shrink(
-    results: &Results,
-    file: &PlanFile,
-    folder: PathBuf,
-    effort: Effort,
-    on_smaller: fn(&Path),
-) -> Result<String, Failure> {
-    let mut shrinker = Shrinker::new(results, file, folder, effort, &Stop::default());
-    shrinker.on_smaller = Some(on_smaller);
-    let starts = [shrinker.starts.clone(), vec![shrinker.whole.clone()]].concat();
-    if !shrinker.try_each(&starts)? {
-        return Err(Failure::Unknown(format!(
-            "the run does not fail again in {} tries, whole or in part; more --tries may help",
-            shrinker.trials
-        )));
-    }
-    shrinker.reduce()?;
-    let mut text = shrinker.conclude()?;
-    let run = shrinker.folder.parent().unwrap_or(&shrinker.folder);
-    let pool = Pool::new(effort.width, &Stop::default());
-    if let Some((smallest, _)) = shrinker.smallest() {
-        text += &match scenario::write(smallest, run, pool, effort.budget / 2) {
-            Ok(tried) => {
-                format!("scenario    {}, which {}\n", run.join(SCENARIO).display(), tried.sentence())
-            }
-            Err(why) => format!("scenario    none: {why}\n"),
-        };
-    }
-    Ok(text)
 }
 
 impl Candidate {
@@ -100,18 +65,14 @@ impl Candidate {
     fn steps(&self) -> usize {
         self.turns.iter().flat_map(Turn::steps).count()
     }
-
-    fn faults(&self) -> Vec<String> {
-        self.lines.iter().map(|line| line.planned.fault.to_string()).collect()
-    }
 }
 
 /// The original run.
-fn whole(results: &Results, file: &PlanFile) -> Candidate {
+fn whole(results: &Results, RecordedPlan { request, file }: &RecordedPlan) -> Candidate {
     Candidate {
         workloads: results.workloads.iter().map(|workload| workload.name.clone()).collect(),
         lines: file.lines.iter().filter(|line| line.outcome["result"] != "not_reached").cloned().collect(),
-        turns: Request::of_command(&file.header.args).map(|request| turns_of(&request)).unwrap_or_default(),
+        turns: turns_of(request),
         time: Duration::from_secs_f64(results.run.time_limit_s),
         rate: results.run.rate_per_s,
         processes: results.run.concurrency as u64,
@@ -123,14 +84,6 @@ fn kinds(results: &Results) -> BTreeSet<String> {
     let of_workloads = results.workloads.iter().flat_map(|workload| &workload.checks);
     let anomalies = of_workloads.chain(&results.checks).flat_map(|check| &check.anomalies);
     anomalies.map(|anomaly| anomaly.kind.clone()).collect()
-}
-
-/// Number of operations in the smallest witness for these kinds, if there are witnesses with operations.
-fn witness(results: &Results, kinds: &BTreeSet<String>) -> Option<usize> {
-    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
-    let anomalies = checks.flat_map(|check| &check.anomalies);
-    let matching = anomalies.filter(|anomaly| kinds.contains(&anomaly.kind));
-    matching.map(|anomaly| anomaly.operations.len()).filter(|&count| count > 0).min()
 }
 
 /// The run with a single workload, at that workload's rate, with the duration and the faults of its phase.
@@ -162,14 +115,12 @@ fn until_anomaly(whole: &Candidate, results: &Results) -> Option<Candidate> {
 pub(crate) struct Shrinker {
     tries: u32,
     /// If it is set, each try is printed too.
-    on_smaller: Option<fn(&Path)>,
+    pub(super) on_smaller: Option<fn(&Path)>,
     folder: PathBuf,
     header: Vec<String>,
     kinds: BTreeSet<String>,
     end: Instant,
-    trials: u32,
-    /// Shows the tries. Without it, each gets a line.
-    pub(crate) status: Option<StatusLine>,
+    pub(super) trials: u32,
     /// Each run is tagged with the index of its candidate.
     pool: Pool<usize>,
     whole: Candidate,
@@ -177,31 +128,30 @@ pub(crate) struct Shrinker {
     starts: Vec<Candidate>,
     /// The smallest failing candidate, and the folder and results of its run.
     best: Candidate,
-    smallest: Option<(PathBuf, Results)>,
+    pub(super) smallest: Option<(PathBuf, Results)>,
 }
 
 impl Shrinker {
     /// The runs go into `folder`.
     pub(crate) fn new(
         results: &Results,
-        file: &PlanFile,
+        plan: &RecordedPlan,
         folder: PathBuf,
-        effort: Effort,
+        limits: Limits,
         stop: &Stop,
     ) -> Shrinker {
-        let whole = whole(results, file);
+        let whole = whole(results, plan);
         let is_exact = results.is_virtual() && results.exactness().is_none_or(|(is_exact, _)| is_exact);
         let failing = results.workloads.iter().filter(|workload| workload.verdict == Conclusion::Anomaly);
         Shrinker {
-            tries: if is_exact { 1 } else { effort.tries },
+            tries: if is_exact { 1 } else { limits.tries },
             on_smaller: None,
             folder,
-            header: file.header.args.clone(),
+            header: plan.file.header.args.clone(),
             kinds: kinds(results),
-            end: Instant::now() + effort.budget,
+            end: Instant::now() + limits.budget,
             trials: 0,
-            status: None,
-            pool: Pool::new(effort.width, stop),
+            pool: Pool::new(limits.width, stop),
             starts: failing
                 .map(|workload| alone(&whole, results, workload))
                 .chain(until_anomaly(&whole, results).filter(|_| is_exact))
@@ -233,17 +183,21 @@ impl Shrinker {
     }
 
     /// Also interrupts the runs in progress when the budget ends.
-    pub(crate) fn keep_time(&mut self) {
+    pub(super) fn keep_time(&mut self) {
         self.pool.end_at(self.end);
     }
 
-    /// Shrinks a run that is known to fail again.
-    pub(crate) fn shrink(&mut self) -> Result<(), Failure> {
-        self.try_each(&self.starts.clone())?;
-        self.reduce()
+    /// Tries the likely parts of the run. Returns whether one fails.
+    pub(super) fn try_parts(&mut self) -> Result<bool, Failure> {
+        self.try_each(&self.starts.clone())
     }
 
-    fn reduce(&mut self) -> Result<(), Failure> {
+    /// The same for a run that is not known to fail again.
+    pub(super) fn try_parts_and_whole(&mut self) -> Result<bool, Failure> {
+        self.try_each(&[self.starts.clone(), vec![self.whole.clone()]].concat())
+    }
+
+    pub(super) fn reduce(&mut self) -> Result<(), Failure> {
         if !self.best.turns.is_empty() {
             return self.fewer_turns();
         }
@@ -266,8 +220,9 @@ impl Shrinker {
         Ok(())
     }
 
-    pub(crate) fn smallest(&self) -> Option<&(PathBuf, Results)> {
-        self.smallest.as_ref()
+    /// The number of steps of the best candidate, if it has any.
+    pub(super) fn steps(&self) -> Option<usize> {
+        (!self.best.turns.is_empty()).then(|| self.best.steps())
     }
 
     /// Removes faults as long as the run still fails: all, all of one name, or a part of the plan.
@@ -374,7 +329,7 @@ impl Shrinker {
             let mut file = PlanFile::new(self.header.clone());
             file.lines.clone_from(&candidate.lines);
             file.write(&plan)?;
-            let mut request = replay::request(&plan)?;
+            let mut request = RunFolder::at(&plan).replay()?;
             request.series.is_of_search = true;
             request.load.workload = Some(candidate.workloads.join("+"));
             request.load.time_limit = Some(candidate.time);
@@ -400,7 +355,7 @@ impl Shrinker {
         }))
     }
 
-    fn tell(&mut self, candidate: &Candidate, outcome: &Results, failed: bool) -> io::Result<()> {
+    fn tell(&self, candidate: &Candidate, outcome: &Results, failed: bool) -> io::Result<()> {
         let line = format!(
             "try {}: {} {}: {}",
             self.trials,
@@ -408,53 +363,7 @@ impl Shrinker {
             candidate.size(),
             if failed { "fails".to_string() } else { format!("{}, not as before", outcome.verdict) }
         );
-        match &mut self.status {
-            Some(status) => status.show(&line),
-            None => writeln!(io::stderr(), "{line}")?,
-        }
-        Ok(())
-    }
-
-    /// Describes the result.
-    fn conclude(&self) -> Result<String, Failure> {
-        let Shrinker { whole, best, .. } = self;
-        let over = self.is_over();
-        let Some((run, results)) = &self.smallest else {
-            return Err(Failure::Unknown("nothing failed".into()));
-        };
-        let operations = |results: &Results| -> u64 {
-            let counts = results.workloads.iter().flat_map(|workload| workload.counts.values());
-            counts.map(|counts| counts.total()).sum()
-        };
-        let faults = best.faults();
-        let mut text = String::new();
-        for reason in results.reasons.iter().take(3) {
-            text.push_str(&format!("anomaly  {reason}\n"));
-        }
-        let kept = if best.turns.is_empty() && whole.lines.is_empty() && !results.faults.is_empty() {
-            format!("faults      all {} of the scenario", results.faults.len())
-        } else if best.turns.is_empty() {
-            let colon = if faults.is_empty() { "" } else { ": " };
-            format!("faults      {} of {}{colon}{}", faults.len(), whole.lines.len(), faults.join(", "))
-        } else {
-            format!("steps       {} of {}", best.steps(), whole.steps())
-        };
-        text.push_str(&format!("\n{kept}\noperations  {}\n", operations(results)));
-        if let Some(witness) = witness(results, &self.kinds) {
-            text.push_str(&format!("witness     {witness} operations\n"));
-        }
-        text.push_str(&format!(
-            "tries       {}{}\n",
-            self.trials,
-            if over { ", then the --budget was used up" } else { "" }
-        ));
-
-        text.push_str(&format!(
-            "report      {}\nrepeat      assay run --replay {}\n",
-            run.join("report.html").display(),
-            run.display()
-        ));
-        Ok(text)
+        writeln!(io::stderr(), "{line}")
     }
 }
 
