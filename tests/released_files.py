@@ -1,4 +1,4 @@
-"""Runs the files that earlier releases shipped or wrote with `assay init`, and compares the verdicts with those of their release.
+"""Runs the files that the last release shipped or wrote with `assay init`, and compares the verdicts with those of that release.
 
 The unedited files are in tests/released. A sound store must be valid, and one with a bug an anomaly.
 """
@@ -23,7 +23,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 RELEASED = ROOT / "tests/released"
 PACKAGE = shlex.quote(str(ROOT / "workloads/packages/python"))
-RELEASES = ["5084c40", "2c59f09", "abae03b8", "6aae6425", "64fcb07b"]
+RELEASE = RELEASED / "0.1.0"
+RUST_LIBRARY = shlex.quote(str(ROOT / "workloads/adapters/tests/assay_cluster.rs"))
 VALID = "valid"
 ANOMALY = "anomaly"
 # A run may miss its bug, or prove too little. Each try has its own seed.
@@ -35,10 +36,9 @@ MISSED = "was not reached: it missed the store"
 
 @dataclass(frozen=True)
 class Case:
-    """A command for `sh` in a folder of a release, with $ASSAY, $SEED, and the folder $TOOLS that its needs have filled."""
+    """A command for `sh` in a folder of the release, with $ASSAY, $SEED, and the folder $TOOLS that its needs have filled."""
 
     name: str
-    release: str
     folder: str
     command: str
     verdict: str
@@ -46,7 +46,7 @@ class Case:
     needs: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return f"{self.release}/{self.name}, {'sound' if self.verdict == VALID else 'with a bug'}"
+        return f"{self.name}, {'sound' if self.verdict == VALID else 'with a bug'}"
 
 
 @dataclass(frozen=True)
@@ -54,49 +54,48 @@ class Row:
     """`sound` and `broken` fill the place `{}` in the command. None stands for a store that does not exist."""
 
     name: str
-    first_release: str
     folder: str
     command: str
     sound: str | None
     broken: str | None
     needs: tuple[str, ...] = ()
 
-    def cases(self, release: str) -> Iterator[Case]:
+    def cases(self) -> Iterator[Case]:
         for words, verdict in [(self.sound, VALID), (self.broken, ANOMALY)]:
             if words is not None:
-                yield Case(self.name, release, self.folder, self.command.format(words), verdict, self.needs)
+                yield Case(self.name, self.folder, self.command.format(words), verdict, self.needs)
 
 
 RUN = '"$ASSAY" run --seed "$SEED"'
 VIRTUAL = f"{RUN} --virtual-time"
 SYSTEM = f"{RUN} --system-file store.toml"
-# Each row holds for its first release, and for all later ones.
 TABLE = [
-    Row("program", "5084c40", ".", VIRTUAL + " --workload lin-kv --time-limit 3s --rate 50 --faults none --program {}",
+    Row("program", ".", VIRTUAL + " --workload lin-kv --time-limit 3s --rate 50 --faults none --program {}",
         "./lin_kv.py", "./lin_kv_stale.py", ("virtual time",)),
-    Row("system file", "5084c40", ".", SYSTEM + " --virtual-time --rate 30 {}",
+    Row("system file", ".", SYSTEM + " --virtual-time --rate 30 {}",
         "--time-limit 10s", "--time-limit 2s --faults none --nodes 3", ("virtual time",)),
-    Row("model", "abae03b8", "model", SYSTEM + " {}", "--time-limit 7s", "--time-limit 3s --faults none --env BUG=yes", ("namespaces",)),
-    Row("pytest", "6aae6425", "tests", 'BUG={} "$TOOLS/pytest/bin/pytest" -q', "no", "yes", ("namespaces", "pytest")),
-    Row("pytest with the package", "6aae6425", "tests", 'BUG={} "$TOOLS/package/bin/pytest" -q', "no", "yes", ("namespaces", "package")),
-    Row("go test", "6aae6425", "tests", "CGO_ENABLED=0 BUG={} go test", "no", "yes", ("namespaces", "go")),
+    Row("model", "model", SYSTEM + " {}", "--time-limit 7s", "--time-limit 3s --faults none --env BUG=yes", ("namespaces",)),
+    Row("pytest", "tests", 'BUG={} "$TOOLS/package/bin/pytest" -q', "no", "yes", ("namespaces", "package")),
+    Row("go test", "tests",
+        '"$ASSAY" init --tests --language go new/store.toml && cp new/assay_cluster.go . && CGO_ENABLED=0 BUG={} go test',
+        "no", "yes", ("namespaces", "go")),
     # All cases share one build folder, in which a build must not replace a test that is about to run.
-    Row("cargo test", "6aae6425", "tests",
-        'cp Cargo.toml.in Cargo.toml && touch ./*.rs && CARGO_TARGET_DIR="$TOOLS/target" BUG={} flock "$TOOLS/cargo.lock" cargo test --quiet',
+    Row("cargo test", "tests",
+        f"cp {RUST_LIBRARY} . && cp Cargo.toml.in Cargo.toml && touch ./*.rs && "
+        + 'CARGO_TARGET_DIR="$TOOLS/target" BUG={} flock "$TOOLS/cargo.lock" cargo test --quiet',
         "no", "yes", ("namespaces", "cargo")),
-    Row("postgresql", "5084c40", "postgresql", SYSTEM + " --workload txn-list-append --time-limit 8s {}",
+    Row("postgresql", "postgresql", SYSTEM + " --workload txn-list-append --time-limit 8s {}",
         "--faults kill", "--faults none --env 'ISOLATION=read committed'", ("root", "--store postgresql")),
-    Row("redis", "2c59f09", "redis", SYSTEM + " --workload g-set --faults disk-power-loss --time-limit 8s {}",
+    Row("redis", "redis", SYSTEM + " --workload g-set --faults disk-power-loss --time-limit 8s {}",
         "", "--env APPENDFSYNC=everysec", ("root", "--store redis")),
     # The whole cluster needs about 10 s to return, so a short run with that fault serves too little to be valid.
-    Row("nats", "2c59f09", "nats", SYSTEM + " --workload kafka --env SUITE=trixie {}", "--faults kill-one --fault-time 2s --time-limit 15s",
+    Row("nats", "nats", SYSTEM + " --workload kafka --env SUITE=trixie {}", "--faults kill-one --fault-time 2s --time-limit 15s",
         "--faults disk-power-loss-all --nemesis-interval 10 --time-limit 8s --env SYNC=2m", ("root", "--store nats --env SUITE=trixie")),
 ]
 # The gate runs the cases whose description has one of these patterns.
 SAMPLE = [
-    r"^5084c40/(program|system file)",
-    r"^abae03b8/model",
-    r"^6aae6425/scenarios/(commit-unverified|stale-vote)",
+    r"^(program|system file|model)",
+    r"^scenarios/(commit-unverified|stale-vote)",
 ]
 # For each need, a command that provides it or shows that it is there, and the reason for a skip if that fails.
 NEEDS = {
@@ -105,35 +104,22 @@ NEEDS = {
     "virtual time": ('[ "$(uname -m)" = x86_64 ] && unshare -Urn true', "virtual time needs x86-64 and user namespaces"),
     "go": ("command -v go", "it needs Go"),
     "cargo": ("command -v cargo && command -v flock", "it needs cargo and flock"),
-    "pytest": ('python3 -m venv "$TOOLS/pytest" && "$TOOLS/pytest/bin/pip" install pytest', "pip could not install pytest"),
     # pip builds within the folder, so it gets a copy.
     "package": (f'cd "$TOOLS" && cp -rL {PACKAGE} source && python3 -m venv package && package/bin/pip install pytest ./source',
                 "pip could not install pytest and the Python package"),
 }
 
 
-def scenario_rows(folder: Path) -> Iterator[Row]:
-    """The scenario files of a release, except for the links to an earlier one."""
-    for file in sorted(folder.glob("scenarios/*.toml")):
-        if not file.is_symlink():
-            command = f"python3 raft/plant.py {{}} planted && {VIRTUAL} --program planted/node.py --scenario scenarios/{file.name}"
-            yield Row(f"scenarios/{file.stem}", folder.name, ".", command, "none", file.stem, ("virtual time",))
-    for file in sorted(folder.glob("*/*.scenario.toml")):
-        if not file.is_symlink():
-            store = file.parent.name
-            name = file.name.removesuffix(".scenario.toml")
-            findings = tomllib.loads((ROOT / "examples" / store / "findings.toml").read_text())["finding"]
-            [control] = [finding.get("control") for finding in findings if finding["run"] == f"--scenario {name}"]
-            flags = "--system-file store.toml" if (file.parent / "store.toml").exists() else f"--store {store}"
-            command = f"{RUN} {flags} --scenario {file.name} {{}}"
-            yield Row(f"{store}/{name}", folder.name, store, command, control, "", ("root", f"--store {store}"))
-
-
-def all_cases(released: Path) -> Iterator[Case]:
-    for at, release in enumerate(RELEASES):
-        for row in [*TABLE, *scenario_rows(released / release)]:
-            if RELEASES.index(row.first_release) <= at:
-                yield from row.cases(release)
+def scenario_rows() -> Iterator[Row]:
+    for file in sorted(RELEASE.glob("scenarios/*.toml")):
+        command = f"python3 raft/plant.py {{}} planted && {VIRTUAL} --program planted/node.py --scenario scenarios/{file.name}"
+        yield Row(f"scenarios/{file.stem}", ".", command, "none", file.stem, ("virtual time",))
+    for file in sorted(RELEASE.glob("*/*.scenario.toml")):
+        store = file.parent.name
+        name = file.name.removesuffix(".scenario.toml")
+        findings = tomllib.loads((ROOT / "examples" / store / "findings.toml").read_text())["finding"]
+        [control] = [finding.get("control") for finding in findings if finding["run"] == f"--scenario {name}"]
+        yield Row(f"{store}/{name}", store, f"{SYSTEM} --scenario {file.name} {{}}", control, "", ("root", f"--store {store}"))
 
 
 def edited_files() -> list[str]:
@@ -145,8 +131,7 @@ def edited_files() -> list[str]:
 
 
 class Runner:
-    def __init__(self, assay: Path, released: Path, work: Path) -> None:
-        self.released = released
+    def __init__(self, assay: Path, work: Path) -> None:
         self.work = work
         # Some servers run as another user.
         work.chmod(0o755)
@@ -178,7 +163,7 @@ class Runner:
     def verdict(self, case: Case, seed: int) -> tuple[str, str]:
         """The verdict and the output of one try, in a copy of the release."""
         with tempfile.TemporaryDirectory(dir=self.work) as copy:
-            shutil.copytree(self.released / case.release, copy, dirs_exist_ok=True)
+            shutil.copytree(RELEASE, copy, dirs_exist_ok=True)
             os.chmod(copy, 0o755)
             folder = Path(copy, case.folder)
             done = self.execute(case.command, folder, seed)
@@ -226,13 +211,13 @@ def main() -> None:
     args = parser.parse_args()
     if edited := edited_files():
         sys.exit(f"these files do not match tests/released/SHA256SUMS: {', '.join(edited)}; restore them, since users have them unedited")
-    cases = [case for case in all_cases(RELEASED) if re.search(args.only, str(case))]
+    cases = [case for row in [*TABLE, *scenario_rows()] for case in row.cases() if re.search(args.only, str(case))]
     if args.sample:
         cases = [case for case in cases if any(re.search(pattern, str(case)) for pattern in SAMPLE)]
     if not cases:
         parser.error(f"no case matches {args.only}")
     with tempfile.TemporaryDirectory() as work:
-        sys.exit(0 if Runner(args.assay, RELEASED, Path(work)).check_all(cases, args.jobs) else 1)
+        sys.exit(0 if Runner(args.assay, Path(work)).check_all(cases, args.jobs) else 1)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 use super::turns::turns_of_lines;
 use crate::report::Results;
 use crate::request::Request;
+use crate::run::folder::RunFolder;
 use harness::scenario::{Executed, Reach};
 use std::path::Path;
 
@@ -20,7 +21,7 @@ pub(crate) struct Course {
 impl Course {
     /// One for each turn of the run in this folder.
     pub(crate) fn all(request: &Request, folder: &Path) -> Vec<Course> {
-        Course::of_trail(request, &Executed::read(folder).unwrap_or_default())
+        Course::of_trail(request, &RunFolder::at(folder).steps())
     }
 
     fn of_trail(request: &Request, trail: &[Executed]) -> Vec<Course> {
@@ -78,7 +79,8 @@ mod tests {
     use super::*;
     use crate::campaigns::turns::{Turn, set_turns};
     use crate::report::{Anomaly, Check};
-    use harness::scenario::Step;
+    use crate::run::folder::RunFolder;
+use harness::scenario::Step;
 
     #[test]
     fn turns_have_their_steps_and_the_anomaly_has_its_turn() {

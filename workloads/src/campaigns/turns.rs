@@ -28,7 +28,7 @@ impl Turn {
 }
 
 /// Replaces the faults and the time of the load by these turns. Shrinking keeps the first one, since it gave the roles in
-/// the rounds of release 6aae6425.
+/// the stored rounds of early releases.
 pub(crate) fn set_turns(request: &mut Request, turns: &[Turn]) {
     let mut draft = ScenarioDraft::default();
     draft.set("optional", true);

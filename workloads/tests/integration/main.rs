@@ -19,6 +19,7 @@ mod search;
 #[path = "../../../tests/skip.rs"]
 mod skip;
 mod statefulset;
+mod stored;
 #[path = "../support/mod.rs"]
 pub mod support;
 mod system_file;

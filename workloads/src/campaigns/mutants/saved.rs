@@ -59,7 +59,6 @@ mod tests {
 
     #[test]
     fn page_of_an_earlier_release_keeps_its_rows() {
-        // Written by release 2c59f09.
         const TABLE: &str = "
 ## Raft
 

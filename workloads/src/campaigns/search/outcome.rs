@@ -20,7 +20,7 @@ pub(crate) struct Outcome {
     pub(crate) verdict: Conclusion,
     /// Why the verdict is not `valid`, one sentence each.
     pub(super) reasons: Vec<String>,
-    /// Those of the reasons that do not follow from other fields. Releases up to 6aae6425 did not tell them apart.
+    /// Those of the reasons that do not follow from other fields. Early releases did not tell them apart.
     #[serde(default)]
     doubts: Option<Vec<String>>,
     /// Repeats the search.

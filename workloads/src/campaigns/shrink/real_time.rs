@@ -13,11 +13,12 @@ use crate::campaigns::course::Course;
 use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns};
 use crate::failure::Failure;
 use crate::report::{Results, StatusLine};
+use crate::run::folder::RunFolder;
 use crate::run::runner::{SCENARIO, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
 use checker::sort::SharedSort;
 use harness::duration;
-use harness::scenario::{Check, Executed, Step, Vocabulary, shrink};
+use harness::scenario::{Check, Step, Vocabulary, shrink};
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -92,7 +93,7 @@ impl Task<'_> {
             )));
         }
         fs::create_dir_all(folder.join("shrink"))?;
-        let trail = Executed::read(folder).unwrap_or_default();
+        let trail = RunFolder::at(folder).steps();
         let mut batches = match starts::without_faults(finding, &request) {
             Some(draft) => vec![vec![draft]],
             // A real server mostly needs its load for the failure.

@@ -8,10 +8,13 @@ use crate::report::{RESULTS, Results};
 use crate::request::Request;
 use checker::text_file;
 use cluster::faults::PlanFile;
-use std::io;
+use harness::scenario::Executed;
 use std::path::Path;
+use std::{fs, io};
 
 pub(crate) const OBSERVATIONS: &str = "observations.json";
+/// A line for each executed step, with its time and its result.
+pub(crate) const STEPS_TEXT: &str = "steps.txt";
 /// The subfolder with the input and the evidence of an execution on virtual time.
 pub(crate) const VIRTUAL_TIME: &str = "virtual-time";
 
@@ -76,6 +79,12 @@ impl<'a> RunFolder<'a> {
             Some(observed) => Some(VerdictBasis::Observations(Box::new(observed))),
             None => self.results().ok().map(|results| VerdictBasis::Results(Box::new(results))),
         })
+    }
+
+    /// The executed steps of the run's scenario; empty if it had none.
+    pub(crate) fn steps(self) -> Vec<Executed> {
+        let of_text = || Executed::all_of(&fs::read_to_string(self.path.join(STEPS_TEXT)).unwrap_or_default());
+        Executed::read(self.path).unwrap_or_else(of_text)
     }
 
     /// Whether the faults are recorded. Otherwise they follow from the seed.
@@ -148,7 +157,6 @@ mod tests {
     use super::*;
     use crate::report::{self, Fact, Results, Run, VERSION, WorkloadResult};
     use serde_json::Value;
-    use std::fs;
 
     #[test]
     fn run_without_a_plan_file_is_repeated_from_its_results() {

@@ -43,7 +43,7 @@ pub(crate) use run::{plan_file, plans, run_and_keep, write_results};
 pub(crate) use sign::has_signs;
 pub(crate) use spec::{Recorded, RunSpec};
 pub(crate) use started::{Evidence, Started};
-pub(crate) use steps::{DISK_CALLS, SCENARIO, Steps, TRAIL};
+pub(crate) use steps::{DISK_CALLS, SCENARIO, Steps};
 pub(crate) use stop::Stop;
 pub(crate) use store::{Api, Store, weight};
 pub(crate) use verdict::judge_folder;

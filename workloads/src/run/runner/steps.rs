@@ -2,6 +2,7 @@
 
 use crate::judge::{Observations, with_misses};
 use crate::report::FaultResult;
+use crate::run::folder::STEPS_TEXT;
 use checker::render::visible;
 use harness::scenario::{Played, Scenario};
 use std::path::Path;
@@ -9,8 +10,6 @@ use std::{fs, io};
 
 /// The name of the scenario in the folder of a run or a finding.
 pub(crate) const SCENARIO: &str = "scenario.toml";
-/// A line for each step, with its time and its result.
-pub(crate) const TRAIL: &str = "steps.txt";
 /// A line for each kind of call that `watch` steps have seen.
 pub(crate) const DISK_CALLS: &str = "disk-calls.txt";
 
@@ -34,7 +33,7 @@ impl Steps {
 
 fn write_trail(played: &Played, out: &Path) -> io::Result<()> {
     harness::scenario::Executed::write(&played.executed, out)?;
-    fs::write(out.join(TRAIL), lines(played.trail.iter().map(String::as_str)))
+    fs::write(out.join(STEPS_TEXT), lines(played.trail.iter().map(String::as_str)))
 }
 
 fn lines<'a>(all: impl Iterator<Item = &'a str>) -> String {

@@ -5,7 +5,7 @@ use crate::cluster::faults::PlanFile;
 use crate::failure::Failure;
 use crate::report::{DoubtKind, Results, StatusLine};
 use crate::request::Request;
-use crate::run::runner::TRAIL;
+use crate::run::folder::RunFolder;
 use crate::run::trial::{self, Order, Pool};
 use harness::scenario::{Executed, Reach};
 use std::collections::BTreeSet;
@@ -25,8 +25,7 @@ pub(super) struct Run {
 
 impl Run {
     pub(super) fn new(folder: &Path, results: Results, is_kept: bool) -> Run {
-        let of_release = || Executed::all_of(&fs::read_to_string(folder.join(TRAIL)).unwrap_or_default());
-        let trail = Executed::read(folder).unwrap_or_else(of_release);
+        let trail = RunFolder::at(folder).steps();
         Run { folder: folder.to_owned(), results, trail, is_kept }
     }
 

@@ -1,1 +1,0 @@
-../../6aae6425/model/assay_model.py

@@ -1,1 +1,0 @@
-../../../6aae6425/raft/store/follower.py

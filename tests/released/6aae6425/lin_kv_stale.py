@@ -1,1 +1,0 @@
-../5084c40/lin_kv_stale.py

@@ -1,1 +1,0 @@
-../../abae03b8/redis/adapter.py

@@ -1,1 +1,0 @@
-../maelstrom.py
