@@ -3,7 +3,7 @@
 use super::pair::{Pair, curl};
 use serde_json::{Value, json};
 use tonic::{Code, Status};
-use workloads::driver::{Certainty, DriverError};
+use workload::driver::{Certainty, DriverError};
 
 /// Sends a request to the JSON gateway. Returns the response, or the error as the driver would classify it.
 fn call(endpoint: &str, token: &str, path: &str, body: &Value) -> Result<Value, DriverError> {

@@ -1,11 +1,11 @@
 //! Measures the CPU time of the load generator's threads, with a null server and without any server.
 //! `cargo bench -p assay --bench generator`.
 
+use load::http2::{Connection, Method, Peer};
+use load::{Behaviour, Bench, BenchResults, Client, Endpoint, Load, NullServer, Plan, Workload};
 use std::hint::black_box;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
-use workloads::load::http2::{Connection, Method, Peer};
-use workloads::load::{Behaviour, Bench, BenchResults, Client, Endpoint, Load, NullServer, Plan, Workload};
 
 /// CPU time of the generator for this number of puts with 256-byte values, by this number of clients.
 fn cpu_of(client: Client, clients: usize, puts: u64) -> Duration {

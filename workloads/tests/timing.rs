@@ -1,12 +1,12 @@
 //! Tests whose results depend on precise timing. They are in a separate program, so that no other test uses the CPU at
 //! the same time. If the generator reports that it was late, the run is repeated.
 
+use load::{
+    Behaviour, Bench, BenchResults, Client, Endpoint, Load, NullServer, Plan, Probe, Workload, search,
+};
 use parking_lot::Mutex;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-use workloads::load::{
-    Behaviour, Bench, BenchResults, Client, Endpoint, Load, NullServer, Plan, Probe, Workload, search,
-};
 
 /// Maximum lag of the generator at the 99th percentile, in ms, and maximum number of attempts.
 const LAG_MS_MAX: f64 = 10.0;

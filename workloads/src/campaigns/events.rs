@@ -1,6 +1,6 @@
 //! The events of a store that steps can wait for: types of messages, lines of logs, and calls to the disk.
 
-use super::turns::{Turn, set_steps};
+use super::episodes::{Episode, set_steps};
 use crate::cluster::events::Kinds;
 use crate::cluster::without_colours;
 use crate::report::cut;
@@ -26,25 +26,25 @@ pub(crate) struct Events {
 }
 
 /// Shows the events of a store at work, without the node that `crash` ends, and while that node recovers and catches up.
-pub(crate) fn tour(crash: Break, watch_ms: u64) -> Turn {
-    let mut turn = Turn::of(Step::watch_ms(watch_ms));
-    turn.step(crash.named("victim"));
-    turn.step(Step::watch_ms(watch_ms));
-    turn.step(Step::start("victim"));
-    turn.step(Step::watch_ms(watch_ms));
-    turn
+pub(crate) fn tour(crash: Break, watch_ms: u64) -> Episode {
+    let mut episode = Episode::of(Step::watch_ms(watch_ms));
+    episode.step(crash.named("victim"));
+    episode.step(Step::watch_ms(watch_ms));
+    episode.step(Step::start("victim"));
+    episode.step(Step::watch_ms(watch_ms));
+    episode
 }
 
 /// A short run of the same store that records its events, also while all nodes recover and elect a leader.
 pub(crate) fn request_of_tour(request: &Request) -> Request {
-    let mut turn = tour(Break::kill("any"), 3000);
-    turn.step(Break::kill("all"));
-    turn.step(Step::start("all"));
-    turn.step(Step::watch_ms(5000));
+    let mut episode = tour(Break::kill("any"), 3000);
+    episode.step(Break::kill("all"));
+    episode.step(Step::start("all"));
+    episode.step(Step::watch_ms(5000));
     let mut draft = ScenarioDraft::default();
     draft.set("rate", TOUR_RATE);
     request.with(|tour| {
-        set_steps(tour, "tour", draft.text([turn.steps()]));
+        set_steps(tour, "tour", draft.text([episode.steps()]));
         tour.load.workload = request
             .load
             .workload

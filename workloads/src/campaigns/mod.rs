@@ -2,7 +2,8 @@
 
 mod announce;
 pub(crate) mod bench;
-mod course;
+mod episode_run;
+pub(crate) mod episodes;
 pub(crate) mod events;
 pub(crate) mod gallery;
 #[cfg(feature = "plant")]
@@ -12,5 +13,4 @@ pub(crate) mod search;
 pub(crate) mod series;
 pub(crate) mod shrink;
 pub(crate) mod suites;
-pub(crate) mod turns;
 pub(crate) mod workers;

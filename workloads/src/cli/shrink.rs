@@ -30,7 +30,8 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
     // The commands that are printed must still work when `store/latest` is another run.
     let args = &ShrinkArgs { dir: without_links(&args.dir), ..args.clone() };
     let usage = |text: String| Failure::Usage(format!("{}: {text}", args.dir.display()));
-    let results = RunFolder::at(&args.dir).results()
+    let results = RunFolder::at(&args.dir)
+        .results()
         .map_err(|error| usage(format!("{error}; name the folder of a failing run")))?;
     if results.verdict != Conclusion::Anomaly {
         let verdict = &results.verdict;
@@ -47,7 +48,9 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
         tries: args.tries,
         width: Width::ONE,
         stop: &Stop::default(),
-        on_smaller: Some(|run| interrupt::reached(format!("the smallest failing run so far is {}", run.display()))),
+        on_smaller: Some(|run| {
+            interrupt::reached(format!("the smallest failing run so far is {}", run.display()))
+        }),
         search: None,
     };
     let shrunk = shrink::shrink(&args.dir, effort)?;
@@ -71,7 +74,8 @@ fn describe(shrunk: &Shrunk, whole: &Results, dir: &Path) -> String {
         screen.add_witness(&anomaly.text.lines().map(report::inert_line).collect::<Vec<_>>().join("\n"));
     }
     screen.add_story(&report::story(results, folder));
-    let mut rows = vec![String::new(), format!("faults      {} of {}", results.faults.len(), whole.faults.len())];
+    let mut rows =
+        vec![String::new(), format!("faults      {} of {}", results.faults.len(), whole.faults.len())];
     rows.extend(shrunk.steps.map(|steps| format!("steps       {steps}")));
     rows.extend([
         format!("operations  {}", results.total().total()),

@@ -1,9 +1,7 @@
 //! Reads and writes `results.json`.
 
-use crate::judge::{Fact, RESULTS_VERSION, Results};
+use crate::judge::{RESULTS_VERSION, Results};
 use checker::text_file;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 use std::path::Path;
 use std::{fs, io};
 
@@ -15,24 +13,16 @@ pub const FILE: &str = "results.json";
 /// # Errors
 /// If the file is missing, has another format, or has another version of it.
 pub fn read(dir: &Path) -> io::Result<Results> {
-    #[derive(Deserialize)]
-    struct Keys {
-        facts: Option<IgnoredAny>,
-    }
     let path = dir.join(FILE);
     let text = text_file::read(&path)?;
     let invalid =
         |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()));
-    let mut results: Results = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+    let results: Results = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     if results.v != RESULTS_VERSION {
         return Err(invalid(format!(
             "version {} of the format, this program knows {RESULTS_VERSION}",
             results.v
         )));
-    }
-    let Keys { facts } = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
-    if facts.is_none() {
-        results.facts = results.notes.iter().filter_map(|note| Fact::of_released_note(note)).collect();
     }
     Ok(results)
 }
@@ -51,19 +41,6 @@ pub fn write(dir: &Path, results: &Results) -> io::Result<()> {
 mod tests {
     use super::*;
     use crate::judge::FaultResult;
-
-    #[test]
-    fn notes_are_read_only_if_the_file_has_no_facts() {
-        let dir = tempfile::tempdir().unwrap();
-        let notes = vec!["exact: a second run".to_owned()];
-        let results = Results { v: RESULTS_VERSION, notes, ..Results::default() };
-        write(dir.path(), &results).unwrap();
-        assert_eq!(read(dir.path()).unwrap(), results);
-        let mut old = serde_json::json!(results);
-        old.as_object_mut().unwrap().remove("facts");
-        fs::write(dir.path().join(FILE), old.to_string()).unwrap();
-        assert!(read(dir.path()).unwrap().exactness().is_some());
-    }
 
     #[test]
     fn results_are_read_back_and_another_version_is_refused() {

@@ -1,6 +1,9 @@
 //! Agents as children of the test, on hosts that are loopback addresses.
 
 use async_trait::async_trait;
+use cluster::remote::{Order, Powers, Seat, Shell, Site, lay_out};
+use cluster::testbed::Layout;
+use cluster::{ClusterError, NodeIndex, ProcessState};
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -9,9 +12,6 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{sleep, timeout};
-use workloads::cluster::remote::{Order, Powers, Seat, Shell, Site, lay_out};
-use workloads::cluster::testbed::Layout;
-use workloads::cluster::{ClusterError, NodeIndex, ProcessState};
 
 const NODE: NodeIndex = NodeIndex(0);
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);

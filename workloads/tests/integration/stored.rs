@@ -60,9 +60,11 @@ fn notes_of_a_release_without_facts_become_facts() {
 fn benches_compare() {
     let dir = unpacked();
     // The generator of the bench on workers was late, so its comparison is `unknown`.
-    for (benches, status) in
-        [("2f37a6e/bench 2f37a6e/bench", 0), ("64fcb07/bench 0.1.0/bench", 0), ("0.1.0/workers 0.1.0/workers", 3)]
-    {
+    for (benches, status) in [
+        ("2f37a6e/bench 2f37a6e/bench", 0),
+        ("64fcb07/bench 0.1.0/bench", 0),
+        ("0.1.0/workers 0.1.0/workers", 3),
+    ] {
         dir.run(&format!("compare {benches}")).exits(status).prints("throughput");
     }
 }

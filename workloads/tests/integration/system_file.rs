@@ -158,7 +158,7 @@ fn failed_start_names_each_node_and_quotes_the_cause_first() {
 
 #[test]
 fn nodes_in_namespaces_share_a_subnet_and_have_the_folders_of_run() {
-    if let Err(why) = workloads::cluster::netns::available() {
+    if let Err(why) = cluster::netns::available() {
         return crate::skip(&why.to_string());
     }
     let lock = if Path::new("/run/lock").is_dir() { "test -d /run/lock" } else { "true" };

@@ -2,6 +2,10 @@
 
 use super::store::{own_certificate, store, store_with, tls};
 use checker::history::event::Header;
+use checker::history::recorder::Recorder;
+use load::{
+    Bench, BenchResults, Client, Endpoint, Interval, Load, Plan, Security, Trace, Watching, Workload,
+};
 use server::auth::Principal;
 use server::backend::Backend as _;
 use server::proto::internal::command::Request;
@@ -12,10 +16,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
-use workloads::load::{
-    Bench, BenchResults, Client, Endpoint, Interval, Load, Plan, Security, Trace, Watching, Workload,
-};
-use workloads::recorder::Recorder;
 
 fn bench(endpoint: Endpoint, workload: Workload, clients: usize, operations: u64) -> Bench {
     let load = Load::Closed { clients, operations_max: Some(operations) };

@@ -2,7 +2,7 @@
 
 use crate::support::folder::Folder;
 use crate::support::program::{example, without_python};
-use workloads::cluster::{Ability, Kind, netns};
+use cluster::{Ability, Kind, netns};
 
 /// Registers behind a protocol of lines. With `TRUSTING`, it also executes a line without its end.
 const SERVER: &str = r#"

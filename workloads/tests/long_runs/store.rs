@@ -1,5 +1,6 @@
 //! Runs our own server within the test's process.
 
+use load::Endpoint;
 use server::api::{self, Limits};
 use server::backend::Backend;
 use server::fake::Fake;
@@ -12,7 +13,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
-use workloads::load::Endpoint;
 
 /// A server on a free port. It stops when this is dropped.
 pub struct Store {

@@ -3,7 +3,7 @@
 use crate::catalogue::findings::{Evidence, Kind, RareCrash};
 use crate::report::{Anomaly, Fact, Results};
 use crate::request::Request;
-use crate::run::runner::has_signs;
+use crate::run::runner::matches_signature;
 use checker::History;
 use std::path::Path;
 
@@ -55,7 +55,7 @@ impl Case {
                 return false;
             }
             let history = history.and_then(|file| History::load(&folder.join(file)).ok());
-            has_signs(&self.evidence, anomaly, history.as_ref().map_or(&[], History::operations))
+            matches_signature(&self.evidence, anomaly, history.as_ref().map_or(&[], History::operations))
         })?;
         Some(format!("{}: {}", anomaly.kind, anomaly.sentence))
     }

@@ -5,41 +5,41 @@
 //! ```
 
 mod budget;
+mod calibration;
 mod capacity;
 mod coverage;
 mod doubt;
 mod election;
-mod envelope;
 mod finding;
 mod growth;
-mod habits;
 mod kinds;
-mod lesson;
-mod named;
+mod message_profile;
 mod novelty;
 mod outcome;
 mod page;
 mod point;
 mod render;
+mod required;
 mod schedule;
+mod shrink_findings;
 mod situations;
-mod spent;
 mod survey;
+mod time_use;
 mod tour;
 mod untested;
 mod variants;
-mod shrink_findings;
+mod wrapper_type;
 
+use crate::campaigns::announce::announce;
 use crate::failure::Failure;
 use crate::request::Request;
 use crate::run::runner::Stop;
 use crate::run::setup::rounds::Space;
 use crate::run::trial::Width;
-use habits::Habits;
 use kinds::Kind;
-use named::Named;
+use message_profile::MessageProfile;
 pub(crate) use outcome::Outcome;
-use crate::campaigns::announce::announce;
+use required::Required;
 use schedule::{Schedule, Setting, Surveyed};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -72,30 +72,35 @@ impl Search {
     pub(crate) fn run(mut self, outcome: &mut Outcome) -> Result<(), Failure> {
         let start = Instant::now();
         let mut tour = Tour::new(&self.space, &self.request);
-        let habits = match self.find(outcome, &mut tour, start) {
-            Ok(habits) => habits,
+        let profile = match self.find(outcome, &mut tour, start) {
+            Ok(profile) => profile,
             Err(Failure::Unknown(why)) => {
                 outcome.doubt(why);
-                Habits::default()
+                MessageProfile::default()
             }
             Err(usage @ Failure::Usage(_)) => return Err(usage),
         };
         // A probe may have shown that the store cannot get a family.
-        outcome.named = Named::of(&self.space);
-        outcome.learnt = habits.describe();
+        outcome.named = Required::of(&self.space);
+        outcome.learnt = profile.describe();
         outcome.tour =
             tour.checklist(&self.space, start.elapsed(), if self.width.runs == Some(1) { 1 } else { LANES });
         let has_ended_early = outcome.new_findings() > 0 && !self.keeps_going || self.stop.is_stopped();
         outcome.tour.needs_s.take_if(|_| has_ended_early || outcome.coverage.rounds == 0);
         self.tries_virtual_time &= !outcome.needs_real_time;
-        self.shrink_findings(&mut outcome.findings, &habits);
+        self.shrink_findings(&mut outcome.findings, &profile);
         self.note_gaps(outcome, &tour);
         outcome.left_out = self.space.left_out;
         Ok(())
     }
 
     /// Makes the calm runs and the rounds.
-    fn find(&mut self, outcome: &mut Outcome, tour: &mut Tour, start: Instant) -> Result<Habits, Failure> {
+    fn find(
+        &mut self,
+        outcome: &mut Outcome,
+        tour: &mut Tour,
+        start: Instant,
+    ) -> Result<MessageProfile, Failure> {
         let Search {
             request: user,
             time_limit,
@@ -114,17 +119,17 @@ impl Search {
             announce("trying the store without faults");
             let capacity = &mut surveyed.capacity;
             let end = start + *time_limit;
-            let (calm, habits) =
+            let (calm, profile) =
                 Survey { request: user, space, outcome, capacity, out, width: *width, stop, end }.run()?;
             surveyed.calm = Some(calm);
-            surveyed.habits = habits;
+            surveyed.profile = profile;
         } else {
             announce("starting the store for the tour");
         }
         space.demand_restart();
-        outcome.named = Named::of(space);
+        outcome.named = Required::of(space);
         if outcome.new_findings() > 0 && !*keeps_going {
-            return Ok(surveyed.habits);
+            return Ok(surveyed.profile);
         }
         let setting = Setting {
             user,

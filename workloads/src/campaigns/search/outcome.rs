@@ -2,8 +2,8 @@
 
 use super::coverage::{Coverage, add};
 use super::finding::Finding;
-use super::named::Named;
-use super::spent::Account;
+use super::required::Required;
+use super::time_use::TimeAccount;
 use super::tour::Checklist;
 use crate::report::{self, Conclusion, Results};
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ pub(crate) struct Outcome {
     pub(super) findings: Vec<Finding>,
     pub(crate) coverage: Coverage,
     #[serde(default)]
-    pub(super) named: Named,
+    pub(super) named: Required,
     #[serde(default)]
     pub(super) tour: Checklist,
     /// A program's election and the causes of its messages, as a sentence.
@@ -43,7 +43,7 @@ pub(crate) struct Outcome {
     pub(super) learnt: String,
     /// The time of the calm runs and the rounds, without that of shrinking.
     #[serde(default)]
-    pub(super) time: Account,
+    pub(super) time: TimeAccount,
     /// Whether no node was at the centre of the calm run's messages. The leaders that faults record are then only the busiest nodes.
     #[serde(skip)]
     pub(super) lacks_leader: bool,

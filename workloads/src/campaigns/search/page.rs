@@ -5,7 +5,7 @@ use super::finding::Finding;
 use super::growth::{FirstTimes, Step};
 use super::named::Counts;
 use super::outcome::Outcome;
-use super::spent::Account;
+use super::time_use::TimeAccount;
 use super::untested::{self, Untested};
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};
 use crate::run::runner::SCENARIO;
@@ -86,7 +86,7 @@ impl Outcome {
     }
 
     fn tested(&self, out: &Path) -> Markup {
-        let Account { sum, runs } = &self.time;
+        let TimeAccount { sum, runs } = &self.time;
         html! { section #tested {
             h2 { "Tested" }
             (self.tour.table())

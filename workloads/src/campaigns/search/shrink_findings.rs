@@ -2,8 +2,8 @@
 
 use super::Search;
 use super::finding::Finding;
-use super::habits::Habits;
 use super::kinds::Planner;
+use super::message_profile::MessageProfile;
 use crate::campaigns::announce::announce;
 use crate::campaigns::shrink::{Effort, FromSearch, Shrunk, shrink};
 use crate::request::Request;
@@ -17,7 +17,7 @@ const SIDE_BY_SIDE: usize = 4;
 const SITUATIONS: usize = 8;
 
 impl Search {
-    pub(super) fn shrink_findings(&self, findings: &mut [Finding], habits: &Habits) {
+    pub(super) fn shrink_findings(&self, findings: &mut [Finding], profile: &MessageProfile) {
         if self.shrink_time.is_zero() {
             return;
         }
@@ -28,16 +28,20 @@ impl Search {
         for batch in batches {
             thread::scope(|scope| {
                 for finding in batch {
-                    scope.spawn(move || self.shrink_finding(finding, habits, budget));
+                    scope.spawn(move || self.shrink_finding(finding, profile, budget));
                 }
             });
         }
     }
 
-    fn shrink_finding(&self, finding: &mut Finding, habits: &Habits, budget: Duration) {
+    fn shrink_finding(&self, finding: &mut Finding, profile: &MessageProfile, budget: Duration) {
         let first = self.out.join(&finding.first);
-        announce(&format!("found {} in {}; shrinking it, which Ctrl-C cuts short", finding.kind, first.display()));
-        let mut planner = Planner::new(&self.request, habits.clone());
+        announce(&format!(
+            "found {} in {}; shrinking it, which Ctrl-C cuts short",
+            finding.kind,
+            first.display()
+        ));
+        let mut planner = Planner::new(&self.request, profile.clone());
         let mut seeds = 1..;
         let situations = &mut |found: &Request| {
             let mut round = found.clone();
@@ -51,7 +55,8 @@ impl Search {
             runs_on_three_nodes: self.space.sizes.contains(&3),
             situations,
         });
-        let effort = Effort { budget, tries: 2, width: self.width, stop: &self.stop, on_smaller: None, search };
+        let effort =
+            Effort { budget, tries: 2, width: self.width, stop: &self.stop, on_smaller: None, search };
         match shrink(&first, effort) {
             Ok(shrunk) => self.record(finding, shrunk),
             Err(failure) => {

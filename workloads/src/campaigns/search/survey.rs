@@ -2,16 +2,16 @@
 //! failure there would be a false alarm.
 
 use super::budget::Pace;
+use super::calibration;
 use super::capacity::Capacity;
 use super::doubt::{has_doubt, malformed, shows_wrong_answer};
 use super::election::{Election, Reign, has_centre};
-use super::habits::Habits;
 use super::kinds::has_own_pace;
-use super::lesson;
+use super::message_profile::MessageProfile;
 use super::outcome::Outcome;
 use crate::campaigns::announce::announce;
-use crate::campaigns::course::Course;
-use crate::campaigns::turns::set_turns;
+use crate::campaigns::episode_run::EpisodeRun;
+use crate::campaigns::episodes::set_episodes;
 use crate::cluster::faults::Family;
 use crate::failure::Failure;
 use crate::report::{Conclusion, DoubtKind, Results, figures, parse_time};
@@ -88,38 +88,38 @@ impl Survey<'_> {
     ///
     /// # Errors
     /// If the store does not serve without faults.
-    pub(super) fn run(&mut self) -> Result<(Calm, Habits), Failure> {
-        let mut habits = Habits::default();
-        let (length, took) = self.plain_runs(&mut habits)?;
-        if self.space.shows_messages && habits.election.is_none() && !self.space.sizes.is_empty() {
+    pub(super) fn run(&mut self) -> Result<(Calm, MessageProfile), Failure> {
+        let mut profile = MessageProfile::default();
+        let (length, took) = self.plain_runs(&mut profile)?;
+        if self.space.shows_messages && profile.election.is_none() && !self.space.sizes.is_empty() {
             self.space.sizes.extend(LARGE_SIZES);
         }
-        Ok((Calm { length, took, pace: Pace::of(took, length, self.request.clock.virtual_time) }, habits))
+        Ok((Calm { length, took, pace: Pace::of(took, length, self.request.clock.virtual_time) }, profile))
     }
 
     /// Learns from the messages of a program whether and how it chooses a leader. Returns the reign of a leader that was not elected.
-    fn observe(&mut self, served: &[(Order<usize>, Results)], habits: &mut Habits) -> Option<Reign> {
+    fn observe(&mut self, served: &[(Order<usize>, Results)], profile: &mut MessageProfile) -> Option<Reign> {
         let mut has_leader = !self.space.shows_messages;
         let mut reign = None;
         for (order, results) in served {
-            let (journal, nodes) = habits.read_traffic(&order.out, results);
-            habits.election = habits.election.take().or_else(|| Election::of(&journal, &nodes));
-            has_leader |= habits.election.is_some() || has_centre(&journal, &nodes);
+            let (journal, nodes) = profile.read_traffic(&order.out, results);
+            profile.election = profile.election.take().or_else(|| Election::of(&journal, &nodes));
+            has_leader |= profile.election.is_some() || has_centre(&journal, &nodes);
             reign = reign.or_else(|| Reign::of(&journal, &nodes));
         }
         if !has_leader {
             self.space.forget_leader();
             self.outcome.lacks_leader = true;
         }
-        if has_leader && habits.election.is_none() { reign } else { None }
+        if has_leader && profile.election.is_none() { reign } else { None }
     }
 
     /// Gives a program each cause of messages in turn. That also shows the election of a store whose first leader is appointed, as in
     /// Viewstamped Replication and many kinds of Paxos: `reign` is that of such a leader.
-    fn teach(&mut self, reign: Option<&Reign>, habits: &mut Habits) {
+    fn teach(&mut self, reign: Option<&Reign>, profile: &mut MessageProfile) {
         let patience = self.end.saturating_duration_since(Instant::now()).mul_f64(SUCCESSION_SHARE);
         let patience = Duration::from_secs(patience.as_secs()).min(SUCCESSION_TIME[1]);
-        if habits.message_types.is_empty()
+        if profile.message_types.is_empty()
             || self.space.members.len() < 3
             || patience < SUCCESSION_TIME[0]
             || has_own_pace(self.request)
@@ -127,17 +127,17 @@ impl Survey<'_> {
         {
             return;
         }
-        let heartbeat = habits
+        let heartbeat = profile
             .election
             .as_ref()
             .map(|election| &election.heartbeat)
             .or(reign.map(|reign| &reign.heartbeat))
             .cloned();
-        let (causes, turns): (Vec<_>, Vec<_>) =
-            lesson::turns(self.space, heartbeat.as_deref(), patience).into_iter().unzip();
+        let (causes, episodes): (Vec<_>, Vec<_>) =
+            calibration::episodes(self.space, heartbeat.as_deref(), patience).into_iter().unzip();
         let mut order = self.order("lesson", 0, patience * 4, ());
         order.request.load.rate = None;
-        set_turns(&mut order.request, &turns);
+        set_episodes(&mut order.request, &episodes);
         let mut order = Some(order);
         let Some((Order { request, out, .. }, trial)) =
             Pool::new(self.width, self.stop).next(|| order.take())
@@ -146,14 +146,14 @@ impl Survey<'_> {
         };
         if let Ok(trial) = trial {
             self.outcome.time.add_run(CALM, &request, &trial, &out);
-            let (journal, nodes) = habits.read_traffic(&out, &trial.results);
+            let (journal, nodes) = profile.read_traffic(&out, &trial.results);
             let start_s = parse_time(&trial.results.run.started).unwrap_or_default();
-            let ends: Vec<u64> = Course::all(&request, &out)
+            let ends: Vec<u64> = EpisodeRun::all(&request, &out)
                 .iter()
-                .map(|turn| ((start_s + turn.end_s) * 1e6) as u64)
+                .map(|episode| ((start_s + episode.end_s) * 1e6) as u64)
                 .collect();
-            let turns: Vec<_> = causes.into_iter().zip(lesson::by_turn(&journal, &ends)).collect();
-            habits.learn_lesson(&turns, &nodes, reign);
+            let episodes: Vec<_> = causes.into_iter().zip(calibration::by_episode(&journal, &ends)).collect();
+            profile.learn_calibration(&episodes, &nodes, reign);
             if self.outcome.add_finding(&trial.results, &out) {
                 return;
             }
@@ -171,7 +171,7 @@ impl Survey<'_> {
 
     /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed, and the real
     /// time of such a run.
-    fn plain_runs(&mut self, habits: &mut Habits) -> Result<(Duration, Duration), Failure> {
+    fn plain_runs(&mut self, profile: &mut MessageProfile) -> Result<(Duration, Duration), Failure> {
         let guesses = self.space.guesses_workloads;
         let mut pool = Pool::new(self.width, self.stop);
         let mut failure: Option<Unserved> = None;
@@ -218,9 +218,9 @@ impl Survey<'_> {
             }
             if !served.is_empty() || self.stop.is_stopped() {
                 failure.iter().for_each(|run| trial::remove(&run.folder));
-                let reign = self.observe(&served, habits);
+                let reign = self.observe(&served, profile);
                 self.accept(served)?;
-                self.teach(reign.as_ref(), habits);
+                self.teach(reign.as_ref(), profile);
                 return Ok((length, longest));
             }
             // A store that has answered some workloads is not just slow to start. One that has not may need the time.

@@ -1,6 +1,6 @@
 //! A scenario that may show a finding, with the settings of its runs.
 
-use crate::campaigns::turns::set_steps;
+use crate::campaigns::episodes::set_steps;
 use crate::report;
 use crate::request::{Flag, Request, flags_of};
 use crate::run::runner::{SCENARIO, may_be_secret};

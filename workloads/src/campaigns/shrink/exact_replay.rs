@@ -16,7 +16,12 @@ pub(super) struct Found {
 }
 
 /// Replays the faults of two runs under new schedules, until one has an anomaly of this `kind` or the pool stops.
-pub(super) fn find(kind: &str, smallest: &Path, original: &Path, mut pool: Pool<()>) -> Result<Found, Failure> {
+pub(super) fn find(
+    kind: &str,
+    smallest: &Path,
+    original: &Path,
+    mut pool: Pool<()>,
+) -> Result<Found, Failure> {
     let replays = [RunFolder::at(smallest).replay()?, RunFolder::at(original).replay()?];
     let order = |(schedule, replay): (u64, &Request)| Order {
         request: replay.with(|run| {

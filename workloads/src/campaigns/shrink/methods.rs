@@ -107,7 +107,8 @@ impl Methods<'_, '_> {
     fn apply(mut self) -> Result<Shrunk, Failure> {
         let request = &self.run.plan.request;
         let is_virtual = request.clock.virtual_time;
-        let may_be_exact = is_virtual || self.effort.search.as_ref().is_none_or(|search| search.may_use_virtual_time);
+        let may_be_exact =
+            is_virtual || self.effort.search.as_ref().is_none_or(|search| search.may_use_virtual_time);
         // Most servers are slow on virtual time, or do not run on it.
         let has_servers = request.store.program.is_none() && !is_virtual;
         let is_played = has_servers && self.on_real_time();
@@ -156,7 +157,8 @@ impl Methods<'_, '_> {
     fn on_virtual_time(&mut self) -> Result<(), Failure> {
         let search = self.effort.search.as_mut();
         let runs_on_three_nodes = search.as_ref().is_some_and(|search| search.runs_on_three_nodes);
-        let task = exact::Task { failing: &self.run, end: self.end, stop: self.effort.stop, runs_on_three_nodes };
+        let task =
+            exact::Task { failing: &self.run, end: self.end, stop: self.effort.stop, runs_on_three_nodes };
         let exact::Shrunk { folder, results, steps, reliability, tries } = match search {
             Some(search) => task.run(search.situations),
             None => task.run(&mut |_| None),
@@ -178,13 +180,15 @@ impl Methods<'_, '_> {
             Some((folder, results)) => (folder.as_path(), results),
             None => (original, &self.run.results),
         };
-        let seeks_exact_replay = self.effort.search.as_ref().is_some_and(|search| search.may_use_virtual_time)
-            && results.exactness().or(self.run.results.exactness()).is_none();
+        let seeks_exact_replay =
+            self.effort.search.as_ref().is_some_and(|search| search.may_use_virtual_time)
+                && results.exactness().or(self.run.results.exactness()).is_none();
         let kind = results.clearest_anomaly().map_or("the failure", |(.., anomaly)| &anomaly.kind);
         if !fails_again {
             let also = if self.effort.search.is_some() { "" } else { " or --tries" };
             let flag = self.budget_flag();
-            self.shrunk.scenario = Err(format!("no replay showed the finding again in time; raise {flag}{also}"));
+            self.shrunk.scenario =
+                Err(format!("no replay showed the finding again in time; raise {flag}{also}"));
         } else if !stop.is_stopped() {
             announce(&format!("writing {kind} as a scenario, and trying that"));
             let share = if seeks_exact_replay { self.left() / 2 } else { self.left() };
@@ -202,7 +206,8 @@ impl Methods<'_, '_> {
                 }
                 Err(why) => {
                     let why = first_line(&why);
-                    self.shrunk.exactness = Some(format!("not exact, since virtual time cannot run it: {why}"));
+                    self.shrunk.exactness =
+                        Some(format!("not exact, since virtual time cannot run it: {why}"));
                 }
             }
         }

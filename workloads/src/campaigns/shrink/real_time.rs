@@ -1,5 +1,5 @@
 //! Shrinks a finding in servers on real time, where a start is dear and a try takes seconds. So many candidates share one cluster, each
-//! as a turn of its scenario. The run ends at its first wrong answer, and the time of that answer tells the candidate.
+//! as an episode of its scenario. The run ends at its first wrong answer, and the time of that answer tells the candidate.
 //!
 //! ```text
 //! the situation or fault at the witness -> fewer steps, as long as time is left -> new clusters confirm them
@@ -9,8 +9,8 @@ use super::draft::{Draft, REPEATS};
 use super::failing::FailingRun;
 use super::scenario::{self, Reliability, obstacle};
 use super::starts;
-use crate::campaigns::course::Course;
-use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns};
+use crate::campaigns::episode_run::EpisodeRun;
+use crate::campaigns::episodes::{Episode, forget_unused_rate, set_episodes};
 use crate::failure::Failure;
 use crate::report::{Results, StatusLine};
 use crate::run::folder::RunFolder;
@@ -57,7 +57,7 @@ pub(super) struct Shrunk {
 struct Hit {
     draft: Draft,
     took: Duration,
-    /// Whether it was the first turn of its cluster, so that no other one can have helped it.
+    /// Whether it was the first episode of its cluster, so that no other one can have helped it.
     was_first: bool,
     folder: PathBuf,
     results: Results,
@@ -89,7 +89,8 @@ impl Task<'_> {
         if self.left() < self.start_up + TRY_MIN {
             let start_up = duration::format(Duration::from_secs(self.start_up.as_secs()));
             return Err(Failure::Unknown(format!(
-                "no try fits beside a start of {start_up}; raise {}", self.budget_flag
+                "no try fits beside a start of {start_up}; raise {}",
+                self.budget_flag
             )));
         }
         fs::create_dir_all(folder.join("shrink"))?;
@@ -97,9 +98,11 @@ impl Task<'_> {
         let mut batches = match starts::without_faults(finding, &request) {
             Some(draft) => vec![vec![draft]],
             // A real server mostly needs its load for the failure.
-            None => {
-                starts::of(finding, &trail, &request, &plan.file).into_iter().rev().map(likeliest_twice).collect()
-            }
+            None => starts::of(finding, &trail, &request, &plan.file)
+                .into_iter()
+                .rev()
+                .map(likeliest_twice)
+                .collect(),
         };
         batches.retain(|batch| !batch.is_empty());
         let mut shrinker = Shrinker { task: self, finding, runs: 0, status: StatusLine::default() };
@@ -123,7 +126,7 @@ fn likeliest_twice(mut drafts: Vec<Draft>) -> Vec<Draft> {
     first.chain(&drafts).chain(&drafts).chain(&drafts).cloned().collect()
 }
 
-/// The next turn, or a repetition, must find a whole cluster.
+/// The next episode, or a repetition, must find a whole cluster.
 fn with_recovery(steps: &[Step]) -> Vec<Step> {
     let has_faults = steps.iter().any(|step| matches!(step, Step::Break(_)));
     let is_open = has_faults && !matches!(steps.last(), Some(Step::Recovery(_)));
@@ -156,9 +159,9 @@ impl Shrinker<'_> {
             drafts.truncate((STEPS_MAX / drafts.iter().map(|draft| draft.steps.len()).max()?).max(1));
             self.runs += 1;
             self.status.show(&format!("playing {} shorter scenarios on cluster {}", drafts.len(), self.runs));
-            let turns: Vec<Turn> =
-                drafts.iter().map(|draft| Turn::of_all(with_recovery(&draft.steps))).collect();
-            let request = drafts[0].run("", self.runs).with(|run| set_turns(run, &turns));
+            let episodes: Vec<Episode> =
+                drafts.iter().map(|draft| Episode::of_all(with_recovery(&draft.steps))).collect();
+            let request = drafts[0].run("", self.runs).with(|run| set_episodes(run, &episodes));
             Some(Order {
                 request,
                 out: self.task.failing.folder.join(format!("shrink/batch-{}", self.runs)),
@@ -167,17 +170,23 @@ impl Shrinker<'_> {
             })
         };
         while let Some((Order { request, out, tag: mut drafts, .. }, trial)) = pool.next(&mut next_order) {
-            let courses = Course::all(&request, &out);
+            let episode_runs = EpisodeRun::all(&request, &out);
             if let Ok(trial) = trial
                 && trial.results.shares_anomaly(self.finding)
-                && let Some(turn) = Course::of_anomaly(&courses, &trial.results)
+                && let Some(episode) = EpisodeRun::of_anomaly(&episode_runs, &trial.results)
             {
-                let played = courses[turn..].iter().skip(1).map(Course::took_s).sum::<f64>();
-                let before = courses[..turn].iter().map(Course::took_s).sum::<f64>();
+                let played = episode_runs[episode..].iter().skip(1).map(EpisodeRun::took_s).sum::<f64>();
+                let before = episode_runs[..episode].iter().map(EpisodeRun::took_s).sum::<f64>();
                 let took =
                     trial.took.saturating_sub(trial.start_up + Duration::from_secs_f64(before + played));
-                let draft = drafts.swap_remove(turn);
-                return Some(Hit { draft, took, was_first: turn == 0, folder: out, results: trial.results });
+                let draft = drafts.swap_remove(episode);
+                return Some(Hit {
+                    draft,
+                    took,
+                    was_first: episode == 0,
+                    folder: out,
+                    results: trial.results,
+                });
             }
             trial::remove(&out);
         }
@@ -251,7 +260,13 @@ impl Shrinker<'_> {
                 let about = results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
                 reliability.make_up(&mut draft);
                 fs::write(self.task.failing.folder.join(SCENARIO), draft.text(about))?;
-                return Ok(Shrunk { folder, results, steps: draft.steps.len(), reliability, tries: self.runs });
+                return Ok(Shrunk {
+                    folder,
+                    results,
+                    steps: draft.steps.len(),
+                    reliability,
+                    tries: self.runs,
+                });
             }
         }
         Err(Failure::Unknown(format!("no part of it failed again in time; raise {}", self.task.budget_flag)))

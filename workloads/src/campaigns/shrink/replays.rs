@@ -5,7 +5,7 @@
 //! anomaly of the same kind. Faults are removed in halves, then in quarters, and so on down to single ones (Zeller and
 //! Hildebrandt, delta debugging).
 
-use crate::campaigns::turns::{Turn, forget_unused_rate, set_turns, turns_of};
+use crate::campaigns::episodes::{Episode, episodes_of, forget_unused_rate, set_episodes};
 use crate::cluster::faults::{PlanFile, PlanLine};
 use crate::failure::Failure;
 use crate::generator::Rate;
@@ -34,7 +34,7 @@ struct Candidate {
     workloads: Vec<String>,
     lines: Vec<PlanLine>,
     /// The steps, if a search has drawn them.
-    turns: Vec<Turn>,
+    episodes: Vec<Episode>,
     time: Duration,
     rate: u64,
     processes: u64,
@@ -50,8 +50,8 @@ pub(crate) struct Limits {
 
 impl Candidate {
     fn size(&self) -> String {
-        let Candidate { lines, turns, time, rate, processes, .. } = self;
-        if turns.is_empty() {
+        let Candidate { lines, episodes, time, rate, processes, .. } = self;
+        if episodes.is_empty() {
             format!(
                 "under {} faults for {}, {rate} per s by {processes} processes",
                 lines.len(),
@@ -63,7 +63,7 @@ impl Candidate {
     }
 
     fn steps(&self) -> usize {
-        self.turns.iter().flat_map(Turn::steps).count()
+        self.episodes.iter().flat_map(Episode::steps).count()
     }
 }
 
@@ -72,7 +72,7 @@ fn whole(results: &Results, RecordedPlan { request, file }: &RecordedPlan) -> Ca
     Candidate {
         workloads: results.workloads.iter().map(|workload| workload.name.clone()).collect(),
         lines: file.lines.iter().filter(|line| line.outcome["result"] != "not_reached").cloned().collect(),
-        turns: turns_of(request),
+        episodes: episodes_of(request),
         time: Duration::from_secs_f64(results.run.time_limit_s),
         rate: results.run.rate_per_s,
         processes: results.run.concurrency as u64,
@@ -155,7 +155,7 @@ impl Shrinker {
             starts: failing
                 .map(|workload| alone(&whole, results, workload))
                 .chain(until_anomaly(&whole, results).filter(|_| is_exact))
-                .filter(|one| *one != whole && whole.turns.is_empty())
+                .filter(|one| *one != whole && whole.episodes.is_empty())
                 .collect(),
             best: whole.clone(),
             whole,
@@ -198,21 +198,21 @@ impl Shrinker {
     }
 
     pub(super) fn reduce(&mut self) -> Result<(), Failure> {
-        if !self.best.turns.is_empty() {
-            return self.fewer_turns();
+        if !self.best.episodes.is_empty() {
+            return self.fewer_episodes();
         }
         self.fewer_faults()?;
         self.less_of_the_rest()
     }
 
-    /// Removes turns as long as the run still fails. The first one stays, since it gives the roles.
-    fn fewer_turns(&mut self) -> Result<(), Failure> {
-        let mut chunk = self.best.turns.len() / 2;
+    /// Removes episodes as long as the run still fails. The first one stays, since it gives the roles.
+    fn fewer_episodes(&mut self) -> Result<(), Failure> {
+        let mut chunk = self.best.episodes.len() / 2;
         while chunk > 0 && !self.is_over() {
-            let (opening, turns) = self.best.turns.split_at(1);
+            let (opening, episodes) = self.best.episodes.split_at(1);
             let candidate =
-                |rest: Vec<Turn>| Candidate { turns: [opening, &rest].concat(), ..self.best.clone() };
-            let candidates: Vec<Candidate> = without_each(turns, chunk).map(candidate).collect();
+                |rest: Vec<Episode>| Candidate { episodes: [opening, &rest].concat(), ..self.best.clone() };
+            let candidates: Vec<Candidate> = without_each(episodes, chunk).map(candidate).collect();
             if !self.try_each(&candidates)? {
                 chunk /= 2;
             }
@@ -222,7 +222,7 @@ impl Shrinker {
 
     /// The number of steps of the best candidate, if it has any.
     pub(super) fn steps(&self) -> Option<usize> {
-        (!self.best.turns.is_empty()).then(|| self.best.steps())
+        (!self.best.episodes.is_empty()).then(|| self.best.steps())
     }
 
     /// Removes faults as long as the run still fails: all, all of one name, or a part of the plan.
@@ -335,21 +335,21 @@ impl Shrinker {
             request.load.time_limit = Some(candidate.time);
             request.load.rate = Some(Rate::new(candidate.rate).unwrap_or(Rate::ZERO));
             request.load.concurrency = Some(Concurrency::InAll(candidate.processes as usize));
-            if !candidate.turns.is_empty() {
+            if !candidate.episodes.is_empty() {
                 forget_unused_rate(&mut request);
-                set_turns(&mut request, &candidate.turns);
+                set_episodes(&mut request, &candidate.episodes);
             }
             all.push((at, request, candidate.time + trial::OVERHEAD));
         }
         let (folder, earlier) = (self.folder.clone(), self.trials);
-        let turns = all
+        let runs = all
             .into_iter()
             .cycle()
             .take(candidates.len() * tries as usize)
             .take_while(move |_| Instant::now() < until);
-        Ok(turns.zip(1..).map(move |((tag, request, limit), turn)| Order {
+        Ok(runs.zip(1..).map(move |((tag, request, limit), number)| Order {
             request,
-            out: folder.join(format!("{earlier}-{turn}")),
+            out: folder.join(format!("{earlier}-{number}")),
             limit,
             tag,
         }))
@@ -401,7 +401,7 @@ mod tests {
         let whole = Candidate {
             workloads: vec!["kv".into(), "set".into()],
             lines: vec![line(1, 5), line(2, 7), line(2, 9)],
-            turns: Vec::new(),
+            episodes: Vec::new(),
             time: Duration::from_secs(30),
             rate: 300,
             processes: 9,

@@ -5,7 +5,7 @@
 
 use super::draft::{Draft, REPEATS};
 use super::steps;
-use crate::campaigns::turns::{Turn, forget_unused_rate, turns_of};
+use crate::campaigns::episodes::{Episode, episodes_of, forget_unused_rate};
 use crate::failure::Failure;
 use crate::report::{DoubtKind, Results};
 use crate::request::Request;
@@ -56,7 +56,7 @@ impl Reliability {
 
 /// Why a run cannot become a scenario.
 pub(super) fn obstacle(request: &Request, results: &Results) -> Option<&'static str> {
-    if request.has_steps() && turns_of(request).is_empty() {
+    if request.has_steps() && episodes_of(request).is_empty() {
         Some("the run follows a scenario of yours")
     } else if results.workloads.len() != 1 {
         Some("steps have one workload, and the run has not exactly one")
@@ -80,7 +80,7 @@ pub(crate) fn write(
     let RecordedPlan { request, file: plan } = RunFolder::at(smallest).plan()?;
     let request = request.with(forget_unused_rate);
     let about = results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
-    let drawn: Vec<Step> = turns_of(&request).iter().flat_map(Turn::steps).cloned().collect();
+    let drawn: Vec<Step> = episodes_of(&request).iter().flat_map(Episode::steps).cloned().collect();
     if let Some(why) = obstacle(&request, &results) {
         return Err(Failure::Unknown(why.to_owned()));
     }

@@ -2,15 +2,15 @@
 
 use super::draft::Draft;
 use super::steps;
-use crate::campaigns::turns::{Turn, turns_of};
+use crate::campaigns::episodes::{Episode, episodes_of};
 use crate::cluster::faults::PlanFile;
 use crate::judge::SITUATIONS;
 use crate::report::{FaultResult, Results};
 use crate::request::Request;
 use harness::scenario::{Executed, Step, shrink};
 
-/// The most turns, and the most faults, that a draft begins with.
-const TURNS_MAX: usize = 4;
+/// The most episodes, and the most faults, that a draft begins with.
+const EPISODES_MAX: usize = 4;
 const FAULTS_MAX: usize = 6;
 /// The number of faults that are also tried alone.
 const SINGLE_FAULTS: usize = 3;
@@ -27,7 +27,7 @@ pub(super) fn of(
     let span_s = results.clearest_anomaly().and_then(|(.., anomaly)| anomaly.span_s);
     let span_s = span_s.unwrap_or([f64::INFINITY; 2]);
     let parts =
-        if request.has_steps() { turns(trail, request, span_s) } else { faults(results, plan, span_s) };
+        if request.has_steps() { episodes(trail, request, span_s) } else { faults(results, plan, span_s) };
     let draft = |request: &Request, steps| Draft { is_optional: true, ..Draft::new(request, steps) };
     let as_found: Vec<Draft> = parts.into_iter().map(|steps| draft(request, steps)).collect();
     let has_own_requests = results.checks.iter().any(|check| check.counts.contains_key(SITUATIONS[0]));
@@ -52,24 +52,27 @@ pub(super) fn without_faults(results: &Results, request: &Request) -> Option<Dra
     is_calm.then(|| Draft::new(request, vec![load]))
 }
 
-/// The turns in which the witness begins and ends, alone and with their neighbours.
-fn turns(trail: &[Executed], request: &Request, span_s: [f64; 2]) -> Vec<Vec<Step>> {
-    let turns = turns_of(request);
+/// The episodes in which the witness begins and ends, alone and with their neighbours.
+fn episodes(trail: &[Executed], request: &Request, span_s: [f64; 2]) -> Vec<Vec<Step>> {
+    let episodes = episodes_of(request);
     let ends_s: Vec<f64> = trail.iter().filter_map(|step| step.ended_s).collect();
-    let turn_of_step: Vec<usize> =
-        turns.iter().enumerate().flat_map(|(at, turn)| turn.steps().iter().map(move |_| at)).collect();
+    let episode_of_step: Vec<usize> = episodes
+        .iter()
+        .enumerate()
+        .flat_map(|(at, episode)| episode.steps().iter().map(move |_| at))
+        .collect();
     let [first, last] = span_s.map(|time_s| {
         let step = ends_s.partition_point(|end_s| *end_s <= time_s).min(ends_s.len().saturating_sub(1));
-        turn_of_step.get(step).copied().unwrap_or(0)
+        episode_of_step.get(step).copied().unwrap_or(0)
     });
-    let previous = |turn: usize| turn.saturating_sub(1);
+    let previous = |episode: usize| episode.saturating_sub(1);
     let ranges = [
         first..=first,
         last..=last,
         previous(first)..=(first + 1).min(last),
-        last.saturating_sub(TURNS_MAX - 1)..=last,
+        last.saturating_sub(EPISODES_MAX - 1)..=last,
     ];
-    ranges.map(|range| turns[range].iter().flat_map(Turn::steps).cloned().collect()).into()
+    ranges.map(|range| episodes[range].iter().flat_map(Episode::steps).cloned().collect()).into()
 }
 
 /// No fault, each one during the witness, all of these, and the last ones before its end.

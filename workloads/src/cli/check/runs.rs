@@ -73,9 +73,13 @@ impl Runs {
             let mut own: Vec<_> =
                 results.iter_mut().filter(|result| histories.contains(&result.history)).collect();
             let checks = match basis {
-                Ok(VerdictBasis::Observations(observed)) => checks_of(&judge_again(folder, observed, &mut own)),
+                Ok(VerdictBasis::Observations(observed)) => {
+                    checks_of(&judge_again(folder, observed, &mut own))
+                }
                 Ok(VerdictBasis::Results(results)) => checks_of(results),
-                Err(error) => vec![doubts(vec![format!("{error}; name the history itself to check only that")])],
+                Err(error) => {
+                    vec![doubts(vec![format!("{error}; name the history itself to check only that")])]
+                }
             };
             let of_histories = own.iter().map(|result| result.verdict).max();
             let Some((first, worst)) = own.first_mut().zip(checks.iter().max_by_key(|check| check.verdict))

@@ -3,8 +3,8 @@
 mod upgrade;
 
 use crate::failure::Failure;
-use crate::judge::{self, Observations};
-use crate::report::{RESULTS, Results};
+use crate::judge::{self, Observations, Results};
+use crate::report::{self, RESULTS};
 use crate::request::Request;
 use checker::text_file;
 use cluster::faults::PlanFile;
@@ -49,7 +49,7 @@ impl<'a> RunFolder<'a> {
     /// # Errors
     /// If the file is missing, belongs to a search or a bench, or has a newer version.
     pub(crate) fn results(self) -> io::Result<Results> {
-        let mut results = Results::read(self.path)?;
+        let mut results = report::read(self.path)?;
         if results.facts.is_empty() && upgrade::lacks_facts(&text_file::read(&self.path.join(RESULTS))?) {
             results.facts = results.notes.iter().filter_map(|note| upgrade::fact_of_note(note)).collect();
         }
@@ -83,7 +83,8 @@ impl<'a> RunFolder<'a> {
 
     /// The executed steps of the run's scenario; empty if it had none.
     pub(crate) fn steps(self) -> Vec<Executed> {
-        let of_text = || Executed::all_of(&fs::read_to_string(self.path.join(STEPS_TEXT)).unwrap_or_default());
+        let of_text =
+            || Executed::all_of(&fs::read_to_string(self.path.join(STEPS_TEXT)).unwrap_or_default());
         Executed::read(self.path).unwrap_or_else(of_text)
     }
 
@@ -100,7 +101,9 @@ impl<'a> RunFolder<'a> {
         let mut file = self.plan_file()?;
         if file.header.args.iter().any(|word| word == "--scenario=-") {
             let path = self.path.display();
-            return Err(Failure::Usage(format!("a test drove the run in {path}, so only that test can repeat it")));
+            return Err(Failure::Usage(format!(
+                "a test drove the run in {path}, so only that test can repeat it"
+            )));
         }
         upgrade::rename_flags(&mut file.header.args);
         Ok(RecordedPlan { request: Request::of_command(&file.header.args)?, file })
@@ -155,23 +158,25 @@ impl<'a> RunFolder<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{self, Fact, Results, Run, VERSION, WorkloadResult};
+    use crate::judge::{Fact, RESULTS_VERSION, Run, WorkloadResult};
     use serde_json::Value;
 
     #[test]
     fn run_without_a_plan_file_is_repeated_from_its_results() {
         let folder = tempfile::tempdir().unwrap();
-        let command = "target/assay run --cluster local --system etcd --etcd-bin '/my etcd' --scenario calm --seed 7";
+        let command =
+            "target/assay run --cluster local --system etcd --etcd-bin '/my etcd' --scenario calm --seed 7";
         let workload = |name: &str| WorkloadResult { name: name.into(), ..WorkloadResult::default() };
         let results = Results {
-            v: VERSION,
+            v: RESULTS_VERSION,
             run: Run { command: command.into(), ..Run::default() },
             workloads: vec![workload("kv"), workload("set")],
             ..Results::default()
         };
         report::write(folder.path(), &results).unwrap();
         let args = || RunFolder::at(folder.path()).plan().unwrap().file.header.args.join("|");
-        let want = "run|--cluster|local|--store|etcd|--etcd-bin|/my etcd|--seed|7|--workload|kv,set|--faults|none";
+        let want =
+            "run|--cluster|local|--store|etcd|--etcd-bin|/my etcd|--seed|7|--workload|kv,set|--faults|none";
         assert_eq!(args(), want);
         let command = "assay run --program ./store.py --workload lin-kv --faults kill --seed 7";
         let run = Run { command: command.into(), ..Run::default() };
@@ -188,7 +193,11 @@ mod tests {
     #[test]
     fn notes_become_facts_only_if_the_file_has_none() {
         let folder = tempfile::tempdir().unwrap();
-        let results = Results { v: VERSION, notes: vec!["exact: a second run".to_owned()], ..Results::default() };
+        let results = Results {
+            v: RESULTS_VERSION,
+            notes: vec!["exact: a second run".to_owned()],
+            ..Results::default()
+        };
         let Value::Object(mut json) = serde_json::to_value(results).unwrap() else { panic!("no object") };
         let facts = |json: &serde_json::Map<String, Value>| {
             fs::write(folder.path().join(RESULTS), serde_json::to_string(json).unwrap()).unwrap();

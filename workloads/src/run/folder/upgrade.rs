@@ -1,6 +1,6 @@
 //! Translates the run folders of earlier releases. The words in this file are those of the releases, whatever Assay prints today.
 
-use crate::report::{Fact, Results};
+use crate::judge::{Fact, Results};
 use crate::request::stores::WITH_ETCD_API;
 use crate::words::unquote;
 use checker::isolation::levels;
@@ -64,34 +64,28 @@ pub(super) fn lacks_facts(json: &str) -> bool {
 }
 
 pub(super) fn fact_of_note(note: &str) -> Option<Fact> {
-        let fact = if let Some(evidence) = note.strip_prefix("exact: ") {
-            Fact::Exactness { is_exact: true, evidence: evidence.into() }
-        } else if let Some(evidence) = note.strip_prefix("not exact: ") {
-            Fact::Exactness { is_exact: false, evidence: evidence.into() }
-        } else if let Some(name) = note.strip_prefix("the evidence fits the catalogued finding ") {
-            Fact::Known { name: name.into() }
-        } else if let Some(list) = note.strip_prefix("tested files: ") {
-            let files = list.trim_end_matches(')').split("), ").filter_map(|file| file.rsplit_once(" ("));
-            Fact::Files {
-                files: files.map(|(name, fingerprint)| (name.into(), fingerprint.into())).collect(),
-            }
-        } else if let Some(model) = note.strip_prefix("tested guarantee: the model ") {
-            match model.rsplit_once(" and the usual checks of ") {
-                Some((name, workload)) => Fact::Model { name: name.into(), beside: Some(workload.into()) },
-                None => {
-                    Fact::Model { name: model.strip_suffix(" alone").unwrap_or(model).into(), beside: None }
-                }
-            }
-        } else if let Some((part, values)) =
-            note.strip_prefix("tested ").and_then(|rest| rest.split_once(": "))
-        {
-            Fact::Tested { part: part.into(), values: values.split(", ").map(str::to_owned).collect() }
-        } else {
-            let (of, level) = note.split_once(" are checked against the level ")?;
-            Fact::Level { of: of.into(), level: level.into() }
-        };
-        Some(fact)
-    }
+    let fact = if let Some(evidence) = note.strip_prefix("exact: ") {
+        Fact::Exactness { is_exact: true, evidence: evidence.into() }
+    } else if let Some(evidence) = note.strip_prefix("not exact: ") {
+        Fact::Exactness { is_exact: false, evidence: evidence.into() }
+    } else if let Some(name) = note.strip_prefix("the evidence fits the catalogued finding ") {
+        Fact::Known { name: name.into() }
+    } else if let Some(list) = note.strip_prefix("tested files: ") {
+        let files = list.trim_end_matches(')').split("), ").filter_map(|file| file.rsplit_once(" ("));
+        Fact::Files { files: files.map(|(name, fingerprint)| (name.into(), fingerprint.into())).collect() }
+    } else if let Some(model) = note.strip_prefix("tested guarantee: the model ") {
+        match model.rsplit_once(" and the usual checks of ") {
+            Some((name, workload)) => Fact::Model { name: name.into(), beside: Some(workload.into()) },
+            None => Fact::Model { name: model.strip_suffix(" alone").unwrap_or(model).into(), beside: None },
+        }
+    } else if let Some((part, values)) = note.strip_prefix("tested ").and_then(|rest| rest.split_once(": ")) {
+        Fact::Tested { part: part.into(), values: values.split(", ").map(str::to_owned).collect() }
+    } else {
+        let (of, level) = note.split_once(" are checked against the level ")?;
+        Fact::Level { of: of.into(), level: level.into() }
+    };
+    Some(fact)
+}
 
 #[cfg(test)]
 mod tests {

@@ -260,7 +260,11 @@ mod tests {
         fs::create_dir(out.path().join("set")).unwrap();
         let judged = |last: Value| {
             let mut result = WorkloadResult { name: "set".into(), ..WorkloadResult::default() };
-            conclude(&report(&two_sets(last), &Options::default(), None, false), &mut result, Some(out.path()));
+            conclude(
+                &report(&two_sets(last), &Options::default(), None, false),
+                &mut result,
+                Some(out.path()),
+            );
             result
         };
         let all: Vec<u64> = (1..=30).collect();

@@ -15,7 +15,7 @@ pub(crate) struct Collected {
     pub(super) nodes: Vec<NodeResult>,
     pub(super) observed: Observations,
     pub(super) usage: Option<String>,
-    pub(super) speed: Option<super::yardstick::Speed>,
+    pub(super) speed: Option<super::speed_probe::Speed>,
     pub(super) notes: Vec<String>,
     pub(super) facts: Vec<Fact>,
     /// Whether the store leaves its servers running at its end, and hands them over in `kept`.

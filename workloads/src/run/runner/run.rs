@@ -5,10 +5,10 @@ use super::kept::Kept;
 use super::observed;
 use super::phase::{Phases, header};
 use super::spec::{Recorded, RunSpec};
+use super::speed_probe::SpeedProbe;
 use super::stop::Stop;
 use super::store::{Running, Store};
 use super::verdict::{judge_run, write_early};
-use super::yardstick::Yardstick;
 use crate::cluster::faults::{FailoverTest, Plan, PlanFile, Rough};
 use crate::cluster::testbed::{Need, Testbed};
 use crate::judge::{Incident, Machine};
@@ -280,7 +280,7 @@ async fn body(
     };
     // Even a run without a phase can be repeated from its folder.
     phases.write_plan();
-    let yardstick = (!spec.is_round && spec.schedule.is_none()).then(|| Yardstick::start(&spec.out));
+    let speed_probe = (!spec.is_round && spec.schedule.is_none()).then(|| SpeedProbe::start(&spec.out));
     let all_phases = async {
         for ((number, workloads), plan) in (1..).zip(store.phases()).zip(plans) {
             if stop.is_stopped() {
@@ -305,7 +305,7 @@ async fn body(
     while_hosts_last(all_phases, running.testbed(), &collected, &stop).await;
     let ends_cluster = running.testbed().is_some() && !lock(&collected).wants_cluster();
     progress.phase(if ends_cluster { "ending the cluster" } else { "ending" }, Vec::new());
-    lock(&collected).speed = tokio::task::spawn_blocking(|| yardstick?.stop()).await.ok().flatten();
+    lock(&collected).speed = tokio::task::spawn_blocking(|| speed_probe?.stop()).await.ok().flatten();
     running.end(&collected, &progress).await;
 }
 
@@ -352,7 +352,7 @@ pub(super) fn skeleton(
             rate_per_s: spec.rate.per_s(),
             concurrency: spec.concurrency,
             time_limit_s: spec.time_limit.as_secs_f64(),
-            yardstick_ms: collected.speed.map(|speed| speed.work_ms),
+            speed_probe_ms: collected.speed.map(|speed| speed.work_ms),
         },
         notes: spec.notes.iter().chain(&collected.notes).cloned().collect(),
         left_out: spec.left_out.clone(),

@@ -2,7 +2,7 @@
 
 use super::checks::{self, CHECK_LIMIT};
 use super::spec::RunSpec;
-use super::{known, steps};
+use super::{known_findings, steps};
 use crate::judge::{Judge, Observations, Part};
 use crate::report::{self, Conclusion, Doubt, DoubtKind, Results, WorkloadResult};
 use checker::{Cancel, History, Options};
@@ -26,7 +26,7 @@ pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel
     }
     judge.conclude(results);
     steps::write_misses(observed, &results.faults, &spec.out);
-    spec.ready_store.into_iter().for_each(|store| known::recognise(store, &spec.out, results));
+    spec.ready_store.into_iter().for_each(|store| known_findings::recognise(store, &spec.out, results));
 }
 
 /// The verdict of a stored run. `check` gives the results of the checker for each history.

@@ -158,7 +158,8 @@ fn replay(
     tested: &dyn StoreUnderTest,
     pinned: &Request,
 ) -> Result<Option<PlanFile>, Failure> {
-    let Some(folder) = request.replay.as_deref().map(RunFolder::at).filter(|folder| folder.has_plan_file()) else {
+    let Some(folder) = request.replay.as_deref().map(RunFolder::at).filter(|folder| folder.has_plan_file())
+    else {
         return Ok(None);
     };
     let RecordedPlan { request: recorded, file } =

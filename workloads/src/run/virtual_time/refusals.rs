@@ -4,8 +4,8 @@
 use super::record::FOLDER;
 use crate::failure::Failure;
 use crate::report::{Conclusion, Results};
-use crate::run::folder::RunFolder;
 use crate::request::{Clock, Request};
+use crate::run::folder::RunFolder;
 use crate::run::runner::{self, RunSpec, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
 use std::collections::BTreeSet;

@@ -1,9 +1,9 @@
 //! Creates folders of artificial runs, with histories of sets and with faults.
 
-use checker::history::recorder::ROLE;
-use checker::history::event::{Event, Header, OpError, What};
 use crate::support::program::assay_command;
 use checker::History;
+use checker::history::event::{Event, Header, OpError, What};
+use checker::history::recorder::ROLE;
 use serde_json::{Value, json};
 use std::fs;
 use std::io::Write;

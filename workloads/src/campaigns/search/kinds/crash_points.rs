@@ -1,9 +1,9 @@
 //! Rounds that crash or cut off nodes at the kinds of sends and calls to the disk that the store is seen to make.
 
 use super::dice::Dice;
+use crate::campaigns::episodes::Episode;
 use crate::campaigns::events;
 use crate::campaigns::search::point::Point;
-use crate::campaigns::turns::Turn;
 use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss};
 use crate::report::{Results, figures};
 use crate::request::Request;
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-const TURNS: usize = 6;
+const EPISODES: usize = 6;
 const KINDS_MAX: usize = 200;
 const WITHIN: Duration = Duration::from_secs(3);
 const WATCH_MS: u64 = 2000;
@@ -94,51 +94,51 @@ pub(super) fn are_possible(dice: &Dice<'_>) -> bool {
 }
 
 /// A round that looks for calls. Crash points must be possible.
-pub(super) fn tour(dice: &Dice<'_>) -> Vec<Turn> {
+pub(super) fn tour(dice: &Dice<'_>) -> Vec<Episode> {
     vec![events::tour(allowed(dice, &CRASHES)[0]("any"), WATCH_MS)]
 }
 
-pub(super) fn turns(dice: &mut Dice<'_>, point: &Point) -> Vec<Turn> {
+pub(super) fn episodes(dice: &mut Dice<'_>, point: &Point) -> Vec<Episode> {
     let crashes = allowed(dice, &CRASHES);
     let outages = allowed(dice, &OUTAGES);
     let cuts = if dice.nodes > 1 { allowed(dice, &CUTS) } else { Vec::new() };
     let crash = dice.choose(&crashes);
     let cut_share = if matches!(point, Point::Send(_)) { 0.4 } else { 0.1 };
-    let mut turns = vec![Turn::of(Step::sleep_ms(300))];
-    for _ in 0..dice.turns(TURNS) {
-        let mut turn = Turn::default();
+    let mut episodes = vec![Episode::of(Step::sleep_ms(300))];
+    for _ in 0..dice.episodes(EPISODES) {
+        let mut episode = Episode::default();
         let event = point.event(dice.chance(0.5)).within(WITHIN);
         if dice.chance(0.3) {
             // The call then falls into a recovery or a catch-up.
-            turn.step(crash("any").named("victim"));
-            turn.step(Step::sleep_ms(100..=2000));
-            turn.step(Step::start("victim"));
-            turn.step(event.at("victim"));
+            episode.step(crash("any").named("victim"));
+            episode.step(Step::sleep_ms(100..=2000));
+            episode.step(Step::start("victim"));
+            episode.step(event.at("victim"));
         } else {
-            turn.step(event.named("victim"));
+            episode.step(event.named("victim"));
         }
         if !cuts.is_empty() && dice.chance(cut_share) {
-            turn.step(dice.choose(&cuts)("victim").for_ms(100..=1000));
+            episode.step(dice.choose(&cuts)("victim").for_ms(100..=1000));
         } else {
             let hit = if !outages.is_empty() && dice.chance(0.2) { dice.choose(&outages) } else { crash };
-            turn.step(hit("victim").for_ms(10..=200));
+            episode.step(hit("victim").for_ms(10..=200));
         }
-        turn.step(Step::recovery());
+        episode.step(Step::recovery());
         if dice.space.overlap_max > 1 && dice.nodes == 3 && dice.allows("partition-one") && dice.chance(0.3) {
-            rely_on_victim(&mut turn, crash);
+            rely_on_victim(&mut episode, crash);
         }
-        turns.push(turn);
+        episodes.push(episode);
     }
-    turns
+    episodes
 }
 
 /// Makes the victim the only current copy in a majority, after another restart.
-fn rely_on_victim(turn: &mut Turn, crash: Hit) {
+fn rely_on_victim(episode: &mut Episode, crash: Hit) {
     let write = || scenario::Request::write("victim").until_ok(Duration::from_secs(5));
-    turn.step(Break::isolate(["any", "!victim"]).named("behind"));
-    turn.step(write());
-    turn.step(Break::isolate(["!victim", "!behind"]));
-    turn.step(crash("victim").for_ms(10));
-    turn.step(write());
-    turn.step(Step::heal("all"));
+    episode.step(Break::isolate(["any", "!victim"]).named("behind"));
+    episode.step(write());
+    episode.step(Break::isolate(["!victim", "!behind"]));
+    episode.step(crash("victim").for_ms(10));
+    episode.step(write());
+    episode.step(Step::heal("all"));
 }

@@ -6,7 +6,7 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
 /// More would not fit into a scenario file.
-const TURNS_MAX: usize = 60;
+const EPISODES_MAX: usize = 60;
 
 pub(super) struct Dice<'a> {
     pub(super) rng: ChaCha8Rng,
@@ -19,9 +19,9 @@ impl Dice<'_> {
         self.space.allows(fault)
     }
 
-    /// At least the usual number. A turn takes a few seconds, so one for each second of the start outweighs that.
-    pub(super) fn turns(&self, usual: usize) -> usize {
-        (self.space.start_up.as_secs() as usize).clamp(usual, TURNS_MAX)
+    /// At least the usual number. An episode takes a few seconds, so one for each second of the start outweighs that.
+    pub(super) fn episodes(&self, usual: usize) -> usize {
+        (self.space.start_up.as_secs() as usize).clamp(usual, EPISODES_MAX)
     }
 
     pub(super) fn chance(&mut self, probability: f64) -> bool {

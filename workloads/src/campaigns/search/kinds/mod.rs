@@ -4,11 +4,11 @@ mod crash_points;
 mod dice;
 mod rude;
 
-use super::habits::Habits;
+use super::message_profile::MessageProfile;
 use super::point::Point;
 use super::situations::{self, Situations, Stage};
-use crate::campaigns::course::Course;
-use crate::campaigns::turns::{Turn, set_turns};
+use crate::campaigns::episode_run::EpisodeRun;
+use crate::campaigns::episodes::{Episode, set_episodes};
 use crate::cluster::faults::{Family, Fault, FaultSet};
 use crate::generator::Rate;
 use crate::report::Results;
@@ -79,7 +79,7 @@ impl Kind {
 /// Chooses the kind of each round, and remembers what the rounds have tried.
 pub(super) struct Planner<'a> {
     user: &'a Request,
-    habits: Habits,
+    profile: MessageProfile,
     runs_on_virtual_time: bool,
     has_virtual_situations: bool,
     /// `None` if the store gets none.
@@ -104,11 +104,11 @@ fn dice<'a>(space: &'a Space, round: &Request) -> Dice<'a> {
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(user: &'a Request, habits: Habits) -> Planner<'a> {
+    pub(super) fn new(user: &'a Request, profile: MessageProfile) -> Planner<'a> {
         let (crash_points, rounds, alone) = Default::default();
         Planner {
             user,
-            habits,
+            profile,
             runs_on_virtual_time: user.clock.virtual_time,
             has_virtual_situations: user.clock.virtual_time,
             situations: (!has_own_pace(user)).then(Situations::default),
@@ -129,12 +129,12 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn learn(&mut self, round: &Request, results: &Results, folder: &Path) {
-        self.habits.add_types(results);
+        self.profile.add_types(results);
         self.crash_points.learn_calls(round, folder);
         self.crash_points.learn_sends(round, results);
         if let Some((situations, seed)) = self.situations.as_mut().zip(round.seed) {
-            // The first turn only waits for the store.
-            situations.learn(seed, Course::all(round, folder).get(1..).unwrap_or_default());
+            // The first episode only waits for the store.
+            situations.learn(seed, EpisodeRun::all(round, folder).get(1..).unwrap_or_default());
         }
     }
 
@@ -149,20 +149,20 @@ impl<'a> Planner<'a> {
         }
         self.unconfirmed = None;
         if situations::were_futile([played, reached])
-            && let Some(election) = self.habits.election.take()
+            && let Some(election) = self.profile.election.take()
         {
             if election.keep_alive.is_none() {
-                let (journal, nodes) = self.habits.read_traffic(folder, results);
-                self.habits.election = election.with_keep_alive(&journal, &nodes);
+                let (journal, nodes) = self.profile.read_traffic(folder, results);
+                self.profile.election = election.with_keep_alive(&journal, &nodes);
             }
-            tracing::debug!(?self.habits.election, "after a round of situations in vain");
+            tracing::debug!(?self.profile.election, "after a round of situations in vain");
             self.situations = Some(Situations::default());
             self.unconfirmed = Some(BTreeSet::new());
         }
     }
 
-    pub(super) fn into_habits(self) -> Habits {
-        self.habits
+    pub(super) fn into_profile(self) -> MessageProfile {
+        self.profile
     }
 
     /// The number of nodes whose textbook has made the least progress, if one has situations left.
@@ -190,15 +190,15 @@ impl<'a> Planner<'a> {
         let dice = &mut dice(space, round);
         one_workload(round, dice);
         let mut points: BTreeSet<Point> =
-            self.habits.message_types.iter().map(|name| Point::Send(Some(name.clone()))).collect();
+            self.profile.message_types.iter().map(|name| Point::Send(Some(name.clone()))).collect();
         if space.shows_calls {
             points.extend(self.crash_points.points().filter(|point| point.is_of_disk()).cloned());
             points.extend((!space.shows_messages).then_some(Point::Send(None)));
         }
         let stage = Stage {
             space,
-            election: self.habits.election.as_ref(),
-            causes: &self.habits.causes,
+            election: self.profile.election.as_ref(),
+            causes: &self.profile.causes,
             points: points.into_iter().collect(),
             members: space.members_of(round),
             workload: round.workload().to_owned(),
@@ -217,9 +217,9 @@ impl<'a> Planner<'a> {
         // The steps decide the order of the messages.
         round.network.latency.clone_from(&self.user.network.latency);
         round.load.rate = self.user.load.rate.or(Rate::new(if has_load { RATE_OF_SITUATIONS } else { 0 }));
-        set_turns(
+        set_episodes(
             round,
-            &[&[Turn::of(Step::recovery())], &situations[..], &[Turn::of(Step::abort("all"))]].concat(),
+            &[&[Episode::of(Step::recovery())], &situations[..], &[Episode::of(Step::abort("all"))]].concat(),
         );
         if let Some(seeds) = &mut self.unconfirmed {
             seeds.extend(round.seed);
@@ -249,7 +249,7 @@ impl<'a> Planner<'a> {
 
     /// A kind that has had no round comes soon.
     fn weight(&self, kind: Kind, space: &Space) -> u32 {
-        let knows_leader = self.habits.election.is_some() || space.tells_leader;
+        let knows_leader = self.profile.election.is_some() || space.tells_leader;
         // Little happens during a fault unless another node takes over, so the number of faults counts.
         let needs_many_faults = !space.has_failover || !knows_leader;
         let is_early = self.rounds.get(&kind).is_none_or(|rounds| *rounds < EARLY_ROUNDS);
@@ -290,10 +290,10 @@ impl<'a> Planner<'a> {
         }
         round.load.rate = round.load.rate.or(Rate::new(dice.space.fitting(RATE_OF_CRASH_POINTS)));
         one_workload(round, dice);
-        set_turns(
+        set_episodes(
             round,
             &match point {
-                Some((point, _)) => crash_points::turns(dice, &point),
+                Some((point, _)) => crash_points::episodes(dice, &point),
                 None => crash_points::tour(dice),
             },
         );
@@ -312,7 +312,7 @@ impl<'a> Planner<'a> {
         Choice::Deadline(Duration::from_secs(3)).apply(self.user, round);
         round.load.rate = self.user.load.rate.or(Rate::new(dice.space.fitting(RATE_OF_RUDE)));
         one_workload(round, dice);
-        set_turns(round, &rude::turns(dice));
+        set_episodes(round, &rude::episodes(dice));
     }
 
     /// The faults that need no special moment, and take no time to begin or to end.
@@ -393,8 +393,8 @@ fn one_workload(round: &mut Request, dice: &mut Dice<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::campaigns::episodes::episodes_of;
     use crate::campaigns::search::election::Election;
-    use crate::campaigns::turns::turns_of;
     use crate::cluster::events::DiskCall;
     use crate::run::setup::rounds::{Draw, Workload};
     use crate::run::setup::scenario_file::ScenarioFile;
@@ -422,10 +422,10 @@ mod tests {
         let election = Some(election());
         let mut planner = Planner::new(
             user,
-            Habits {
+            MessageProfile {
                 election,
                 message_types: ["a\"", "b", "c", "d"].map(String::from).into(),
-                ..Habits::default()
+                ..MessageProfile::default()
             },
         );
         let folder = tempfile::tempdir().unwrap();
@@ -466,12 +466,12 @@ mod tests {
         ];
         for seed in 0..48 {
             let dice = &mut Dice { rng: ChaCha8Rng::seed_from_u64(seed), space: &space, nodes: 5 };
-            let mut turns = crash_points::turns(dice, &points[seed as usize % points.len()]);
-            turns.extend(crash_points::tour(dice));
-            turns.extend(rude::turns(dice));
+            let mut episodes = crash_points::episodes(dice, &points[seed as usize % points.len()]);
+            episodes.extend(crash_points::tour(dice));
+            episodes.extend(rude::episodes(dice));
             assert_eq!(
-                turns_of(&Request::default().with(|round| set_turns(round, &turns))),
-                turns,
+                episodes_of(&Request::default().with(|round| set_episodes(round, &episodes))),
+                episodes,
                 "seed {seed}"
             );
         }

@@ -6,8 +6,8 @@ mod touring;
 use super::budget::Budget;
 use super::capacity::Capacity;
 use super::doubt::{NoVerdict, has_doubt, lacks_evidence};
-use super::habits::Habits;
 use super::kinds::{Kind, Planner};
+use super::message_profile::MessageProfile;
 use super::novelty::Tried;
 use super::outcome::Outcome;
 use super::survey::{CALM, Calm};
@@ -90,7 +90,7 @@ pub(super) struct Setting<'a> {
 pub(super) struct Surveyed {
     /// `None` if there were none.
     pub(super) calm: Option<Calm>,
-    pub(super) habits: Habits,
+    pub(super) profile: MessageProfile,
     pub(super) capacity: Capacity,
 }
 
@@ -123,7 +123,7 @@ impl<'a> Schedule<'a> {
         space: &'a mut Space,
         outcome: &'a mut Outcome,
         tour: Option<&'a mut Tour>,
-        Surveyed { calm, habits, capacity }: Surveyed,
+        Surveyed { calm, profile, capacity }: Surveyed,
     ) -> Schedule<'a> {
         let has_served = calm.is_some();
         let calm = calm.unwrap_or(Calm::after(Duration::ZERO));
@@ -138,7 +138,7 @@ impl<'a> Schedule<'a> {
             setting,
             space,
             outcome,
-            planner: Planner::new(setting.user, habits),
+            planner: Planner::new(setting.user, profile),
             budget,
             tried: Tried::default(),
             capacity,
@@ -167,7 +167,7 @@ impl<'a> Schedule<'a> {
     ///
     /// # Errors
     /// If the store has had no calm run, and does not serve.
-    pub(super) fn run(mut self) -> Result<Habits, Failure> {
+    pub(super) fn run(mut self) -> Result<MessageProfile, Failure> {
         let Setting { stop, start, time_limit, keeps_going, width, .. } = self.setting;
         let mut pool = Pool::new(width, stop);
         pool.wind_up_late(|job| matches!(job, Job::Round(_)));
@@ -225,7 +225,7 @@ impl<'a> Schedule<'a> {
         if has_unchecked_round {
             self.space.leave_out("the answers of the last rounds", "time ran out before their checks");
         }
-        self.failure.map_or(Ok(self.planner.into_habits()), Err)
+        self.failure.map_or(Ok(self.planner.into_profile()), Err)
     }
 
     /// Takes note of the time and the speed of any run.

@@ -1,9 +1,9 @@
 //! The rounds of the tour. The first of them takes the place of a calm run, so that the first faults need only one start.
 
 use super::{Job, Round, Schedule};
+use crate::campaigns::announce::announce;
 use crate::campaigns::search::doubt::{NoVerdict, lacks_evidence, malformed, shows_wrong_answer};
 use crate::campaigns::search::kinds::Kind;
-use crate::campaigns::announce::announce;
 use crate::failure::Failure;
 use crate::report::Conclusion;
 use crate::request::Request;

@@ -3,7 +3,7 @@
 //! A cluster is divided into two minorities, the sides, and the shared nodes between them. Each side has a majority together with the
 //! shared nodes. A situation is a few acts, in each of which one node of a side gets requests.
 
-use crate::campaigns::search::lesson::Cause;
+use crate::campaigns::search::calibration::Cause;
 use crate::campaigns::search::point::Point;
 use crate::cluster::faults::Fault;
 
@@ -102,7 +102,7 @@ pub(super) struct Messages {
     /// Their type; `None` for all bytes of one link of a server.
     pub(super) name: Option<String>,
     pub(super) direction: Direction,
-    /// `None` if no lesson has shown them.
+    /// `None` if no calibration has shown them.
     pub(super) cause: Option<Cause>,
 }
 

@@ -40,7 +40,7 @@ impl Visited {
         self.pairs.extend(pairs(situation));
     }
 
-    pub(super) fn note_course(&mut self, situation: &[Act], is_reached: bool) {
+    pub(super) fn note_episode_run(&mut self, situation: &[Act], is_reached: bool) {
         for act in situation.iter().filter(|act| act.stop != Stop::AtEnd) {
             let misses = self.misses.entry(act.stop.clone()).or_insert(Some(0));
             *misses = if is_reached { None } else { misses.map(|count| count + 1) };

@@ -14,8 +14,8 @@ mod tests;
 mod textbook;
 mod write;
 
-use crate::campaigns::course::Course;
-use crate::campaigns::turns::Turn;
+use crate::campaigns::episode_run::EpisodeRun;
+use crate::campaigns::episodes::Episode;
 use crate::judge::SITUATIONS;
 use crate::report::Results;
 use crate::run::setup::scenario_file::BYTES_MAX;
@@ -38,7 +38,7 @@ pub(super) struct Situations {
     textbooks: BTreeMap<usize, Progress>,
     visited: Visited,
     /// The situations of the rounds in progress, with their steps, by the seed of the round.
-    playing: BTreeMap<u64, Vec<(Situation, Turn)>>,
+    playing: BTreeMap<u64, Vec<(Situation, Episode)>>,
 }
 
 #[derive(Default)]
@@ -57,17 +57,18 @@ impl Situations {
     }
 
     /// Takes note of the events that the situations of a round have waited for in vain.
-    pub(super) fn learn(&mut self, seed: u64, courses: &[Course]) {
+    pub(super) fn learn(&mut self, seed: u64, episode_runs: &[EpisodeRun]) {
         let played = self.playing.remove(&seed).unwrap_or_default();
-        for ((situation, turn), course) in
-            played.iter().zip(courses).filter(|(_, course)| course.is_complete())
+        for ((situation, episode), episode_run) in
+            played.iter().zip(episode_runs).filter(|(_, episode_run)| episode_run.is_complete())
         {
             let is_missed = |(step, (_, result)): (&Step, &(f64, Reach))| {
                 matches!(step, Step::Await(_))
                     && *result == Reach::Skipped
                     && shrink::as_optional(step) != *step
             };
-            self.visited.note_course(situation, !turn.steps().iter().zip(&course.played).any(is_missed));
+            self.visited
+                .note_episode_run(situation, !episode.steps().iter().zip(&episode_run.played).any(is_missed));
         }
     }
 
@@ -78,7 +79,7 @@ impl Situations {
         seed: u64,
         count: usize,
         rng: &mut ChaCha8Rng,
-    ) -> Vec<Turn> {
+    ) -> Vec<Episode> {
         let mut chapters = textbook::chapters(stage);
         for chapter in &mut chapters {
             chapter.retain(|situation| write::steps(stage, situation, "", rng).is_some());
@@ -94,7 +95,7 @@ impl Situations {
         } else {
             count.min(unplayed.len())
         };
-        let mut round: Vec<Turn> = Vec::new();
+        let mut round: Vec<Episode> = Vec::new();
         let mut bytes = 0;
         while round.len() < count && bytes < ROUND_BYTES {
             let key = format!("k{}", round.len() + 1);

@@ -1,7 +1,7 @@
 //! Collects the steps of a situation, and keeps their faults within the store's promise.
 
 use super::stage::Stage;
-use crate::campaigns::turns::Turn;
+use crate::campaigns::episodes::Episode;
 use harness::scenario::{Break, Step};
 use std::collections::VecDeque;
 
@@ -15,7 +15,7 @@ pub(super) type Written = Result<(), BeyondPromise>;
 
 pub(super) struct Script<'a> {
     stage: &'a Stage<'a>,
-    steps: Turn,
+    steps: Episode,
     isolated: Vec<String>,
     paused: Option<String>,
     /// The labels of the steps that keep messages or copies, the oldest first, and whether they hold a request up.
@@ -135,7 +135,7 @@ impl<'a> Script<'a> {
     }
 
     /// Leaves a whole cluster to the next situation. Returns `None` if nothing has disturbed it.
-    pub(super) fn finish(mut self) -> Option<Turn> {
+    pub(super) fn finish(mut self) -> Option<Episode> {
         self.step(Step::heal("all"));
         self.step(Step::recovery());
         self.has_fault.then_some(self.steps)

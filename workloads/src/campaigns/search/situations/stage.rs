@@ -1,8 +1,8 @@
 //! The cluster for which situations are written.
 
 use super::act::{Act, Direction, Messages, Mishap, Stop, Victim};
+use crate::campaigns::search::calibration::{Cause, Causes};
 use crate::campaigns::search::election::Election;
-use crate::campaigns::search::lesson::{Cause, Causes};
 use crate::campaigns::search::point::Point;
 use crate::cluster::faults::{Family, Fault};
 use crate::run::setup::rounds::Space;

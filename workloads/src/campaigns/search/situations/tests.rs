@@ -1,8 +1,8 @@
 use super::*;
+use crate::campaigns::episodes::{episodes_of, set_episodes};
+use crate::campaigns::search::calibration::{Cause, Learnt};
 use crate::campaigns::search::election::Election;
-use crate::campaigns::search::lesson::{Cause, Learnt};
 use crate::campaigns::search::point::Point;
-use crate::campaigns::turns::{set_turns, turns_of};
 use crate::cluster::faults::FaultSet;
 use crate::cluster::testbed::Need;
 use crate::request::Request;
@@ -41,7 +41,7 @@ fn stores() -> impl Iterator<Item = Store> {
 }
 
 /// The situations of some rounds. They must be read back as they were written, suit the store, and keep to its promise.
-fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> Vec<Turn> {
+fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> Vec<Episode> {
     let Store { shows_messages, has_leader, nodes } = store;
     let promised = FaultSet::parse(promise, &[], |_| None).unwrap();
     let space = Space {
@@ -84,7 +84,7 @@ fn situations(store: Store, promise: &str, overlap_max: usize, rounds: u64) -> V
     for seed in 0..rounds {
         let round = source.next_round(&stage, seed, 25, &mut ChaCha8Rng::seed_from_u64(seed));
         assert_eq!(
-            turns_of(&Request::default().with(|request| set_turns(request, &round))),
+            episodes_of(&Request::default().with(|request| set_episodes(request, &round))),
             round,
             "{store:?}, seed {seed}"
         );

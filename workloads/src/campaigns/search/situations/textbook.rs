@@ -4,7 +4,7 @@ use super::act::Company::{All, Majority, Minority, OtherMajority, OtherMinority}
 use super::act::Side::{First, Second};
 use super::act::{Act, Direction, Late, Messages, Mishap, Situation, Stop, Takeover, Victim, Work};
 use super::stage::Stage;
-use crate::campaigns::search::lesson::Cause;
+use crate::campaigns::search::calibration::Cause;
 use crate::campaigns::search::point::Point;
 use crate::cluster::events::DiskCall;
 

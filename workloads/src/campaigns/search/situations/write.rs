@@ -4,9 +4,9 @@ use super::act::{Act, Company, Direction, Late, Messages, Mishap, Side, Stop, Ta
 use super::cast::Cast;
 use super::script::{BeyondPromise, Script, Written};
 use super::stage::Stage;
+use crate::campaigns::episodes::Episode;
+use crate::campaigns::search::calibration::Cause;
 use crate::campaigns::search::election::Election;
-use crate::campaigns::search::lesson::Cause;
-use crate::campaigns::turns::Turn;
 use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss};
 use crate::cluster::testbed::gate::{Handling, Point};
 use harness::scenario::{Await, Break, Request, Step};
@@ -34,7 +34,7 @@ struct Writer<'a> {
 }
 
 /// Returns `None` if the situation is beyond the store's promise, or has no fault. `key` is a new name for its key.
-pub(super) fn steps(stage: &Stage<'_>, acts: &[Act], key: &str, rng: &mut ChaCha8Rng) -> Option<Turn> {
+pub(super) fn steps(stage: &Stage<'_>, acts: &[Act], key: &str, rng: &mut ChaCha8Rng) -> Option<Episode> {
     let cast = &Cast::new(stage, rng);
     let mut writer = Writer { stage, cast, script: Script::new(stage), key, stopped: None };
     writer.give_roles(acts);

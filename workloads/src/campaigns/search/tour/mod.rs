@@ -9,8 +9,8 @@ mod stop;
 mod tests;
 
 use super::point::Point;
-use crate::campaigns::course::Course;
-use crate::campaigns::turns::{Turn, set_turns, turns_of};
+use crate::campaigns::episode_run::EpisodeRun;
+use crate::campaigns::episodes::{Episode, episodes_of, set_episodes};
 use crate::generator::Rate;
 use crate::report::Results;
 use crate::request::Request;
@@ -152,7 +152,7 @@ impl Tour {
         let leg @ (tries, is_default, company) = first.leg(space);
         let workload = first.workload.clone();
         let mut writer = Writer::new(space, &workload, self.has_seen_failover == Some(false));
-        let mut turns = vec![Turn::of(Step::sleep_ms(1))];
+        let mut episodes = vec![Episode::of(Step::sleep_ms(1))];
         let mut left =
             longest.min(ROUND_MIN.max(space.start_up * ROUND_STARTS).max(first.stop.length(space)));
         for entry in &mut self.entries {
@@ -163,7 +163,7 @@ impl Tour {
             {
                 left = rest;
                 entry.round = Some(number);
-                turns.push(writer.turn(&entry.stop, turns.len()));
+                episodes.push(writer.episode(&entry.stop, episodes.len()));
             }
         }
         let mut round = calm(user, &space.workloads[0], Duration::ZERO, seed);
@@ -177,7 +177,7 @@ impl Tour {
         };
         round.load.rate = if has_load { user.load.rate.or(Rate::new(space.fitting(RATE))) } else { None };
         round.load.workload = Some(workload);
-        set_turns(&mut round, &turns);
+        set_episodes(&mut round, &episodes);
         Some(round)
     }
 
@@ -215,25 +215,26 @@ impl Tour {
         results: Option<&Results>,
         folder: &Path,
     ) {
-        let courses = Course::all(round, folder);
-        let turns = turns_of(round);
-        let of_anomaly =
-            results.and_then(|results| Course::of_anomaly(&courses, results)).map(|turn| turn.max(1));
-        let has_begun = courses.iter().skip(1).any(Course::has_begun);
+        let episode_runs = EpisodeRun::all(round, folder);
+        let episodes = episodes_of(round);
+        let of_anomaly = results
+            .and_then(|results| EpisodeRun::of_anomaly(&episode_runs, results))
+            .map(|episode| episode.max(1));
+        let has_begun = episode_runs.iter().skip(1).any(EpisodeRun::has_begun);
         let mut watched = None;
         let mut at_finding = None;
         let entries = self.entries.iter_mut().filter(|entry| entry.round == Some(number));
         for (at, entry) in (1..).zip(entries) {
             entry.round = None;
-            let course = &courses[at];
-            if !course.has_begun() && has_begun {
+            let episode_run = &episode_runs[at];
+            if !episode_run.has_begun() && has_begun {
                 continue;
             }
             entry.tries += 1;
             entry.state = match results {
                 _ if of_anomaly == Some(at) => State::Finding,
-                Some(_) if course.has_reached_all() => State::Done,
-                Some(_) if course.is_complete() => State::InVain,
+                Some(_) if episode_run.has_reached_all() => State::Done,
+                Some(_) if episode_run.is_complete() => State::InVain,
                 // The round was wound up during this stop.
                 Some(_) if has_begun => {
                     entry.tries -= u32::from(at > 1);
@@ -248,7 +249,7 @@ impl Tour {
                 watched = Some((is_catching_up, entry.is_extreme, entry.workload.clone()));
             }
             if let Stop::Failover(..) = entry.stop
-                && let Some(&(took_s, result)) = takeover(space, &turns[at], course)
+                && let Some(&(took_s, result)) = takeover(space, &episodes[at], episode_run)
             {
                 let has_come = result == Reach::Reached;
                 self.has_seen_failover = self.has_seen_failover.max(Some(has_come));
@@ -323,8 +324,8 @@ impl Tour {
 }
 
 /// The duration in s and the result of the wait for another node, if that wait has come to its end.
-fn takeover<'a>(space: &Space, turn: &Turn, course: &'a Course) -> Option<&'a (f64, Reach)> {
+fn takeover<'a>(space: &Space, episode: &Episode, episode_run: &'a EpisodeRun) -> Option<&'a (f64, Reach)> {
     let waits = [false, true].map(|lacks_failover| Writer::new(space, "", lacks_failover).takeover());
-    let played = course.played.get(turn.steps().iter().position(|step| waits.contains(step))?)?;
+    let played = episode_run.played.get(episode.steps().iter().position(|step| waits.contains(step))?)?;
     matches!(played.1, Reach::Reached | Reach::Skipped).then_some(played)
 }

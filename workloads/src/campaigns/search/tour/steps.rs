@@ -1,8 +1,8 @@
 //! Writes the steps of a stop. Each stop begins and ends with a whole cluster, and keeps to the store's promise.
 
 use super::stop::{IDLE, Stop, Victim, has_leader, has_takeover, timers};
+use crate::campaigns::episodes::Episode;
 use crate::campaigns::search::point::Point;
-use crate::campaigns::turns::Turn;
 use crate::cluster::faults::{DiskTrouble, Family, Fault};
 use crate::run::setup::rounds::Space;
 use harness::scenario::{Await, Break, Request, Step};
@@ -34,17 +34,17 @@ pub(super) struct Writer<'a> {
     workload: &'a str,
     patience: Duration,
     key: String,
-    turn: Turn,
+    episode: Episode,
 }
 
 impl<'a> Writer<'a> {
     pub(super) fn new(space: &'a Space, workload: &'a str, lacks_failover: bool) -> Writer<'a> {
         let patience = if lacks_failover { PATIENCE_WITHOUT_FAILOVER } else { PATIENCE };
-        Writer { space, workload, patience, key: String::new(), turn: Turn::default() }
+        Writer { space, workload, patience, key: String::new(), episode: Episode::default() }
     }
 
     /// `number` tells the keys of the stops apart.
-    pub(super) fn turn(&mut self, stop: &Stop, number: usize) -> Turn {
+    pub(super) fn episode(&mut self, stop: &Stop, number: usize) -> Episode {
         self.key = format!("k{number}");
         match stop {
             Stop::Watch { is_catching_up } => self.watch(*is_catching_up),
@@ -57,7 +57,7 @@ impl<'a> Writer<'a> {
             Stop::FullDisk => self.full_disk(),
         }
         self.recover();
-        std::mem::take(&mut self.turn)
+        std::mem::take(&mut self.episode)
     }
 
     /// The step that waits until another node has taken over from [`FIRST`]. It is always the same, so that a run notices if it is never
@@ -71,7 +71,7 @@ impl<'a> Writer<'a> {
     }
 
     fn step(&mut self, step: impl Into<Step>) {
-        self.turn.step(step);
+        self.episode.step(step);
     }
 
     fn recover(&mut self) {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::campaigns::turns::turns_of_lines;
+use crate::campaigns::episodes::episodes_of_lines;
 use crate::cluster::faults::FaultSet;
 use crate::run::runner::DISK_CALLS;
 use crate::run::setup::promise::with_special_cases;
@@ -36,8 +36,9 @@ fn play(tour: &mut Tour, space: &mut Space, result: impl Fn(&Step) -> Reach) -> 
         let of_recovery = if round.load.rate.is_none() { "unlink lock\n" } else { "" };
         let calls = format!("sync wal-*\nwrite wal-*\nrename tmp-*\n{of_recovery}");
         std::fs::write(folder.path().join(DISK_CALLS), calls).unwrap();
-        let turns = turns_of(&round);
-        let steps = turns_of_lines(&round).into_keys().zip(turns.iter().flat_map(Turn::steps)).zip(1..);
+        let episodes = episodes_of(&round);
+        let steps =
+            episodes_of_lines(&round).into_keys().zip(episodes.iter().flat_map(Episode::steps)).zip(1..);
         let executed = |((line, step), at): (_, u32)| Executed {
             line,
             ended_s: Some((at * 4).into()),
@@ -64,15 +65,15 @@ fn steps_are_well_formed_and_keep_to_the_promise() {
             let nodes = [&space.members[..], &space.groups].concat();
             let vocabulary = Vocabulary { nodes, members, lack: Arc::new(|_| None), has_own_client: false };
             for round in play(&mut Tour::new(space, &Request::default()), space, |_| Reach::Reached) {
-                for turn in turns_of(&round) {
-                    // Shrinking plays a turn alone.
+                for episode in turns_of(&round) {
+                    // Shrinking plays an episode alone.
                     let mut check = Check::new(&vocabulary);
-                    turn.steps().iter().for_each(|step| check.step(step).expect(promise));
-                    assert!(turn.steps().len() <= 20, "{turn:?}");
+                    episode.steps().iter().for_each(|step| check.step(step).expect(promise));
+                    assert!(episode.steps().len() <= 20, "{episode:?}");
                     let hits_leader =
-                        turn.steps().iter().any(|step| step.to_string().contains(r#"= "leader", as"#));
+                        episode.steps().iter().any(|step| step.to_string().contains(r#"= "leader", as"#));
                     let is_promised = |fault| space.faults.contains(fault) || hits_leader;
-                    assert!(check.faults.iter().all(is_promised), "{promise}: {turn:?}");
+                    assert!(check.faults.iter().all(is_promised), "{promise}: {episode:?}");
                 }
             }
         }
@@ -117,12 +118,14 @@ fn call_of_a_recovery_gets_no_crash_while_the_node_serves() {
 fn waking_leader_gets_reads_without_a_load() {
     let space = &mut space("pause-one", 3);
     let rounds = play(&mut Tour::new(space, &Request::default()), space, |_| Reach::Reached);
-    let only_reads = |turn: &Turn| {
-        let steps: Vec<String> = turn.steps().iter().map(Step::to_string).collect();
+    let only_reads = |episode: &Episode| {
+        let steps: Vec<String> = episode.steps().iter().map(Step::to_string).collect();
         let mut to_paused = steps.iter().filter(|step| step.contains(r#"to = "a""#)).peekable();
         to_paused.peek().is_some() && to_paused.all(|step| step.contains(r#"request = "read""#))
     };
-    assert!(rounds.iter().any(|round| round.load.rate.is_none() && turns_of(round).iter().any(only_reads)));
+    assert!(
+        rounds.iter().any(|round| round.load.rate.is_none() && episodes_of(round).iter().any(only_reads))
+    );
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::draft::{Draft, REPEATS};
 use super::failing::FailingRun;
 use super::scenario::{Reliability, obstacle};
 use super::starts;
-use crate::campaigns::turns::forget_unused_rate;
+use crate::campaigns::episodes::forget_unused_rate;
 use crate::failure::Failure;
 use crate::report::{CONTRAST, Conclusion, Results, StatusLine};
 use crate::request::Request;
@@ -89,8 +89,7 @@ impl Task<'_> {
             && let Some(round) = situations(&request)
         {
             if let Some(run) = trials.run_once(round.clone()).filter(|run| trials.shows_finding(run)) {
-                let [drafts, _] =
-                    starts::of(&run.results, &run.trail, &round.with(forget_unused_rate), plan);
+                let [drafts, _] = starts::of(&run.results, &run.trail, &round.with(forget_unused_rate), plan);
                 start = first_failing(trials, &drafts)?;
             }
         }

@@ -37,7 +37,7 @@ impl Run {
     }
 
     /// Whether it has reached each step at least once. Otherwise a sound store would most likely get `unknown`.
-    fn is_on_course(&self) -> bool {
+    fn is_on_episode_run(&self) -> bool {
         let Some(lost) = self.trail.iter().position(|step| step.result == Reach::Unreached) else {
             return true;
         };
@@ -152,7 +152,7 @@ impl<'a> Trials<'a> {
         let seeds = 0..self.seeds;
         let failure = |_| {
             let run = self.run_draft(draft)?;
-            (self.shows_finding(&run) && (draft.is_optional || run.is_on_course())).then_some(run)
+            (self.shows_finding(&run) && (draft.is_optional || run.is_on_episode_run())).then_some(run)
         };
         let runs: Option<Vec<Run>> = seeds.map(failure).collect();
         if runs.is_none() && !self.is_over() {

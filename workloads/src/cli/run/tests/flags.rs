@@ -45,16 +45,8 @@ const VALUES: &str = "
     final-reads 7s; without pause; scenario-text steps=[{sleep=1}]";
 
 /// Flags that choose another store or other hosts. Their refusal may name a flag of the scene instead.
-const OF_SCENE: [&str; 8] = [
-    "cluster",
-    "program",
-    "store",
-    "system-file",
-    "compose-file",
-    "statefulset",
-    "endpoints",
-    "scenario",
-];
+const OF_SCENE: [&str; 8] =
+    ["cluster", "program", "store", "system-file", "compose-file", "statefulset", "endpoints", "scenario"];
 
 /// The long flags of a subcommand, each with its values.
 fn samples(bed: &Bed, subcommand: &str) -> Vec<(String, &'static str)> {

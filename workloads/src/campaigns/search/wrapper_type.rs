@@ -20,14 +20,14 @@ pub(super) fn find(journal: &[Journaled], nodes: &[String]) -> Option<String> {
     inner_types.into_iter().find(|(_, inner)| wraps(inner)).map(|(name, _)| name.to_owned())
 }
 
-/// Gives each message in this envelope the type by which steps name it. Returns these types.
-pub(super) fn open(envelope: &str, journal: &mut [Journaled]) -> BTreeSet<String> {
+/// Gives each message in this wrapper the type by which steps name it. Returns these types.
+pub(super) fn open(wrapper: &str, journal: &mut [Journaled]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for body in journal.iter_mut().filter_map(|entry| entry.message.get_mut("body")) {
-        if body["type"] == envelope
+        if body["type"] == wrapper
             && let Some(inner) = inner_type(body)
         {
-            let name = format!("{envelope}/{inner}");
+            let name = format!("{wrapper}/{inner}");
             body["type"] = name.clone().into();
             names.insert(name);
         }
@@ -43,7 +43,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn election_is_learnt_inside_an_envelope() {
+    fn election_is_learnt_inside_an_wrapper() {
         let nodes = ["1", "2", "3"].map(String::from);
         let steady = "2accept1 2accept3 1accepted2 3accepted2 ".repeat(10);
         let mut journal = journal(&format!("2prepare1 2prepare3 3promise2 {steady}"));
@@ -51,13 +51,13 @@ mod tests {
             entry.message["body"] = json!({"type": "paxos", "message": entry.message["body"]});
         }
         assert_eq!(Election::of(&journal, &nodes), None);
-        let envelope = find(&journal, &nodes).unwrap();
-        assert_eq!(open(&envelope, &mut journal).len(), 4);
+        let wrapper = find(&journal, &nodes).unwrap();
+        assert_eq!(open(&wrapper, &mut journal).len(), 4);
         assert_eq!(Election::of(&journal, &nodes).unwrap().ballot, "paxos/promise");
     }
 
     #[test]
-    fn request_with_a_typed_command_is_no_envelope() {
+    fn request_with_a_typed_command_is_no_wrapper() {
         let mut journal = journal(&"2accept1 1accepted2 ".repeat(10));
         for (at, entry) in journal.iter_mut().step_by(2).enumerate() {
             entry.message["body"]["command"] = json!({"type": (["read", "write"][at % 2])});

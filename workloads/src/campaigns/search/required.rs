@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// After the first rounds, one round in so many goes to the missing faults. A fault that never finds its moment must not
 /// take the whole search.
-const TURN_EVERY: u64 = 3;
+const EPISODE_EVERY: u64 = 3;
 /// The rounds that go to the families that have had no turn. Most get one by chance before the first of them.
 const ROUNDS_OF_FAMILIES: [u64; 4] = [6, 9, 15, 30];
 
 pub(super) type Counts = BTreeMap<String, u64>;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Named {
+pub(super) struct Required {
     /// Each name with its possible faults, of which one must take effect.
     pub(super) faults: BTreeMap<String, BTreeSet<String>>,
     pub(super) workloads: BTreeSet<String>,
@@ -22,9 +22,9 @@ pub(super) struct Named {
     pub(super) families: BTreeMap<String, BTreeSet<String>>,
 }
 
-impl Named {
-    pub(super) fn of(space: &Space) -> Named {
-        let mut named = Named::default();
+impl Required {
+    pub(super) fn of(space: &Space) -> Required {
+        let mut named = Required::default();
         for (name, faults) in &space.named_faults {
             // In a run, the name of a family may stand for only one of its faults, and steps use another.
             let possible = space
@@ -50,7 +50,7 @@ impl Named {
         named
     }
 
-    pub(super) fn add(&mut self, other: Named) {
+    pub(super) fn add(&mut self, other: Required) {
         for (name, faults) in other.faults {
             self.faults.entry(name).or_default().extend(faults);
         }
@@ -61,7 +61,7 @@ impl Named {
     /// The names that the round of this number should give a turn.
     pub(super) fn due(&self, round: u64, is_for_named: bool, proved: &Counts) -> Vec<&str> {
         let mut due = Vec::new();
-        if is_for_named || round <= self.faults.len() as u64 || round.is_multiple_of(TURN_EVERY) {
+        if is_for_named || round <= self.faults.len() as u64 || round.is_multiple_of(EPISODE_EVERY) {
             due = self.missing_faults(proved);
         }
         if ROUNDS_OF_FAMILIES.contains(&round) {
@@ -118,7 +118,7 @@ mod tests {
         let parse = |names| FaultSet::parse(names, &[], |_| None).unwrap();
         for (promise, has_had_turn) in [("kill-leader", true), ("kill-leader,kill-one", false)] {
             let named_faults = [("kill-leader".to_owned(), parse("kill-leader"))].into();
-            let named = Named::of(&Space { faults: parse(promise), named_faults, ..Space::default() });
+            let named = Required::of(&Space { faults: parse(promise), named_faults, ..Space::default() });
             let doubts = named.doubts(&[("kill-one".to_owned(), 1)].into(), &Counts::new());
             assert_eq!(doubts.is_empty(), has_had_turn, "{promise}");
         }
@@ -127,7 +127,7 @@ mod tests {
     #[test]
     fn any_fault_of_a_family_gives_it_its_turn() {
         let parse = |names| FaultSet::parse(names, &[], |_| None).unwrap();
-        let named = Named::of(&Space {
+        let named = Required::of(&Space {
             faults: parse("kill-one,kill-minority,disk-power-loss"),
             named_faults: [("kill".to_owned(), parse("kill-minority"))].into(),
             ..Space::default()

@@ -1,8 +1,8 @@
 //! The types of a program's messages, their causes, and its election.
 
+use super::calibration::{self, Cause, Causes};
 use super::election::{Election, Reign, senders};
-use super::envelope;
-use super::lesson::{self, Cause, Causes};
+use super::wrapper_type;
 use crate::report::{Results, figures};
 use program::Journaled;
 use std::collections::BTreeSet;
@@ -12,23 +12,23 @@ use std::path::Path;
 const TYPES_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Habits {
+pub(super) struct MessageProfile {
     pub(super) election: Option<Election>,
     pub(super) message_types: BTreeSet<String>,
-    /// Of the types that the lesson has shown.
+    /// Of the types that the calibration has shown.
     pub(super) causes: Causes,
     /// The type that wraps the messages of the protocol, if one does.
-    pub(super) envelope: Option<String>,
+    pub(super) wrapper: Option<String>,
 }
 
-impl Habits {
+impl MessageProfile {
     pub(super) fn add_types(&mut self, results: &Results) {
         self.add_names(figures::message_types(results).map(|(name, _)| name));
     }
 
     fn add_names(&mut self, names: impl IntoIterator<Item = String>) {
         for name in names {
-            if self.message_types.len() < TYPES_MAX && self.envelope.as_ref() != Some(&name) {
+            if self.message_types.len() < TYPES_MAX && self.wrapper.as_ref() != Some(&name) {
                 self.message_types.insert(name);
             }
         }
@@ -39,24 +39,24 @@ impl Habits {
         let (mut journal, _) = program::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
         let nodes: Vec<String> = results.nodes.iter().map(|node| node.name.clone()).collect();
         if self.message_types.is_empty() {
-            self.envelope = envelope::find(&journal, &nodes);
+            self.wrapper = wrapper_type::find(&journal, &nodes);
         }
-        if let Some(name) = &self.envelope {
-            self.add_names(envelope::open(name, &mut journal));
+        if let Some(name) = &self.wrapper {
+            self.add_names(wrapper_type::open(name, &mut journal));
         }
         self.add_types(results);
         (journal, nodes)
     }
 
-    /// Takes the messages of each turn of a lesson. `reign` is that of a leader that was not elected.
-    pub(super) fn learn_lesson(
+    /// Takes the messages of each episode of a calibration. `reign` is that of a leader that was not elected.
+    pub(super) fn learn_calibration(
         &mut self,
-        turns: &[(Option<Cause>, &[Journaled])],
+        episodes: &[(Option<Cause>, &[Journaled])],
         nodes: &[String],
         reign: Option<&Reign>,
     ) {
         let during = |cause| {
-            turns.iter().find(|(other, _)| *other == Some(cause)).map_or(&[][..], |(_, journal)| journal)
+            episodes.iter().find(|(other, _)| *other == Some(cause)).map_or(&[][..], |(_, journal)| journal)
         };
         let heartbeat = self
             .election
@@ -74,7 +74,7 @@ impl Habits {
             self.election =
                 election.clone().with_keep_alive(during(Cause::Time), nodes).or(self.election.take());
         }
-        self.causes = lesson::causes(turns, nodes, winner);
+        self.causes = calibration::causes(episodes, nodes, winner);
     }
 
     /// One line for the result; empty if the nodes show no messages.
@@ -87,7 +87,7 @@ impl Habits {
         if self.causes.is_empty() {
             election
         } else {
-            format!("{election}; {}", lesson::describe(&self.causes))
+            format!("{election}; {}", calibration::describe(&self.causes))
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Where the time of a search has gone, in sum and for each of its first runs.
 
-use crate::campaigns::course::Course;
+use crate::campaigns::episode_run::EpisodeRun;
 use crate::report::{Conclusion, FaultResult, Results};
 use crate::request::Request;
 use crate::run::runner::may_be_secret;
@@ -15,7 +15,7 @@ const RUNS_MAX: usize = 200;
 /// Real time in s. Runs side by side each count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Spent {
+pub(super) struct TimeUse {
     pub(super) starts_s: f64,
     /// Under faults, or in the steps of a situation.
     pub(super) faults_s: f64,
@@ -26,9 +26,9 @@ pub(super) struct Spent {
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Account {
+pub(super) struct TimeAccount {
     #[serde(flatten)]
-    pub(super) sum: Spent,
+    pub(super) sum: TimeUse,
     pub(super) runs: Vec<RunRow>,
 }
 
@@ -42,27 +42,27 @@ pub(super) struct RunRow {
     pub(super) faults: usize,
     pub(super) verdict: Conclusion,
     #[serde(flatten)]
-    pub(super) spent: Spent,
+    pub(super) spent: TimeUse,
 }
 
-impl Spent {
-    fn of(Trial { results, took, start_up }: &Trial, courses: &[Course]) -> Spent {
+impl TimeUse {
+    fn of(Trial { results, took, start_up }: &Trial, episodes: &[EpisodeRun]) -> TimeUse {
         let starts_s = start_up.as_secs_f64();
         let served_s = took.as_secs_f64() - starts_s;
         let checks = results.workloads.iter().flat_map(|workload| &workload.checks).chain(&results.checks);
         let checks_s = served_s.min(checks.map(|check| check.elapsed_ms).sum::<u64>() as f64 / 1e3);
-        let steps = courses.iter().flat_map(|course| &course.played);
+        let steps = episodes.iter().flat_map(|episode| &episode.played);
         let steps_s: f64 =
             steps.filter(|(_, result)| *result != Reach::Skipped).map(|(took_s, _)| took_s).sum();
-        let mut faults_s = if courses.is_empty() { covered_s(&results.faults) } else { steps_s };
+        let mut faults_s = if episodes.is_empty() { covered_s(&results.faults) } else { steps_s };
         if results.is_virtual() {
             faults_s *= (served_s - checks_s) / results.run.duration_s.max(faults_s).max(f64::EPSILON);
         }
         let faults_s = faults_s.min(served_s - checks_s);
-        Spent { starts_s, faults_s, waits_s: served_s - checks_s - faults_s, checks_s }
+        TimeUse { starts_s, faults_s, waits_s: served_s - checks_s - faults_s, checks_s }
     }
 
-    fn add(&mut self, other: Spent) {
+    fn add(&mut self, other: TimeUse) {
         self.starts_s += other.starts_s;
         self.faults_s += other.faults_s;
         self.waits_s += other.waits_s;
@@ -104,10 +104,10 @@ fn covered_s(faults: &[FaultResult]) -> f64 {
     sum_s
 }
 
-impl Account {
+impl TimeAccount {
     /// Adds a run whose folder still exists.
     pub(super) fn add_run(&mut self, kind: &str, request: &Request, trial: &Trial, folder: &Path) {
-        let spent = Spent::of(trial, &Course::all(request, folder));
+        let spent = TimeUse::of(trial, &EpisodeRun::all(request, folder));
         self.sum.add(spent);
         let results = &trial.results;
         let settings = request.store.env.iter().filter(|(name, value)| !may_be_secret(name, value));
@@ -124,7 +124,7 @@ impl Account {
     }
 
     /// Adds the account of a worker, whose folder is `below` this one's.
-    pub(super) fn adopt(&mut self, other: Account, below: &Path) {
+    pub(super) fn adopt(&mut self, other: TimeAccount, below: &Path) {
         self.sum.add(other.sum);
         self.runs.extend(other.runs.into_iter().map(|run| RunRow { folder: below.join(&run.folder), ..run }));
         self.runs.truncate(RUNS_MAX);
@@ -152,7 +152,7 @@ mod tests {
         results.checks.push(Check { elapsed_ms: 1000, ..Check::default() });
         let trial = Trial { results, took: Duration::from_secs(20), start_up: Duration::from_secs(4) };
         assert_eq!(
-            Spent::of(&trial, &[]).shares(),
+            TimeUse::of(&trial, &[]).shares(),
             "20 % starts, 25 % faults, 50 % waits, 5 % checks, of 20 s in all runs"
         );
     }

@@ -1,6 +1,6 @@
-//! How far a run has played each turn of its drawn steps.
+//! How far a run has played each episode of its drawn steps.
 
-use super::turns::turns_of_lines;
+use super::episodes::episodes_of_lines;
 use crate::report::Results;
 use crate::request::Request;
 use crate::run::folder::RunFolder;
@@ -8,7 +8,7 @@ use harness::scenario::{Executed, Reach};
 use std::path::Path;
 
 #[derive(Debug, Default)]
-pub(crate) struct Course {
+pub(crate) struct EpisodeRun {
     steps: usize,
     /// The duration in s and the result of each step that has ended.
     pub(crate) played: Vec<(f64, Reach)>,
@@ -18,28 +18,30 @@ pub(crate) struct Course {
     has_missed: bool,
 }
 
-impl Course {
-    /// One for each turn of the run in this folder.
-    pub(crate) fn all(request: &Request, folder: &Path) -> Vec<Course> {
-        Course::of_trail(request, &RunFolder::at(folder).steps())
+impl EpisodeRun {
+    /// One for each episode of the run in this folder.
+    pub(crate) fn all(request: &Request, folder: &Path) -> Vec<EpisodeRun> {
+        EpisodeRun::of_trail(request, &RunFolder::at(folder).steps())
     }
 
-    fn of_trail(request: &Request, trail: &[Executed]) -> Vec<Course> {
-        let turns = turns_of_lines(request);
-        let mut all: Vec<Course> = Vec::new();
-        for turn in turns.values() {
-            all.resize_with(turn + 1, Course::default);
-            all[*turn].steps += 1;
+    fn of_trail(request: &Request, trail: &[Executed]) -> Vec<EpisodeRun> {
+        let episodes = episodes_of_lines(request);
+        let mut all: Vec<EpisodeRun> = Vec::new();
+        for episode in turns.values() {
+            all.resize_with(episode + 1, EpisodeRun::default);
+            all[*episode].steps += 1;
         }
         let mut now_s = None;
         for step in trail {
-            let Some(course) = turns.get(&step.line).map(|turn| &mut all[*turn]) else { continue };
-            let Some(end_s) = step.ended_s else {
-                course.has_missed = true;
+            let Some(episode_run) = episodes.get(&step.line).map(|episode| &mut all[*episode]) else {
                 continue;
             };
-            course.played.push((end_s - now_s.replace(end_s).unwrap_or(end_s), step.result));
-            course.end_s = end_s;
+            let Some(end_s) = step.ended_s else {
+                episode_run.has_missed = true;
+                continue;
+            };
+            episode_run.played.push((end_s - now_s.replace(end_s).unwrap_or(end_s), step.result));
+            episode_run.end_s = end_s;
         }
         all
     }
@@ -64,42 +66,45 @@ impl Course {
         self.played.iter().map(|(took_s, _)| took_s).sum()
     }
 
-    /// The turn in which the wrong answer came. If only the final reads show it, that is the turn in which its witness begins. Without a
-    /// witness, it is the last turn that has begun.
-    pub(crate) fn of_anomaly(all: &[Course], results: &Results) -> Option<usize> {
+    /// The episode in which the wrong answer came. If only the final reads show it, that is the episode in which its witness begins. Without a
+    /// witness, it is the last episode that has begun.
+    pub(crate) fn of_anomaly(all: &[EpisodeRun], results: &Results) -> Option<usize> {
         let (.., anomaly) = results.clearest_anomaly()?;
-        let during = |time_s: f64| all.iter().position(|course| course.has_begun() && course.end_s >= time_s);
+        let during = |time_s: f64| {
+            all.iter().position(|episode_run| episode_run.has_begun() && episode_run.end_s >= time_s)
+        };
         let of_witness = anomaly.span_s.and_then(|[from_s, to_s]| during(to_s).or_else(|| during(from_s)));
-        of_witness.or_else(|| all.iter().rposition(Course::has_begun))
+        of_witness.or_else(|| all.iter().rposition(EpisodeRun::has_begun))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaigns::turns::{Turn, set_turns};
+    use crate::campaigns::episodes::{Episode, set_episodes};
     use crate::report::{Anomaly, Check};
     use crate::run::folder::RunFolder;
-use harness::scenario::Step;
+    use harness::scenario::Step;
 
     #[test]
-    fn turns_have_their_steps_and_the_anomaly_has_its_turn() {
-        let turn = Turn::of_all(vec![Step::sleep_ms(1); 2]);
-        let request = Request::default().with(|run| set_turns(run, &vec![turn; 4]));
+    fn episodes_have_their_steps_and_the_anomaly_has_its_episode() {
+        let episode = Episode::of_all(vec![Step::sleep_ms(1); 2]);
+        let request = Request::default().with(|run| set_episodes(run, &vec![episode; 4]));
         let results = [Reach::Reached, Reach::Reached, Reach::Skipped, Reach::Reached, Reach::Stopped];
-        let lines = turns_of_lines(&request).into_keys().zip(results).zip(1..);
+        let lines = episodes_of_lines(&request).into_keys().zip(results).zip(1..);
         let executed =
             |((line, result), end_s): (_, u8)| Executed { line, ended_s: Some(end_s.into()), result };
-        let all = Course::of_trail(&request, &lines.map(executed).collect::<Vec<_>>());
+        let all = EpisodeRun::of_trail(&request, &lines.map(executed).collect::<Vec<_>>());
         let states: Vec<_> =
             all.iter().map(|one| [one.has_begun(), one.is_complete(), one.has_reached_all()]).collect();
         assert_eq!(states, [[true; 3], [true, true, false], [true, false, false], [false; 3]]);
-        for (span_s, turn) in [(Some([1.5, 3.5]), 1), (Some([1.5, 9.0]), 0), (Some([8.0, 9.0]), 2), (None, 2)]
+        for (span_s, episode) in
+            [(Some([1.5, 3.5]), 1), (Some([1.5, 9.0]), 0), (Some([8.0, 9.0]), 2), (None, 2)]
         {
             let anomalies = vec![Anomaly { span_s, ..Anomaly::default() }];
             let results =
                 Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
-            assert_eq!(Course::of_anomaly(&all, &results), Some(turn), "{span_s:?}");
+            assert_eq!(EpisodeRun::of_anomaly(&all, &results), Some(episode), "{span_s:?}");
         }
     }
 }

@@ -37,19 +37,19 @@ pub(super) struct Speed {
     pub(super) runnable_threads: usize,
 }
 
-pub(super) struct Yardstick {
+pub(super) struct SpeedProbe {
     stop: Sender<()>,
     measured: Arc<Mutex<Vec<Sample>>>,
     thread: JoinHandle<io::Result<()>>,
 }
 
-impl Yardstick {
+impl SpeedProbe {
     /// Starts measuring with a file in `dir`, which is removed at the end.
-    pub(super) fn start(dir: &Path) -> Yardstick {
-        Yardstick::every(PAUSE, dir)
+    pub(super) fn start(dir: &Path) -> SpeedProbe {
+        SpeedProbe::every(PAUSE, dir)
     }
 
-    fn every(pause: Duration, dir: &Path) -> Yardstick {
+    fn every(pause: Duration, dir: &Path) -> SpeedProbe {
         let (stop, stopped) = mpsc::channel();
         let measured = Arc::new(Mutex::new(Vec::new()));
         let (path, all) = (dir.join(".yardstick"), Arc::clone(&measured));
@@ -58,7 +58,7 @@ impl Yardstick {
             let _ = fs::remove_file(&path);
             outcome
         });
-        Yardstick { stop, measured, thread }
+        SpeedProbe { stop, measured, thread }
     }
 
     /// `None` if there were too few samples.
@@ -103,14 +103,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn yardstick_gives_a_time_and_removes_its_file() {
+    fn speed_probe_gives_a_time_and_removes_its_file() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(Yardstick::start(dir.path()).stop(), None, "too few measurements");
-        let yardstick = Yardstick::every(Duration::ZERO, dir.path());
-        while yardstick.measured.lock().len() < MEASUREMENTS_MIN {
+        assert_eq!(SpeedProbe::start(dir.path()).stop(), None, "too few measurements");
+        let speed_probe = SpeedProbe::every(Duration::ZERO, dir.path());
+        while speed_probe.measured.lock().len() < MEASUREMENTS_MIN {
             thread::yield_now();
         }
-        assert!(yardstick.stop().is_some_and(|speed| speed.work_ms > 0.0));
+        assert!(speed_probe.stop().is_some_and(|speed| speed.work_ms > 0.0));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     }
 }

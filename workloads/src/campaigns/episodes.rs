@@ -1,4 +1,4 @@
-//! The scenarios that a search draws. They consist of turns, each of which makes sense without the others.
+//! The scenarios that a search draws. They consist of episodes, each of which makes sense without the others.
 
 use crate::request::{Faults, Request, ScenarioName};
 use crate::run::setup::scenario_draft::{DRAWN, ScenarioDraft};
@@ -7,15 +7,15 @@ use harness::scenario::Step;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Turn(Vec<Step>);
+pub(crate) struct Episode(Vec<Step>);
 
-impl Turn {
-    pub(crate) fn of(step: impl Into<Step>) -> Turn {
-        Turn(vec![step.into()])
+impl Episode {
+    pub(crate) fn of(step: impl Into<Step>) -> Episode {
+        Episode(vec![step.into()])
     }
 
-    pub(crate) fn of_all(steps: Vec<Step>) -> Turn {
-        Turn(steps)
+    pub(crate) fn of_all(steps: Vec<Step>) -> Episode {
+        Episode(steps)
     }
 
     pub(crate) fn step(&mut self, step: impl Into<Step>) {
@@ -27,13 +27,13 @@ impl Turn {
     }
 }
 
-/// Replaces the faults and the time of the load by these turns. Shrinking keeps the first one, since it gave the roles in
+/// Replaces the faults and the time of the load by these episodes. Shrinking keeps the first one, since it gave the roles in
 /// the stored rounds of early releases.
-pub(crate) fn set_turns(request: &mut Request, turns: &[Turn]) {
+pub(crate) fn set_episodes(request: &mut Request, episodes: &[Episode]) {
     let mut draft = ScenarioDraft::default();
     draft.set("optional", true);
     draft.set("rate", request.load.rate.map_or(0, |rate| rate.per_s()));
-    set_steps(request, DRAWN, draft.text(turns.iter().map(Turn::steps)));
+    set_steps(request, DRAWN, draft.text(episodes.iter().map(Episode::steps)));
 }
 
 /// Replaces the faults and the time of the load by the scenario of a file with this text.
@@ -52,15 +52,15 @@ pub(crate) fn forget_unused_rate(request: &mut Request) {
 }
 
 /// Empty unless a search has drawn the steps.
-pub(crate) fn turns_of(request: &Request) -> Vec<Turn> {
-    drawn_file(request).iter().flat_map(ScenarioFile::paragraphs).map(Turn).collect()
+pub(crate) fn episodes_of(request: &Request) -> Vec<Episode> {
+    drawn_file(request).iter().flat_map(ScenarioFile::paragraphs).map(Episode).collect()
 }
 
-/// The turn of each line of the drawn steps, by the number of the line.
-pub(crate) fn turns_of_lines(request: &Request) -> BTreeMap<usize, usize> {
+/// The episode of each line of the drawn steps, by the number of the line.
+pub(crate) fn episodes_of_lines(request: &Request) -> BTreeMap<usize, usize> {
     let lines = drawn_file(request).map(|file| file.lines).unwrap_or_default();
-    let turns = lines.chunk_by(|line, next| next.number <= line.number + 1).enumerate();
-    turns.flat_map(|(turn, lines)| lines.iter().map(move |line| (line.number, turn))).collect()
+    let episodes = lines.chunk_by(|line, next| next.number <= line.number + 1).enumerate();
+    episodes.flat_map(|(episode, lines)| lines.iter().map(move |line| (line.number, episode))).collect()
 }
 
 fn drawn_file(request: &Request) -> Option<ScenarioFile> {
@@ -77,10 +77,10 @@ mod tests {
     use harness::scenario::Break;
 
     #[test]
-    fn turns_are_read_back() {
-        let mut turns = vec![Turn::of(Step::sleep_ms(1)); 2];
-        turns[1].step(Break::intercept(Handling::Hold, Some("a\n\n]\x7f"), "n1", "all"));
-        assert_eq!(turns_of(&Request::default()), []);
-        assert_eq!(turns_of(&Request::default().with(|round| set_turns(round, &turns))), turns);
+    fn episodes_are_read_back() {
+        let mut episodes = vec![Episode::of(Step::sleep_ms(1)); 2];
+        episodes[1].step(Break::intercept(Handling::Hold, Some("a\n\n]\x7f"), "n1", "all"));
+        assert_eq!(episodes_of(&Request::default()), []);
+        assert_eq!(episodes_of(&Request::default().with(|round| set_episodes(round, &episodes))), episodes);
     }
 }

@@ -1,7 +1,7 @@
 //! Recognises the catalogued findings of a ready store by their evidence. The kind of an anomaly says little, since a broken adapter causes
 //! the same kinds.
 
-use super::sign::has_signs;
+use super::signature::matches_signature;
 use crate::catalogue::Entry;
 use crate::catalogue::findings::{Evidence, Findings, ListedFinding};
 use crate::report::{Anomaly, Check, Fact, FaultResult, Results};
@@ -96,7 +96,7 @@ impl Case<'_> {
         known.shown_by.contains(&self.anomaly.kind)
             && (settings.is_empty() || settings.iter().any(|setting| self.has_setting(setting)))
             && (faults.is_empty() || self.results.faults.iter().any(is_cause))
-            && has_signs(evidence, self.anomaly, self.operations)
+            && matches_signature(evidence, self.anomaly, self.operations)
             && request.as_ref().is_none_or(|f| self.witness().any(|operation| operation.f == *f))
             && refused.as_ref().is_none_or(|kind| self.witness().any(|operation| is_refused(operation, kind)))
             && (!absent || self.witness().any(is_absent))

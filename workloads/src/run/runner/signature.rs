@@ -6,7 +6,7 @@ use checker::history::Operation;
 use checker::watch::{Change, EventKind, Watch, WatchOutcome, WatchRequest};
 
 /// Checks the part of the evidence that does not depend on the run's settings and faults. `all` are the operations of the anomaly's workload.
-pub(crate) fn has_signs(evidence: &Evidence, anomaly: &Anomaly, all: &[Operation]) -> bool {
+pub(crate) fn matches_signature(evidence: &Evidence, anomaly: &Anomaly, all: &[Operation]) -> bool {
     let witness = || anomaly.operations.iter().filter_map(|id| all.get(*id as usize));
     let skips_compacted_deletion = |watch| {
         let mut skipped = witness().filter_map(|write| skipped_first_deletion(watch, write));
@@ -80,7 +80,7 @@ mod tests {
             report.verdict.anomalies().iter().find(|found| found.kind == checker::AnomalyKind::WatchGap);
         let operations = gap.unwrap().witness.operations.iter().map(|operation| operation.id.0).collect();
         let evidence = Evidence { skipped_compacted_deletion: true, ..Evidence::default() };
-        has_signs(&evidence, &Anomaly { operations, ..Anomaly::default() }, history.operations())
+        matches_signature(&evidence, &Anomaly { operations, ..Anomaly::default() }, history.operations())
     }
 
     #[test]

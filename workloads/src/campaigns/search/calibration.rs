@@ -2,7 +2,7 @@
 //! first cause under which it shows.
 
 use super::election::between;
-use crate::campaigns::turns::Turn;
+use crate::campaigns::episodes::Episode;
 use crate::cluster::testbed::gate::Point;
 use crate::run::setup::rounds::Space;
 use harness::scenario::{Await, Break, Request, Step};
@@ -18,7 +18,7 @@ const CATCH_UP_MS: u64 = 300;
 /// Enough for a snapshot.
 const MISSED_WRITES: u64 = 100;
 
-/// In the order of the lesson. An isolated node may campaign, so the election comes before the lag.
+/// In the order of the calibration. An isolated node may campaign, so the election comes before the lag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Cause {
     Time,
@@ -52,20 +52,20 @@ pub(super) struct Learnt {
 
 pub(super) type Causes = BTreeMap<String, Learnt>;
 
-/// The turns of a lesson, each with its cause. The first one only waits for the store. `heartbeat` is the type that shows the leader,
+/// The episodes of a calibration, each with its cause. The first one only waits for the store. `heartbeat` is the type that shows the leader,
 /// if the store has one.
-pub(super) fn turns(
+pub(super) fn episodes(
     space: &Space,
     heartbeat: Option<&str>,
     patience: Duration,
-) -> Vec<(Option<Cause>, Turn)> {
-    let turn = |cause, steps: Vec<Step>| (Some(cause), Turn::of_all(steps));
+) -> Vec<(Option<Cause>, Episode)> {
+    let episode = |cause, steps: Vec<Step>| (Some(cause), Episode::of_all(steps));
     let settle = || Step::sleep_ms(ECHO_MS);
     let mut all = vec![
-        (None, Turn::of_all(vec![Step::recovery(), Step::sleep_ms(CATCH_UP_MS)])),
-        turn(Cause::Time, vec![Step::sleep_ms(IDLE_MS)]),
-        turn(Cause::Write, vec![Request::write("all").count(2).into(), settle()]),
-        turn(Cause::Read, vec![Request::new("any", "all").count(4).into(), settle()]),
+        (None, Episode::of_all(vec![Step::recovery(), Step::sleep_ms(CATCH_UP_MS)])),
+        episode(Cause::Time, vec![Step::sleep_ms(IDLE_MS)]),
+        episode(Cause::Write, vec![Request::write("all").count(2).into(), settle()]),
+        episode(Cause::Read, vec![Request::new("any", "all").count(4).into(), settle()]),
     ];
     let mut nodes = [0, 1].map(|at| space.members[at].clone());
     if let Some(heartbeat) = heartbeat {
@@ -76,12 +76,12 @@ pub(super) fn turns(
             steps.push(Break::isolate("a").into());
             steps.push(Request::write("!a").left_open().into());
             steps.push(Request::write("b").until_ok(patience).into());
-            all.push(turn(Cause::Election, steps));
+            all.push(episode(Cause::Election, steps));
             let open_write = Request::write("b").left_open().into();
             steps = vec![open_write, leads("c").at("!a").into(), Step::heal("all"), Step::recovery()];
             nodes = ["c", "a"].map(String::from);
         }
-        all.push(turn(Cause::Lag, steps));
+        all.push(episode(Cause::Lag, steps));
     }
     let [serving, other] = nodes.each_ref().map(String::as_str);
     let catch_up = || [Request::write(serving).into(), Step::sleep_ms(CATCH_UP_MS)];
@@ -90,27 +90,30 @@ pub(super) fn turns(
             Break::isolate(other).into(),
             Request::write(serving).key("x").count(MISSED_WRITES).burst().into(),
         ];
-        all.push(turn(Cause::Lag, [&lag[..], &[Step::heal("all")], &catch_up()].concat()));
+        all.push(episode(Cause::Lag, [&lag[..], &[Step::heal("all")], &catch_up()].concat()));
     }
     if space.allows("kill-one") {
-        all.push(turn(Cause::Restart, [&[Break::kill(other).for_ms(10).into()][..], &catch_up()].concat()));
+        all.push(episode(
+            Cause::Restart,
+            [&[Break::kill(other).for_ms(10).into()][..], &catch_up()].concat(),
+        ));
     }
-    all.push((None, Turn::of_all(vec![Step::heal("all"), Step::recovery(), Step::abort("all")])));
+    all.push((None, Episode::of_all(vec![Step::heal("all"), Step::recovery(), Step::abort("all")])));
     all
 }
 
-/// The messages of each turn. `ends` has the end of each, in µs after 1970.
-pub(super) fn by_turn<'a>(journal: &'a [Journaled], ends: &[u64]) -> Vec<&'a [Journaled]> {
+/// The messages of each episode. `ends` has the end of each, in µs after 1970.
+pub(super) fn by_episode<'a>(journal: &'a [Journaled], ends: &[u64]) -> Vec<&'a [Journaled]> {
     let mut rest = journal;
-    let of_turn = |end: &u64| {
+    let of_episode = |end: &u64| {
         rest.split_off(..rest.iter().take_while(|entry| entry.ended <= *end).count()).unwrap_or_default()
     };
-    ends.iter().map(of_turn).collect()
+    ends.iter().map(of_episode).collect()
 }
 
-/// `winner` is the node that has won the lesson's election.
+/// `winner` is the node that has won the calibration's election.
 pub(super) fn causes(
-    turns: &[(Option<Cause>, &[Journaled])],
+    episodes: &[(Option<Cause>, &[Journaled])],
     nodes: &[String],
     winner: Option<&str>,
 ) -> Causes {
@@ -143,7 +146,7 @@ mod tests {
 
     #[test]
     fn each_type_belongs_to_its_first_cause() {
-        let turns = [
+        let episodes = [
             (None, "1hello2"),
             (Some(Cause::Time), "1beat2 1beat3"),
             (Some(Cause::Write), "2forward1 1accept2 1beat3"),
@@ -151,8 +154,8 @@ mod tests {
             (Some(Cause::Lag), "1fetch2 2start1"),
         ]
         .map(|(cause, words)| (cause, journal(words)));
-        let turns = turns.each_ref().map(|(cause, journal)| (*cause, &journal[..]));
-        let causes = causes(&turns, &["1", "2", "3"].map(String::from), Some("2"));
+        let episodes = episodes.each_ref().map(|(cause, journal)| (*cause, &journal[..]));
+        let causes = causes(&episodes, &["1", "2", "3"].map(String::from), Some("2"));
         assert_eq!(
             describe(&causes),
             "time provokes beat; a write provokes accept, forward; an election provokes ask, start, vote; a lag provokes fetch"
