@@ -27,7 +27,7 @@ impl EpisodeRun {
     fn of_trail(request: &Request, trail: &[Executed]) -> Vec<EpisodeRun> {
         let episodes = episodes_of_lines(request);
         let mut all: Vec<EpisodeRun> = Vec::new();
-        for episode in turns.values() {
+        for episode in episodes.values() {
             all.resize_with(episode + 1, EpisodeRun::default);
             all[*episode].steps += 1;
         }
@@ -83,7 +83,6 @@ mod tests {
     use super::*;
     use crate::campaigns::episodes::{Episode, set_episodes};
     use crate::report::{Anomaly, Check};
-    use crate::run::folder::RunFolder;
     use harness::scenario::Step;
 
     #[test]

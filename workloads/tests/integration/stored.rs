@@ -59,9 +59,9 @@ fn notes_of_a_release_without_facts_become_facts() {
 #[test]
 fn benches_compare() {
     let dir = unpacked();
-    // The generator of the bench on workers was late, so its comparison is `unknown`.
+    // The generator was late in the first and in the last bench, so their comparisons are `unknown`.
     for (benches, status) in [
-        ("2f37a6e/bench 2f37a6e/bench", 0),
+        ("2f37a6e/bench 2f37a6e/bench", 3),
         ("64fcb07/bench 0.1.0/bench", 0),
         ("0.1.0/workers 0.1.0/workers", 3),
     ] {

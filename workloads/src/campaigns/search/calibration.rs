@@ -118,7 +118,7 @@ pub(super) fn causes(
     winner: Option<&str>,
 ) -> Causes {
     let mut causes = Causes::new();
-    for (cause, journal) in turns.iter().filter_map(|(cause, journal)| Some(((*cause)?, journal))) {
+    for (cause, journal) in episodes.iter().filter_map(|(cause, journal)| Some(((*cause)?, journal))) {
         let typed = between(journal, nodes);
         for (name, _) in &typed {
             let is_of_winner = cause == Cause::Election

@@ -1,7 +1,7 @@
 //! The faults, workloads, messages and assertions that the rounds of a search have tested.
 
 use super::growth::{Growth, Step};
-use super::named::Counts;
+use super::required::Counts;
 use super::situations;
 use crate::report::{Results, figures};
 use crate::run::runner::ASSERTIONS;

@@ -3,8 +3,8 @@
 use super::coverage::add;
 use super::finding::Finding;
 use super::growth::{FirstTimes, Step};
-use super::named::Counts;
 use super::outcome::Outcome;
+use super::required::Counts;
 use super::time_use::TimeAccount;
 use super::untested::{self, Untested};
 use crate::report::{self, Across, Axis, Conclusion, HEIGHT, Head, Line, cut};

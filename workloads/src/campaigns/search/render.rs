@@ -2,8 +2,8 @@
 
 use super::coverage::add;
 use super::finding::Finding;
-use super::named::Counts;
 use super::outcome::Outcome;
+use super::required::Counts;
 use super::untested::{self, Untested};
 use crate::report::{self, Anomaly, Check, Conclusion, Priority, Results, Screen, UNTESTED, cut};
 use crate::run::folder::RunFolder;

@@ -1,7 +1,7 @@
 //! Where the time of a search has gone, in sum and for each of its first runs.
 
 use crate::campaigns::episode_run::EpisodeRun;
-use crate::report::{Conclusion, FaultResult, Results};
+use crate::report::{Conclusion, FaultResult};
 use crate::request::Request;
 use crate::run::runner::may_be_secret;
 use crate::run::trial::Trial;
@@ -134,6 +134,7 @@ impl TimeAccount {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::judge::Results;
     use crate::report::Check;
     use serde_json::json;
     use std::time::Duration;

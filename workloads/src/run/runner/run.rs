@@ -352,7 +352,7 @@ pub(super) fn skeleton(
             rate_per_s: spec.rate.per_s(),
             concurrency: spec.concurrency,
             time_limit_s: spec.time_limit.as_secs_f64(),
-            speed_probe_ms: collected.speed.map(|speed| speed.work_ms),
+            yardstick_ms: collected.speed.map(|speed| speed.work_ms),
         },
         notes: spec.notes.iter().chain(&collected.notes).cloned().collect(),
         left_out: spec.left_out.clone(),

@@ -65,7 +65,7 @@ fn steps_are_well_formed_and_keep_to_the_promise() {
             let nodes = [&space.members[..], &space.groups].concat();
             let vocabulary = Vocabulary { nodes, members, lack: Arc::new(|_| None), has_own_client: false };
             for round in play(&mut Tour::new(space, &Request::default()), space, |_| Reach::Reached) {
-                for episode in turns_of(&round) {
+                for episode in episodes_of(&round) {
                     // Shrinking plays an episode alone.
                     let mut check = Check::new(&vocabulary);
                     episode.steps().iter().for_each(|step| check.step(step).expect(promise));

@@ -14,7 +14,7 @@ use super::scenario::{Reliability, obstacle};
 use super::starts;
 use crate::campaigns::episodes::forget_unused_rate;
 use crate::failure::Failure;
-use crate::report::{CONTRAST, Conclusion, Results, StatusLine};
+use crate::report::{self, CONTRAST, Conclusion, Results, StatusLine};
 use crate::request::Request;
 use crate::run::folder::RecordedPlan;
 use crate::run::runner::{SCENARIO, Stop};

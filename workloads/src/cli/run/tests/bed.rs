@@ -8,7 +8,6 @@ use crate::cluster::faults::PlanFile;
 use crate::cluster::remote::{Powers, Seat, Site};
 use crate::cluster::{ClusterError, Kind, Node, NodeIndex};
 use crate::report::{self, Results};
-use crate::request::model::rename_levels;
 use crate::request::{Cluster, Given, Profile, Request};
 use crate::run::runner::{self, Deployment, Member, RunSpec};
 use crate::run::setup::{
@@ -89,8 +88,6 @@ impl Bed {
         let folder = self.folder.path().to_str().unwrap();
         let words =
             ["assay"].into_iter().chain(line.split_whitespace()).map(|word| word.replace('@', folder));
-        let mut words: Vec<_> = words.map(Into::into).collect();
-        rename_levels(&mut words);
         let parsed =
             self.command.try_get_matches_from_mut(words).and_then(|matches| Cli::from_arg_matches(&matches));
         match parsed.map_err(|error| Failure::Usage(error.to_string()))?.command {

@@ -12,7 +12,7 @@ mod store;
 mod target;
 mod users;
 
-use guest::remove_keys;
+pub(crate) use guest::remove_keys;
 pub(crate) use member::Member;
 pub(crate) use store::EtcdStore;
 pub(crate) use target::Deployment;
