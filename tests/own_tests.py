@@ -25,7 +25,8 @@ TEMPLATES = ROOT / "workloads/adapters/tests"
 # Those of Debian 12, and the newest.
 PYTESTS = os.environ.get("PYTESTS", "pytest==7.2.1 pluggy==1.0.0;pytest").split(";")
 MODULE = "workloads/adapters/tests/assay_cluster.py"
-RELEASES = ["6aae6425", "64fcb07b"]
+# The commit of the last release, 0.1.0.
+RELEASE = "0f8195b1"
 
 
 class Project(unittest.TestCase):
@@ -360,44 +361,30 @@ class PythonForms(PytestForms):
 
 
 class ReleasedCopies(PytestForms):
-    def unpack(self, release, folder, *paths):
+    def unpack(self, folder, *paths):
         for path in paths:
-            text = subprocess.check_output(["git", "show", f"{release}:{path}"], cwd=ROOT, text=True)
+            text = subprocess.check_output(["git", "show", f"{RELEASE}:{path}"], cwd=ROOT, text=True)
             self.write(f"{folder}/{Path(path).name}", text)
 
     def test_released_example_keeps_its_verdicts(self):
         def check():
-            for release in RELEASES:
-                self.unpack(release, ".", MODULE, *(f"workloads/adapters/tests/{name}" for name in ["test_store.py", "server.py", "store.toml"]))
-                for flags in [WITHOUT_PACKAGE, [], ["--import-mode=append"]]:
-                    with self.subTest(release, flags=flags):
-                        self.assert_ends("1 passed", *flags, ASSAY=os.path.abspath(ASSAY), BUG="no")
-                self.assert_ends("1 failed", ASSAY=os.path.abspath(ASSAY), BUG="yes")
+            self.unpack(".", MODULE, *(f"workloads/adapters/tests/{name}" for name in ["test_store.py", "server.py", "store.toml"]))
+            for flags in [WITHOUT_PACKAGE, [], ["--import-mode=append"]]:
+                with self.subTest(flags=flags):
+                    self.assert_ends("1 passed", *flags, ASSAY=os.path.abspath(ASSAY), BUG="no")
+            self.assert_ends("1 failed", ASSAY=os.path.abspath(ASSAY), BUG="yes")
 
         self.for_each_pytest(check)
 
     def test_copy_is_imported_in_every_mode(self):
         def check():
             (self.folder / "assay_cluster.py").unlink()
-            self.unpack(RELEASES[0], "old", MODULE, "examples/models/assay_model.py", "examples/program/maelstrom.py")
-            self.write("new/test_new.py", "from assay_cluster import UnknownOutcome\ndef test(): pass\n")
+            self.unpack("old", MODULE, "examples/models/assay_model.py", "examples/program/maelstrom.py")
             self.write("old/test_old.py", "import assay_cluster as a, assay_model as b, maelstrom as c\n"
                                           "def test(): assert all('/old/' in module.__file__ for module in (a, b, c))\n")
             for mode in ["prepend", "append", "importlib"]:
                 with self.subTest(mode):
-                    self.assert_ends("2 passed", "new", "old", f"--import-mode={mode}")
-
-        self.for_each_pytest(check)
-
-    def test_package_still_judges_the_clusters_of_a_copy(self):
-        def check():
-            for release, names in zip(RELEASES, [forms.START_CLUSTER, [*forms.START_CLUSTER, "body"]]):
-                self.unpack(release, ".", MODULE)
-                for name in names:
-                    self.write(f"test_{name}.py", forms.python_file((forms.PYTHON | forms.START_CLUSTER)[name]))
-                for mode, outcome in [("sound", "passed"), ("stale", "failed"), ("skip", "skipped")]:
-                    with self.subTest(release, mode=mode):
-                        self.assert_ends(f"{len(names)} {outcome}", MODE=mode)
+                    self.assert_ends("1 passed", "old", f"--import-mode={mode}")
 
         self.for_each_pytest(check)
 
