@@ -59,6 +59,11 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
         &["crate::run", "crate::request", "crate::campaigns"],
         "reports know only results",
     ),
+    (
+        "workloads/src",
+        &["!(io::stderr()", "!(std::io::stderr()", "!(io::stdout()", "println!("],
+        "`secrets::stderr` and `secrets::stdout` mask secrets and escape the text of stores",
+    ),
     ("checker/src", &["server::"], "spec and code must not share a bug"),
 ];
 

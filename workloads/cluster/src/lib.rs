@@ -43,7 +43,6 @@ pub use hosts::{kubernetes, remote};
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use linux::memory::MemoryLimit;
 pub use linux::process::last_words;
-pub use linux::process::without_colours;
 pub use linux::process::{Crash, Ended, ProcessState, is_panic};
 pub use linux::relay;
 pub use linux::user::find_user;

@@ -1,10 +1,10 @@
 //! The lines that announce the next stage of a search, or of shrinking.
 
 use crate::report::{StatusLine, inert_line};
-use std::io::{self, Write};
+use std::io::Write;
 
 /// Prints a line in place of the progress line. There is no way to report a failure to print.
 pub(super) fn announce(line: &str) {
     StatusLine::clear();
-    let _ = writeln!(io::stderr(), "{}", inert_line(line));
+    let _ = writeln!(secrets::stderr(), "{}", inert_line(line));
 }

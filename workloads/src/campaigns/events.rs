@@ -2,13 +2,13 @@
 
 use super::episodes::{Episode, set_steps};
 use crate::cluster::events::Kinds;
-use crate::cluster::without_colours;
 use crate::report::cut;
 use crate::request::{Output, Request, Series};
 use crate::run::folder::RunFolder;
 use crate::run::runner::DISK_CALLS;
 use crate::run::setup::scenario_draft::ScenarioDraft;
 use checker::render::visible;
+use checker::render::without_colours;
 use harness::scenario::{Break, Step};
 use serde_json::{Value, json};
 use std::fs::{self, File};

@@ -2,7 +2,7 @@
 
 use super::series;
 use crate::failure::{self, Failure};
-use crate::output::{colour, log, print, print_json, tell_ci};
+use crate::output::{colour, log, print, print_json, print_json_text, tell_ci};
 use crate::report::{self, Conclusion, Doubt, DoubtKind, Results};
 use crate::request::{Format, Request, ScenarioName};
 use crate::run::runner::{self, Kept, RunError, Stop};
@@ -60,7 +60,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
     let mut verdicts = Vec::new();
     let mut recaps = String::new();
     let write_junit = |all: &Results| match top.filter(|top| top.exists()) {
-        Some(top) => std::fs::write(top.join(report::JUNIT), report::junit(all).map_err(io::Error::other)?),
+        Some(top) => secrets::write(top.join(report::JUNIT), report::junit(all).map_err(io::Error::other)?),
         None => Ok(()),
     };
     log();
@@ -87,7 +87,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
                 run.spec.command =
                     setting.command(&request.with(|again| again.load.scenario = Some(copy)), seed);
             }
-            let _ = writeln!(io::stderr(), "seed {seed}, results in {}", dir.display());
+            let _ = writeln!(secrets::stderr(), "seed {seed}, results in {}", dir.display());
             if let Some((earlier, event)) = request.replay.as_ref().zip(request.clock.stop_at) {
                 return virtual_time::stop_replay(&*run.store, &run.spec, earlier, event, &stop).await;
             }
@@ -112,13 +112,18 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
     match ended {
         // A later failure must not hide an anomaly.
         Err(failure) if all.verdict == Conclusion::Anomaly => {
-            let _ = writeln!(io::stderr(), "{}{}", failure::PREFIX, report::inert_line(&failure.to_string()));
+            let _ = writeln!(
+                secrets::stderr(),
+                "{}{}",
+                failure::PREFIX,
+                report::inert_line(&failure.to_string())
+            );
         }
         ended => ended?,
     }
     if are_several {
         let all: Vec<String> = verdicts.iter().map(|(name, verdict)| format!("{name} {verdict}")).collect();
-        let _ = writeln!(io::stderr(), "\n{recaps}all workloads: {}", all.join(", "));
+        let _ = writeln!(secrets::stderr(), "\n{recaps}all workloads: {}", all.join(", "));
     }
     Ok(all)
 }
@@ -128,12 +133,10 @@ fn print_results(request: &Request, results: &Results, dir: &Path) -> Result<(),
     match request.output.format {
         _ if request.is_driven_by_test() => {
             let summary = report::screen(results, dir, false);
-            let _ = write!(io::stderr(), "{summary}");
+            let _ = write!(secrets::stderr(), "{summary}");
             let report = std::path::absolute(dir.join(report::PAGE))?;
-            print(&format!(
-                "{}\n",
-                json!({"verdict": results.verdict, "reasons": results.reasons, "report": report, "summary": summary})
-            ))
+            let answer = json!({"verdict": results.verdict, "reasons": results.reasons, "report": report, "summary": summary});
+            print_json_text(&answer.to_string())
         }
         Format::Text if !request.output.verbose => print(&report::screen(results, dir, colour())),
         Format::Text => print(&report::text(results, dir, colour())),
@@ -152,7 +155,7 @@ fn with_runtime<T>(work: impl AsyncFnOnce(Stop) -> Result<T, Failure>) -> Result
             } else {
                 "still cleaning up; this takes a few seconds"
             };
-            let _ = writeln!(io::stderr(), "\nassay: {text}");
+            let _ = writeln!(secrets::stderr(), "\nassay: {text}");
         })?;
         work(stop).await
     })

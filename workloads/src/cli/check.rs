@@ -272,7 +272,7 @@ fn text(result: &WorkloadResult) -> String {
     let mut result = result.clone();
     let judged_as =
         result.checks.extract_if(.., |check| check.name == JUDGED_AS).flat_map(|check| check.reasons);
-    let judged_as: String = judged_as.map(|reason| format!("{reason}\n")).collect();
+    let judged_as: String = judged_as.map(|reason| report::inert_line(&reason) + "\n").collect();
     format!("{judged_as}{}", report::workload_text(&result, colour()))
 }
 
@@ -437,10 +437,11 @@ impl Alive {
             while wait.recv_timeout(ALIVE) == Err(mpsc::RecvTimeoutError::Timeout) {
                 let seconds = started.elapsed().as_secs();
                 // A failure to print progress is ignored.
-                let _ = write!(io::stderr(), "\r{what}: {seconds} s");
+                report::StatusLine::clear();
+                let _ = write!(secrets::stderr(), "{}: {seconds} s", report::inert_line(&what));
             }
             if started.elapsed() >= ALIVE {
-                let _ = writeln!(io::stderr());
+                let _ = writeln!(secrets::stderr());
             }
         };
         Alive { ended: Some(ended), teller: Some(thread::spawn(tell)) }
@@ -477,11 +478,10 @@ fn one_line(result: &WorkloadResult, took: Duration) -> String {
             check.anomalies.first().map(|anomaly| &anomaly.sentence).or(check.reasons.first())
         });
         if let Some(first) = first {
-            let _ = write!(line, "\n         {first}");
+            return format!("{}\n         {}\n", report::inert_line(&line), report::inert_line(first));
         }
     }
-    line.push('\n');
-    line
+    report::inert_line(&line) + "\n"
 }
 
 fn sum(results: &[WorkloadResult], took: Duration) -> String {

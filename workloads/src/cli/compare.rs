@@ -173,7 +173,7 @@ pub(super) fn tell(compared: &[Compared], check: &Check, format: Format) -> Resu
     match format {
         Format::Json => {
             let json = serde_json::to_string_pretty(compared).map_err(std::io::Error::from)?;
-            print(&format!("{json}\n"))
+            crate::output::print_json_text(&json)
         }
         Format::Text => print(&text(compared, check)),
     }

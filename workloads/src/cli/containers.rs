@@ -43,7 +43,7 @@ pub(super) fn leave() {
     let left = runtime().map_err(|error| error.to_string());
     let left = left.and_then(|runtime| runtime.wait_for(compose::leave()).map_err(|error| error.to_string()));
     if let Err(error) = left {
-        let _ = writeln!(io::stderr(), "assay: something may be left: {error}");
+        let _ = writeln!(secrets::stderr(), "assay: something may be left: {error}");
     }
 }
 

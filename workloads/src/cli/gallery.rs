@@ -5,7 +5,7 @@ use crate::campaigns::gallery::{self, Case, Effort, Row};
 use crate::report::file_stamp;
 use crate::request::stores;
 use crate::run::out;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -56,7 +56,7 @@ pub(super) fn gallery(args: &GalleryArgs) -> Result<u8, Failure> {
     let effort = Effort { finds: args.finds, tries: args.tries, controls: args.controls, seed: args.seed };
     let mut rows = Vec::new();
     let mut add = |row: Row| {
-        let _ = writeln!(io::stderr(), "{}", row.line());
+        let _ = writeln!(secrets::stderr(), "{}", row.line());
         rows.push(row);
     };
     interrupt::tell_how_far()?;

@@ -4,7 +4,7 @@ use super::UNKNOWN;
 use crate::run::runner::Stop;
 use cluster::task::WaitFor;
 use parking_lot::Mutex;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -29,7 +29,7 @@ pub(super) fn flag() -> io::Result<Arc<AtomicBool>> {
     let set = Arc::clone(&flag);
     catch(move |_| {
         set.store(true, Ordering::Relaxed);
-        let _ = writeln!(io::stderr(), "\nassay: interrupted; stopping the workers");
+        let _ = writeln!(secrets::stderr(), "\nassay: interrupted; stopping the workers");
     })?;
     Ok(flag)
 }
@@ -38,8 +38,8 @@ pub(super) fn flag() -> io::Result<Arc<AtomicBool>> {
 pub(super) fn tell_how_far() -> io::Result<()> {
     reached("nothing was decided");
     catch(|_| {
-        let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
-        let _ = writeln!(io::stderr(), "{clear}assay: interrupted; {}", REACHED.lock());
+        crate::report::StatusLine::clear();
+        let _ = writeln!(secrets::stderr(), "assay: interrupted; {}", REACHED.lock());
         std::process::exit(UNKNOWN.into());
     })
     .map(drop)

@@ -2,6 +2,7 @@
 //!
 //! Exit status: 0 valid, 1 anomaly, 2 usage or configuration, 3 unknown.
 
+mod arguments;
 mod bench;
 mod check;
 mod check_adapter;
@@ -40,7 +41,7 @@ use crate::run::{trial, virtual_time};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -139,7 +140,7 @@ enum Command {
 
 /// Runs the program with these arguments. The first one is the program's name.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let args: Vec<OsString> = args.into_iter().collect();
+    let args = arguments::with_secrets_hidden(args.into_iter().collect());
     let program = args.first().cloned().unwrap_or_else(|| "assay".into()).to_string_lossy().into_owned();
     let cli = match parse_with_replay(&args) {
         Ok(cli) => cli,
@@ -186,6 +187,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Worker) => workers::serve().map(|()| 0),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };
+    secrets::seal_pending();
     match outcome {
         Ok(code) => ExitCode::from(code),
         Err(Failure::Usage(text)) => fail(&text, USAGE),
@@ -251,7 +253,7 @@ fn replayed_folder(args: &[OsString]) -> Option<PathBuf> {
 /// Prints clap's message. Help and version are no errors; everything else is a usage error.
 fn refuse(error: &clap::Error) -> ExitCode {
     // There is no way to report a failure to print.
-    let _ = error.print();
+    let _ = if error.use_stderr() { write!(secrets::stderr(), "{error}") } else { error.print() };
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => ExitCode::SUCCESS,
         _ => ExitCode::from(USAGE),
@@ -260,7 +262,7 @@ fn refuse(error: &clap::Error) -> ExitCode {
 
 fn fail(text: &str, code: u8) -> ExitCode {
     let text = text.lines().map(crate::report::inert_line).collect::<Vec<_>>().join("\n");
-    let _ = writeln!(io::stderr(), "{}{text}", crate::failure::PREFIX);
+    let _ = writeln!(secrets::stderr(), "{}{text}", crate::failure::PREFIX);
     ExitCode::from(code)
 }
 

@@ -43,12 +43,18 @@ pub(super) fn requested(out: PathBuf, program: &str) -> Result<u8, Failure> {
 
 /// `given` has the flags that the user named.
 pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, Failure> {
+    let request = request.with_secrets()?;
     let mut unused = setup::check_command(&request, given)?;
     if let Some(folder) = suite_of(&request) {
         print_notes(&unused);
         return series::suite(&request, folder, program);
     }
     let mut request = resolve(request)?;
+    // On virtual time each system call is an input. The process above the supervisor reads the files, and masks the results.
+    if !supervisor::is_supervised() {
+        secrets::learn_files(&request.command());
+    }
+    secrets::conceal(&request.command());
     end_with_steps(&mut request);
     check_bounds(&request)?;
     choose_rights_of_pods(&mut request, false)?;

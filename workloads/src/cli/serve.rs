@@ -5,7 +5,7 @@ use crate::run::out::STORE;
 use crate::run::runner::Stop;
 use crate::viewer;
 use cluster::task::WaitFor;
-use std::io::{self, Write};
+use std::io::Write;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -30,7 +30,7 @@ pub(super) fn serve(args: &ServeArgs) -> Result<u8, Failure> {
         super::print(&format!("runs in {}: http://{}/\n", args.store.display(), served.address))?;
         if !served.address.ip().is_loopback() {
             let _ = writeln!(
-                io::stderr(),
+                secrets::stderr(),
                 "assay: every client that can connect to {} can read these runs",
                 served.address
             );

@@ -9,12 +9,12 @@ use crate::request::Request;
 use crate::run::folder::{RecordedPlan, RunFolder};
 use crate::run::runner::Stop;
 use crate::run::trial::Width;
-use crate::share::{Finding, Lack};
+use crate::share::{Finding, HIDDEN, Lack};
 use crate::words::counted;
 use crate::words::quote;
 use checker::render::visible;
 use std::env;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -81,7 +81,9 @@ fn contents(finding: &Finding<'_>) -> Vec<String> {
         lines.push(format!("lacks    {name}, because {}{remedy}", lack.reason()));
     }
     let hidden = finding.hidden_variables().into_iter();
-    lines.extend(hidden.map(|name| format!("lacks    the value of {name}{}", remedy(name))));
+    lines.extend(
+        hidden.map(|name| format!("lacks    the value of {name}{}, with the value in ${name}", remedy(name))),
+    );
     lines
 }
 
@@ -112,7 +114,14 @@ impl Replays<'_> {
             }
             is_archive_tried = true;
         }
-        let (failures, replays) = self.count_failures(plan, "the run")?;
+        // Without a secret, the replay may still show the finding.
+        let mut plan = plan.clone();
+        for word in &mut plan.header.args {
+            *word = secrets::restore(word, &mut |name| {
+                secrets::value_of(name).is_err().then(|| HIDDEN.to_owned())
+            });
+        }
+        let (failures, replays) = self.count_failures(&plan, "the run")?;
         let lacks_something = is_archive_tried && failures > 0;
         let archive =
             if lacks_something { " It did not come with the files of the archive alone." } else { "" };
@@ -120,7 +129,11 @@ impl Replays<'_> {
     }
 
     fn count_failures(&self, plan: &PlanFile, what: &str) -> Result<(u32, u32), Failure> {
-        writeln!(io::stderr(), "replaying {what} {}, which Ctrl-C cuts short", counted(self.count, "time"))?;
+        writeln!(
+            secrets::stderr(),
+            "replaying {what} {}, which Ctrl-C cuts short",
+            counted(self.count, "time")
+        )?;
         let limits = Limits { tries: 1, budget: UNLIMITED, width: Width::ONE };
         let plan = RecordedPlan { request: Request::of_command(&plan.header.args)?, file: plan.clone() };
         Shrinker::new(self.results, &plan, self.run.join("replays"), limits, self.stop)

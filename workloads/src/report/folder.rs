@@ -2,7 +2,7 @@
 
 use super::{junit, results, summary};
 use crate::judge::Results;
-use std::fs::{self, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -22,7 +22,7 @@ pub fn write_all(out: &Path, results: &Results) -> io::Result<()> {
 
 fn write_reports(out: &Path, results: &Results) -> io::Result<()> {
     let write = |name: &str, text: io::Result<String>| {
-        let written = text.and_then(|text| fs::write(out.join(name), text));
+        let written = text.and_then(|text| secrets::write(out.join(name), text));
         written
             .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", out.join(name).display())))
     };
@@ -41,12 +41,13 @@ fn write_reports(out: &Path, results: &Results) -> io::Result<()> {
 pub fn tell_ci(summary: &str, variable: impl Fn(&str) -> Option<String>) -> io::Result<()> {
     let Some(path) = variable(GITHUB_SUMMARY).filter(|path| !path.is_empty()) else { return Ok(()) };
     let mut file = OpenOptions::new().create(true).append(true).open(path)?;
-    file.write_all(summary.as_bytes())
+    file.write_all(secrets::masked(summary).as_bytes())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn write_all_continues_after_a_failed_file() {

@@ -1,6 +1,7 @@
 //! Results hold text from the store under test: values, errors and log lines. Every report escapes all of it first.
 
-use checker::render::visible;
+pub(crate) use secrets::inert_line as line;
+pub(super) use secrets::without_commands;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -30,17 +31,6 @@ fn escaped(value: Value) -> Value {
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => value,
     }
-}
-
-/// The same for one line.
-pub(crate) fn line(text: &str) -> String {
-    without_commands(&visible(text))
-}
-
-/// For a line that has our own colours. GitHub's runner obeys a line that begins with `::`, and `##[` anywhere.
-pub(super) fn without_commands(line: &str) -> String {
-    let text = line.replace("##[", r"##\[");
-    if text.trim_start().starts_with("::") { text.replacen("::", r"\::", 1) } else { text }
 }
 
 #[cfg(test)]

@@ -283,7 +283,7 @@ impl Shared {
         let state = self.lock();
         StatusLine::clear();
         // A failure to print progress must not end a run.
-        let _ = writeln!(io::stderr(), "{:7.1}s  {}", self.start.elapsed().as_secs_f64(), visible(text));
+        let _ = writeln!(secrets::stderr(), "{:7.1}s  {}", self.start.elapsed().as_secs_f64(), visible(text));
         drop(state);
     }
 
@@ -296,7 +296,7 @@ impl Shared {
         if self.terminal || state.is_terse {
             state.status.show(&line);
         } else {
-            let _ = writeln!(io::stderr(), "{line}");
+            let _ = writeln!(secrets::stderr(), "{line}");
         }
     }
 

@@ -2,8 +2,8 @@
 
 use crate::judge::{RESULTS_VERSION, Results};
 use checker::text_file;
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 /// Name of the file in a run's folder.
 pub const FILE: &str = "results.json";
@@ -34,13 +34,14 @@ pub fn read(dir: &Path) -> io::Result<Results> {
 pub fn write(dir: &Path, results: &Results) -> io::Result<()> {
     let mut text = serde_json::to_string_pretty(results)?;
     text.push('\n');
-    fs::write(dir.join(FILE), text)
+    secrets::write(dir.join(FILE), text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::judge::FaultResult;
+    use std::fs;
 
     #[test]
     fn results_are_read_back_and_another_version_is_refused() {

@@ -22,18 +22,17 @@ impl StatusLine {
             // A line that wraps could not be cleared.
             let width =
                 terminal_size::terminal_size_of(io::stderr()).map_or(WIDTH_DEFAULT, |(w, _)| w.0.into());
-            let line: String = line.chars().take(width.saturating_sub(1)).collect();
-            let _ = write!(io::stderr(), "\r\x1b[K{line}");
+            let line: String = secrets::masked(line).chars().take(width.saturating_sub(1)).collect();
+            StatusLine::clear();
+            let _ = write!(secrets::stderr(), "{line}");
         } else if self.is_due(Instant::now()) {
-            let _ = writeln!(io::stderr(), "{line}");
+            let _ = writeln!(secrets::stderr(), "{line}");
         }
     }
 
     /// Makes room on a terminal for other output.
     pub(crate) fn clear() {
-        if io::stderr().is_terminal() {
-            let _ = write!(io::stderr(), "\r\x1b[K");
-        }
+        secrets::control("\r\x1b[K");
     }
 
     fn is_due(&mut self, now: Instant) -> bool {

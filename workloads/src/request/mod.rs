@@ -29,6 +29,7 @@ mod load;
 mod maelstrom;
 pub(crate) mod model;
 mod on;
+mod references;
 mod scenario;
 mod series;
 mod server;

@@ -18,6 +18,10 @@ const SAME_SECOND_MAX: u32 = 1000;
 /// # Errors
 /// If `out` is not empty, or the folder cannot be created.
 pub(crate) fn make(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
+    create(out, name).inspect(|folder| secrets::seal_at_exit(folder))
+}
+
+fn create(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
     match out {
         Some(out) => {
             let usage = |error: io::Error| {

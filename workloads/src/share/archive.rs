@@ -1,9 +1,9 @@
 //! The archive of a finding. Of the run's folder, it takes only files of known kinds.
 
-use super::secrets::Secrets;
+use super::redaction::Secrets;
 use super::{FOLDER, Finding, PAGE, files};
-use crate::cluster::without_colours;
 use crate::run::runner::SCENARIO;
+use checker::render::without_colours;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::fs::{self, File};

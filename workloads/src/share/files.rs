@@ -1,9 +1,9 @@
 //! The user's files that a replay needs: those that the run's flags name, and those that these files name or import.
 
-use super::secrets::Secrets;
-use super::split::{is_source, words};
+use super::redaction::Secrets;
 use crate::request::Request;
 use program::Model;
+use secrets::split::{is_source, words};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};

@@ -1,12 +1,9 @@
 //! Turns a finding into a page and an archive for the maintainers of the store.
 
 mod archive;
-mod escapes;
 mod files;
-mod forms;
 mod page;
-mod secrets;
-mod split;
+mod redaction;
 
 use crate::catalogue::Entry;
 use crate::cluster::faults::PlanFile;
@@ -17,7 +14,8 @@ use checker::History;
 use files::Files;
 pub(crate) use files::Lack;
 use program::SystemFile;
-use secrets::Secrets;
+pub(crate) use redaction::HIDDEN;
+use redaction::Secrets;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -55,7 +53,14 @@ impl<'a> Finding<'a> {
         let (workload, check, anomaly) = results.clearest_anomaly()?;
         let text = |word: std::ffi::OsString| word.to_string_lossy().into_owned();
         let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-        let mut secrets = Secrets::gather(request, variables, revealed);
+        let value = |name: &str| secrets::value_of(name).ok();
+        let typed = request.with_references(&mut |name| Some(value(name).unwrap_or_default()));
+        let is_revealed =
+            |name: &str| revealed.iter().any(|shown| name.strip_suffix("_SECRET").unwrap_or(name) == shown);
+        let request = &request.with_references(&mut |name| {
+            is_revealed(name).then(|| value(name)).flatten().or(Some(HIDDEN.to_owned()))
+        });
+        let mut secrets = Secrets::gather(&typed, variables, revealed);
         let base = working_folder(results, request);
         let files = Files::find(request, &base, &secrets, revealed);
         secrets.add_files(
@@ -84,7 +89,7 @@ impl<'a> Finding<'a> {
 
     /// The variables of `--env` whose values the archive lacks.
     pub(crate) fn hidden_variables(&self) -> Vec<&str> {
-        let hidden = self.request.store.env.iter().filter(|(_, value)| value.contains(secrets::HIDDEN));
+        let hidden = self.request.store.env.iter().filter(|(_, value)| value.contains(HIDDEN));
         hidden.map(|(name, _)| name.as_str()).collect()
     }
 

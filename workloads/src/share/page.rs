@@ -1,14 +1,14 @@
 //! The page of a finding, in Markdown.
 
-use super::secrets::HIDDEN;
+use super::redaction::HIDDEN;
 use super::{ARCHIVE, FOLDER, Finding, files};
-use crate::cluster::without_colours;
 use crate::report::{self, Fact, FaultResult, escape_markdown, fenced};
 use crate::request::flags_of;
 use crate::run::runner::ASSERTIONS;
 use crate::words::quote;
 use checker::history::event::OpError;
 use checker::history::{Operation, Outcome};
+use checker::render::without_colours;
 use checker::render::{self, visible};
 use program::WorkloadName;
 use std::collections::BTreeSet;
@@ -143,8 +143,7 @@ fn quoted(finding: &Finding<'_>, errors: &[(&Operation, &OpError)]) -> String {
 
 /// The commands that repeat the run from the archive, and what they need besides.
 fn replay(finding: &Finding<'_>) -> Vec<String> {
-    let line =
-        |words: &[String]| String::from_iter(words.iter().map(|word| format!(" {}", quote(&visible(word)))));
+    let line = |words: &[String]| String::from_iter(words.iter().map(|word| format!(" {}", quote(word))));
     let files = &finding.files;
     let mut parts = vec![fenced(&format!(
         "tar xzf {ARCHIVE}\ncd {FOLDER}/{}\nassay run --replay ..{}",

@@ -4,6 +4,7 @@ use super::scan::{Kind, RUNS_MAX, RunSummary};
 use crate::report::{Conclusion, badge, document};
 use checker::sort::SharedSort;
 use maud::{Markup, html};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use std::path::Path;
 use std::sync::Arc;
@@ -148,15 +149,9 @@ pub(super) fn href(what: &str, path: &str, rest: &str) -> String {
 
 /// Percent-encodes text for a URL; with `slashes`, slashes are kept.
 fn percent(text: &str, slashes: bool) -> String {
-    let mut out = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) || (slashes && byte == b'/') {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    const IN_PATH: &AsciiSet = &RESERVED.remove(b'/');
+    utf8_percent_encode(text, if slashes { IN_PATH } else { RESERVED }).to_string()
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ mod request;
 mod run;
 mod scenario;
 mod search;
+mod secrets;
 #[path = "../../../tests/skip.rs"]
 mod skip;
 mod statefulset;

@@ -114,7 +114,7 @@ fn exported_values_reach_all_nodes_and_adapters() {
     for node in ["n1", "n2", "n3"] {
         let log = log(dir.path(), node);
         assert!(
-            log.contains("starts with id1 id2 id3") && log.contains("joins with the token from n1"),
+            log.contains("starts with id1 id2 id3") && log.contains("joins with the token *******"),
             "{log}"
         );
     }

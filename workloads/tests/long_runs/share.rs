@@ -39,7 +39,7 @@ fn archive_replays_the_finding_and_holds_no_secret() {
     assert!(!all.contains("hush"), "{all}");
     for part in [
         "in 1 of 1 replays",
-        "n1  warning: ``` uses <hidden> <hidden> <hidden>",
+        "n1  warning: ``` uses <hidden> ********* *********",
         "````text",
         "repeats its request",
         "the file db.conf, because it may hold a secret",

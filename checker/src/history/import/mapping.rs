@@ -6,6 +6,7 @@ use super::duration::unit_ns;
 use super::field_names::{Field, field};
 use super::guards::leaf;
 use super::timeline::TimeFormat;
+use crate::render::shell_word;
 
 const DAY_NS: f64 = 86_400e9;
 pub(super) const ROLES: [(&str, Field); 14] = [
@@ -296,15 +297,7 @@ pub(super) fn meaning<'a, T>(words: &'a [(String, T)], word: &str) -> Option<&'a
 /// Formats the flag for a setting with one word, as a shell takes it.
 pub(super) fn flag(name: &str, word: &str) -> String {
     let marks = if word.contains(',') { "\"" } else { "" };
-    format!("--map {}", quoted(&format!("{name}={marks}{word}{marks}")))
-}
-
-pub(super) fn quoted(argument: &str) -> String {
-    if argument.chars().all(|letter| letter.is_alphanumeric() || "=._-/@,".contains(letter)) {
-        argument.to_owned()
-    } else {
-        format!("'{}'", argument.replace('\'', "'\\''"))
-    }
+    format!("--map {}", shell_word(&format!("{name}={marks}{word}{marks}")))
 }
 
 fn unknown(name: &str) -> String {

@@ -3,7 +3,7 @@
 //! the process. Some editors replace the tabs by spaces.
 
 use super::bad_line::BadLine;
-use std::borrow::Cow;
+use crate::render::without_colours;
 use std::io::BufRead;
 use std::path::Path;
 
@@ -100,17 +100,6 @@ fn is_nemesis(process: &str) -> bool {
 
 fn is_usual_process(process: &str) -> bool {
     process.parse::<u64>().is_ok() || is_nemesis(process)
-}
-
-/// Removes the escape sequences with which terminals are told colours.
-fn without_colours(line: &str) -> Cow<'_, str> {
-    let mut parts = line.split("\x1b[");
-    let Some(first) = parts.next().filter(|first| first.len() < line.len()) else { return line.into() };
-    let after = |part: &'_ str| {
-        part.find(|letter: char| letter.is_ascii_alphabetic())
-            .map_or(String::new(), |end| part[end + 1..].to_owned())
-    };
-    (first.to_owned() + &parts.map(after).collect::<String>()).into()
 }
 
 /// Returns the columns of a line, as Jepsen (tabs) and spreadsheets write them.
@@ -228,11 +217,6 @@ mod tests {
         let text = "0\t:invoke\t:write-set\t1\n0\t:ok\t:write-set\t1\n";
         let history = super::read(text.as_bytes(), Path::new("history.txt"), &mapping).expect("reads");
         assert_eq!(history.operations()[0].f, "add");
-    }
-
-    #[test]
-    fn colours_end_with_a_letter_of_ascii() {
-        assert_eq!(without_colours("a\x1b[31mb\x1b[\u{7b52}0mc"), "abc");
     }
 
     #[test]

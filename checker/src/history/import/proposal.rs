@@ -1,5 +1,6 @@
 //! Proposes a mapping for a file that was refused. The user decides whether it is right; nothing here is applied.
 
+use crate::render::shell_word;
 use std::collections::BTreeSet;
 use std::io::Read;
 
@@ -7,7 +8,7 @@ use super::super::text::{NULL, fields, plain};
 use super::elements::{Elements, Notation};
 use super::field_names::{Field, field, is_time};
 use super::function;
-use super::mapping::{FUNCTIONS, Mapping, ROLES, Role, meaning, quoted};
+use super::mapping::{FUNCTIONS, Mapping, ROLES, Role, meaning};
 use super::words::{is_status, is_type};
 use crate::sort::SharedSort;
 
@@ -184,7 +185,7 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
         return None;
     }
     let settings: Vec<String> =
-        named.map(|(role, path)| format!("--map {}", quoted(&format!("{role}={path}")))).collect();
+        named.map(|(role, path)| format!("--map {}", shell_word(&format!("{role}={path}")))).collect();
     let mut text = format!(
         "\nAssay would try this mapping; correct it, and add it to the command:\n  {}",
         settings.join(" ")
@@ -211,7 +212,7 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
         (unknown(Field::Status, &is_outcome), "outcome.ok"),
     ] {
         if let Some(first) = words.first() {
-            let example = quoted(&format!("{setting}={first}"));
+            let example = shell_word(&format!("{setting}={first}"));
             let listed = words.join(", ");
             text.push_str(&format!("\nSay what these words mean, as in --map {example}: {listed}"));
         }

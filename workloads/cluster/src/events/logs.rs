@@ -1,8 +1,8 @@
 //! Follows the logs of the nodes, line by line.
 
 use crate::NodeIndex;
-use crate::linux::process::without_colours;
 use crate::testbed::Testbed;
+use checker::render::without_colours;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::os::unix::fs::FileExt;

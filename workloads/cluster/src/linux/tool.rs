@@ -53,8 +53,3 @@ async fn converse(line: String, child: io::Result<Child>, input: &str) -> Result
         Err(failed(format!("{}: {}", output.status, said.trim())))
     }
 }
-
-/// Quotes a word for `sh`.
-pub(crate) fn quoted(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r"'\''"))
-}

@@ -124,7 +124,10 @@ impl Script {
                 None => sleep(POLL).await,
             }
         };
-        match last_lines(&output.drain().await) {
+        let output = output.drain().await;
+        // The script may have failed after an export.
+        secrets::learn_exports(&output);
+        match last_lines(&output) {
             lines if lines.is_empty() => Err(failure),
             lines => Err(format!("{failure}; its log ends: {lines}")),
         }

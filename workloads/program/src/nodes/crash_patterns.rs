@@ -1,7 +1,8 @@
 //! Finds crashes that only a log shows, such as those of a worker that its server replaces.
 
 use crate::system_file::system_keys::Pattern;
-use cluster::{Crash, Node, without_colours};
+use checker::render::without_colours;
+use cluster::{Crash, Node};
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::ops::Range;

@@ -9,8 +9,6 @@ use std::fmt;
 /// The variables that Assay sets over those of `[environment]`.
 pub(crate) const OWN_VARIABLES: [&str; 7] = ["NODE", "NUMBER", "IP", "IPS", "PORT", "DATA", "ASSAY"];
 
-const PREFIX: &str = "assay-export ";
-
 /// For each variable, the last value of each node that has exported one.
 #[derive(Debug, Default)]
 pub(crate) struct Exports(BTreeMap<String, BTreeMap<NodeIndex, String>>);
@@ -39,8 +37,9 @@ impl fmt::Display for ExportError {
 impl Exports {
     /// Takes the exports from the output of a script on a node.
     pub(crate) fn collect(&mut self, node: NodeIndex, output: &str) -> Result<(), ExportError> {
+        secrets::learn_exports(output);
         for line in output.lines() {
-            let Some(assignment) = line.strip_prefix(PREFIX) else { continue };
+            let Some(assignment) = line.strip_prefix(secrets::EXPORT) else { continue };
             let (name, value) = assignment
                 .split_once('=')
                 .filter(|(name, value)| is_name(name) && !value.contains('\0'))

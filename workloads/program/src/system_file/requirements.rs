@@ -1,5 +1,6 @@
 //! The software that a store requires, and the commands that install it.
 
+use checker::render::shell_word;
 use nix::unistd::geteuid;
 use regex_lite::{Captures, Regex};
 use serde::Deserialize;
@@ -43,7 +44,7 @@ impl Requirement {
             return install;
         }
         let copy = self.export.clone().unwrap_or_else(|| {
-            let paths = self.files.iter().map(|name| quoted(&folder.join(name).to_string_lossy()));
+            let paths = self.files.iter().map(|name| shell_word(&folder.join(name).to_string_lossy()));
             format!("cp {} .", paths.collect::<Vec<_>>().join(" "))
         });
         format!(
@@ -90,16 +91,12 @@ pub(crate) fn expanded(command: &str, variables: &BTreeMap<String, String>) -> S
         let is_whole = found.get(1).or(found.get(3)).is_some();
         match variables.get(name) {
             Some(value) if is_whole && is_plain(value) => return value.clone(),
-            Some(value) => drop(assignments.insert(format!("{name}={}; ", quoted(value)))),
+            Some(value) => drop(assignments.insert(format!("{name}={}; ", shell_word(value)))),
             None => {}
         }
         found[0].to_owned()
     });
     assignments.into_iter().chain([command.into_owned()]).collect()
-}
-
-fn quoted(word: &str) -> String {
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
@@ -111,7 +108,7 @@ mod tests {
         let variables =
             [("A", "1.2"), ("B", "x'; rm y")].map(|(name, value)| (name.into(), value.into())).into();
         assert_eq!(expanded("get $A ${A}b $AB $HOME", &variables), "get 1.2 1.2b $AB $HOME");
-        assert_eq!(expanded("get \"$B\"", &variables), r#"B='x'\''; rm y'; get "$B""#);
-        assert_eq!(expanded("get ${A%.*}", &variables), "A='1.2'; get ${A%.*}");
+        assert_eq!(expanded("get \"$B\"", &variables), r#"B="x'; rm y"; get "$B""#);
+        assert_eq!(expanded("get ${A%.*}", &variables), "A=1.2; get ${A%.*}");
     }
 }

@@ -1,7 +1,7 @@
 //! Prints messages and the logs of nodes on standard error while a run goes on.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const LINE_BYTES_MAX: u64 = 1 << 16;
 pub(crate) fn print(label: &str, line: &[u8]) {
     let text = String::from_utf8_lossy(line.trim_ascii_end());
     // There is no way to report a failure to print.
-    let _ = writeln!(io::stderr(), "{label} {}", checker::render::visible(&text));
+    let _ = writeln!(secrets::stderr(), "{label} {}", checker::render::visible(&text));
 }
 
 /// Prints each line of a node's log as soon as it is complete. Never ends.

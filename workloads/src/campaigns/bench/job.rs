@@ -70,7 +70,7 @@ impl Generator {
         if workload.preload {
             let count = workload.key_count;
             let _ =
-                writeln!(std::io::stderr(), "writing {count} keys first; --keys and --preload change that");
+                writeln!(secrets::stderr(), "writing {count} keys first; --keys and --preload change that");
         }
         if let Route::Workers(team, store) = &self.route {
             let recording = keys.map(|keys| (started.header(JUDGED_AS), keys));

@@ -13,9 +13,9 @@ use crate::report::{
 use crate::run::runner::{self, Evidence, Started};
 use checker::History;
 use cluster::task::WaitFor;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::{fs, io};
 
 /// The name of the check that sums up all objectives.
 const OBJECTIVE: &str = "objective";
@@ -154,8 +154,8 @@ impl Session<'_> {
     fn write(&self, dir: &Path, judged: &JudgedBench, results: &Results) -> io::Result<()> {
         let objective = judged.checks.iter().filter(|check| check.name == OBJECTIVE);
         runner::amend(dir, |observed| observed.checks.extend(objective.cloned()));
-        fs::write(dir.join(report::RESULTS), serde_json::to_vec_pretty(judged)?)?;
-        fs::write(dir.join(report::PAGE), report::judged_html(judged))?;
+        secrets::write(dir.join(report::RESULTS), serde_json::to_vec_pretty(judged)?)?;
+        secrets::write(dir.join(report::PAGE), report::judged_html(judged))?;
         let mut for_ci = results.clone();
         for objective in &judged.objectives {
             for_ci.add_check(check_of(objective));
@@ -166,12 +166,12 @@ impl Session<'_> {
         }
         let summary = report::judged_summary(judged, dir);
         tell_ci(&summary);
-        fs::write(dir.join(report::SUMMARY), summary)
+        secrets::write(dir.join(report::SUMMARY), summary)
     }
 }
 
 pub(super) fn write_junit(dir: &Path, results: &Results) -> io::Result<()> {
-    fs::write(dir.join(report::JUNIT), report::junit(results).map_err(io::Error::other)?)
+    secrets::write(dir.join(report::JUNIT), report::junit(results).map_err(io::Error::other)?)
 }
 
 fn sentences(check: &Check) -> impl Iterator<Item = &String> {

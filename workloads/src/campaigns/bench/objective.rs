@@ -62,12 +62,12 @@ impl Session<'_> {
         self.remove_keys(&self.first);
         let mut results = self.runtime.wait_for(started.end(Evidence::default()));
         let json = serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?;
-        std::fs::write(self.dir.join("slo.json"), json)?;
+        secrets::write(self.dir.join("slo.json"), json)?;
         if let Some(error) = failure {
             return Err(error);
         }
         for reason in &results.reasons {
-            let _ = writeln!(std::io::stderr(), "INVALID    {}", report::inert_line(reason));
+            let _ = writeln!(secrets::stderr(), "INVALID    {}", report::inert_line(reason));
         }
         let command = self.slo_command(slo);
         let search = report::Search {
@@ -77,19 +77,19 @@ impl Session<'_> {
             machine: &Machine::here(),
             found: &found,
         };
-        std::fs::write(self.dir.join("report.html"), report::judged_curve_html(&search, &results))?;
+        secrets::write(self.dir.join("report.html"), report::judged_curve_html(&search, &results))?;
         let text = told(&found, slo, &command, &self.dir);
         results.add_check(check_of(&found, slo, &text));
         write_junit(&self.dir, &results)?;
         let summary =
             format!("## Assay, bench: {}\n\n{}\n", results.verdict, report::fenced(text.trim_end()));
         tell_ci(&summary);
-        std::fs::write(self.dir.join(report::SUMMARY), summary)?;
+        secrets::write(self.dir.join(report::SUMMARY), summary)?;
         match self.args.format {
             Format::Text => print(&text)?,
             Format::Json => {
                 let json = serde_json::to_string_pretty(&found).map_err(std::io::Error::from)?;
-                print(&format!("{json}\n"))?;
+                crate::output::print_json_text(&json)?;
             }
         }
         Ok(results.verdict.exit_code())
@@ -130,7 +130,7 @@ impl Session<'_> {
                     probe.response.p99_ms,
                     probe.errors * 100.0
                 );
-                let _ = writeln!(std::io::stderr(), "{rate:>10.0}/s  {figures}  {kept}");
+                let _ = writeln!(secrets::stderr(), "{rate:>10.0}/s  {figures}  {kept}");
                 Some(probe)
             }
             Err(error) => {

@@ -61,7 +61,7 @@ impl<'a> Session<'a> {
             site.map(|site| Team::start(&site, &is_stopped)).transpose()?.map(|team| Arc::new(team.into()));
         let dir = out::make(args.out.as_deref(), "bench")?;
         if let Some(metrics) = &metrics {
-            let _ = writeln!(std::io::stderr(), "metrics at http://{}/metrics", metrics.address());
+            let _ = writeln!(secrets::stderr(), "metrics at http://{}/metrics", metrics.address());
         }
         Ok(Session {
             args,
@@ -168,7 +168,7 @@ impl<'a> Session<'a> {
             None => self.runtime.wait_for(bench::remove_keys(&self.endpoints(&urls, true)?, &prefix)),
         };
         if let Err(why) = remove() {
-            let _ = writeln!(std::io::stderr(), "assay: keys below {prefix} may be left: {why}");
+            let _ = writeln!(secrets::stderr(), "assay: keys below {prefix} may be left: {why}");
         }
     }
 
@@ -185,11 +185,13 @@ impl<'a> Session<'a> {
             let is_after_load = row.outside && row.t_s >= warmup_s || is_stopped.load(Ordering::Relaxed);
             match dashboard.as_ref().and_then(|dashboard| dashboard.lock().ok()) {
                 Some(mut dashboard) if !is_after_load => {
-                    drop(write!(std::io::stderr(), "{}", dashboard.draw(row)))
+                    let (erasure, drawing) = dashboard.draw(row);
+                    secrets::control(&erasure);
+                    drop(write!(secrets::stderr(), "{drawing}"))
                 }
                 None if !is_search => match status.as_ref().and_then(|status| status.lock().ok()) {
                     Some(mut status) => status.show(&describe(row)),
-                    None => drop(writeln!(std::io::stderr(), "{}", describe(row))),
+                    None => drop(writeln!(secrets::stderr(), "{}", describe(row))),
                 },
                 Some(_) | None => {}
             }
@@ -218,7 +220,7 @@ pub(crate) async fn stop_on_signals(flag: &Arc<AtomicBool>) -> Result<Stop, Fail
     let flag = Arc::clone(flag);
     stop.on_signals(move |_| {
         flag.store(true, Ordering::Relaxed);
-        let _ = writeln!(std::io::stderr(), "\nassay: interrupted; writing the partial results");
+        let _ = writeln!(secrets::stderr(), "\nassay: interrupted; writing the partial results");
     })?;
     Ok(stop)
 }

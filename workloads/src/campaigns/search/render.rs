@@ -12,9 +12,9 @@ use crate::words::{counted, quote};
 use checker::render::visible;
 use harness::duration;
 use std::collections::BTreeSet;
+use std::io;
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
 
 /// `results.json` has the rest.
 const LINE_CHARS_MAX: usize = 600;
@@ -38,7 +38,7 @@ impl Outcome {
             (report::PAGE, self.page(out, program)),
         ] {
             let path = out.join(name);
-            fs::write(&path, text)
+            secrets::write(&path, text)
                 .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         }
         Ok(())

@@ -103,7 +103,7 @@ impl Series {
     pub(crate) fn begin_run(&self, name: &str) -> io::Result<PathBuf> {
         let dir = self.out.join(name);
         fs::create_dir(&dir)?;
-        let _ = writeln!(io::stderr(), "\n{}", inert_line(name));
+        let _ = writeln!(secrets::stderr(), "\n{}", inert_line(name));
         Ok(dir)
     }
 
@@ -117,7 +117,7 @@ impl Series {
         let done = Done::of(name, results, expected);
         let faults = results.faults.iter().filter_map(|fault| fault.value["fault"].as_str());
         self.injected.extend(faults.map(str::to_owned));
-        let _ = writeln!(io::stderr(), "{}", done.line());
+        let _ = writeln!(secrets::stderr(), "{}", done.line());
         self.take(done);
         self.duration_s = self.began.elapsed().as_secs_f64();
         // These files stay if a later run is refused, or this process is killed.
@@ -191,10 +191,10 @@ impl Series {
     fn write(&self) -> io::Result<()> {
         let mut json = serde_json::to_string_pretty(self)?;
         json.push('\n');
-        fs::write(self.out.join(FILE), json)?;
+        secrets::write(self.out.join(FILE), json)?;
         let junit = report::junit(&self.as_results()).map_err(io::Error::other)?;
-        fs::write(self.out.join(report::JUNIT), junit)?;
-        fs::write(self.out.join(report::SUMMARY), self.summary())
+        secrets::write(self.out.join(report::JUNIT), junit)?;
+        secrets::write(self.out.join(report::SUMMARY), self.summary())
     }
 
     /// Represents the series as a single run, with a check for each of its runs.

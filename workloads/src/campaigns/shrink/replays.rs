@@ -363,7 +363,7 @@ impl Shrinker {
             candidate.size(),
             if failed { "fails".to_string() } else { format!("{}, not as before", outcome.verdict) }
         );
-        writeln!(io::stderr(), "{line}")
+        writeln!(secrets::stderr(), "{line}")
     }
 }
 

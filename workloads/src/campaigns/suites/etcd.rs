@@ -65,7 +65,7 @@ pub(crate) fn run(
             }
             let clusters: Vec<&Cluster> = started.iter().map(cluster_of).collect();
             for (cluster, system) in clusters.iter().zip(systems) {
-                let _ = writeln!(std::io::stderr(), "{system:>6} x{nodes}  {WRITTEN} keys, then a restart");
+                let _ = writeln!(secrets::stderr(), "{system:>6} x{nodes}  {WRITTEN} keys, then a restart");
                 write(cluster, stop)?;
                 footprints.push(footprint(runtime, cluster, nodes, system)?);
             }
@@ -100,7 +100,7 @@ fn measure_all(
             for at in order {
                 let cell = cell(runtime, clusters[at], nodes, &systems[at], what, clients, stop)?;
                 let _ = writeln!(
-                    std::io::stderr(),
+                    secrets::stderr(),
                     "{:>6} x{nodes}  {what:<20}{clients:>5} clients {:>10.0}/s  p50 {:>8.2}  p99 {:>8.2} ms  \
                      {:>6.1} us CPU, others {:.0} %",
                     cell.system,

@@ -56,7 +56,7 @@ pub(crate) fn run(
     let mut all = Vec::new();
     for value_bytes in VALUE_BYTES {
         for system in systems {
-            let _ = writeln!(std::io::stderr(), "{system}: {KEYS} keys with values of {value_bytes} B");
+            let _ = writeln!(secrets::stderr(), "{system}: {KEYS} keys with values of {value_bytes} B");
             let started = start(system, 1, &dir.join(format!("{system}-{value_bytes}")))?;
             let figures = figures(runtime, cluster_of(&started), system, value_bytes, stop);
             end(runtime, started)?;

@@ -25,7 +25,8 @@ pub(super) fn run(
     stop: &AtomicBool,
 ) -> Result<Report, Failure> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.args([subcommand, "--out"]).arg(out).args(words);
+    let words = secrets::conceal(words);
+    secrets::hand_over(command.args([subcommand, "--out"]).arg(out).args(&words), &words);
     // The coordinator writes the one summary.
     command.env_remove("GITHUB_STEP_SUMMARY");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());

@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use checker::render::visible;
 use cluster::task::WaitFor;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -191,7 +191,7 @@ impl Drop for Crew {
             if let Some(namespace) = &self.namespace
                 && let Some(remark) = namespace.remove().await
             {
-                let _ = writeln!(io::stderr(), "assay: {remark}");
+                let _ = writeln!(secrets::stderr(), "assay: {remark}");
             }
         });
     }

@@ -6,7 +6,7 @@ use crate::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
 use crate::report::Conclusion;
 use checker::render::visible;
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io::Write;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -72,7 +72,7 @@ pub(super) fn search_until(
             Report::Line(line) if line.is_empty() => return,
             Report::Line(line) => {
                 *last_line = visible(line).to_string();
-                let _ = writeln!(io::stderr(), "{name}: {last_line}");
+                let _ = writeln!(secrets::stderr(), "{name}: {last_line}");
                 return;
             }
             Report::Exited { status } => match status.and_then(|status| u8::try_from(status).ok()) {

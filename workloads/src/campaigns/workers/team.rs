@@ -14,8 +14,8 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 /// Number of readings of each clock. The one with the shortest round trip counts.
 const READINGS: usize = 5;
@@ -170,7 +170,7 @@ impl Team {
                 })
             };
             let file = json!({ "v": 1, "coordinator_cpu_s": cpu_s() - cpu_before_s, "workers": Vec::from_iter(all.map(figures)) });
-            let written = fs::write(dir.join(FILE), format!("{file:#}\n"));
+            let written = secrets::write(dir.join(FILE), format!("{file:#}\n"));
             results.invalid.extend(written.err().map(|error| load::files_not_written(dir, &error)));
         }
         Ok((results, flaws))

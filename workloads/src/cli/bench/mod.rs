@@ -28,7 +28,7 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
     }
     log();
     if cfg!(debug_assertions) {
-        let _ = writeln!(std::io::stderr(), "assay: {NOT_OPTIMISED}");
+        let _ = writeln!(secrets::stderr(), "assay: {NOT_OPTIMISED}");
     }
     if let Some(suite) = args.suite {
         return suite::run(suite, args);

@@ -31,9 +31,12 @@ pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
             run(&runtime, &systems, &start, &dir, &stop)
         }
     }?;
-    print(if args.format == Format::Json { &measured.json } else { &measured.text })?;
+    match args.format {
+        Format::Json => crate::output::print_json_text(&measured.json)?,
+        Format::Text => print(&measured.text)?,
+    }
     for reason in &measured.invalid {
-        let _ = writeln!(std::io::stderr(), "INVALID: {reason}");
+        let _ = writeln!(secrets::stderr(), "INVALID: {reason}");
     }
     Ok(if measured.invalid.is_empty() { 0 } else { UNKNOWN })
 }

@@ -70,12 +70,12 @@ impl Session<'_> {
 
     /// Writes `compare.json`, and the result for CI, which the files of the single runs do not show.
     fn write_comparison(&self, compared: &[Compared], check: &Check) -> io::Result<()> {
-        fs::write(self.dir.join("compare.json"), serde_json::to_vec_pretty(compared)?)?;
+        secrets::write(self.dir.join("compare.json"), serde_json::to_vec_pretty(compared)?)?;
         let results = Results { verdict: check.verdict, checks: vec![check.clone()], ..Results::default() };
-        fs::write(self.dir.join(report::JUNIT), report::junit(&results).map_err(io::Error::other)?)?;
+        secrets::write(self.dir.join(report::JUNIT), report::junit(&results).map_err(io::Error::other)?)?;
         let table = report::fenced(compare::text(compared, check).trim_end());
         let summary = format!("## Assay comparison: {}\n\n{table}\n", check.verdict);
         tell_ci(&summary);
-        fs::write(self.dir.join(report::SUMMARY), summary)
+        secrets::write(self.dir.join(report::SUMMARY), summary)
     }
 }

@@ -10,7 +10,7 @@ use crate::run::out;
 use crate::run::setup::{self, Resolved, check_bounds, choose_rights_of_pods, resolve, steps_of};
 use clap::Arg;
 use harness::duration;
-use std::io::{self, Write};
+use std::io::Write;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 
@@ -129,10 +129,10 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         print_notes(&[unused, Resolved::of_search(request, &*tested, &space)?.check(&given)?].concat());
         let width = setup::width(request, &*tested, args.jobs.map(usize::from))?;
         let stop = interrupt::catch(|_| {
-            drop(writeln!(io::stderr(), "\nassay: interrupted; ending the rounds first"))
+            drop(writeln!(secrets::stderr(), "\nassay: interrupted; ending the rounds first"))
         })?;
         out = out::make(request.output.out.as_deref(), "search")?;
-        let _ = writeln!(io::stderr(), "seed {seed}, results in {}", out.display());
+        let _ = writeln!(secrets::stderr(), "seed {seed}, results in {}", out.display());
         let time_limit = request.load.time_limit.unwrap_or(TIME_LIMIT);
         Search {
             request: request.clone(),

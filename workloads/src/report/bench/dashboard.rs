@@ -20,8 +20,8 @@ pub struct Dashboard {
 }
 
 impl Dashboard {
-    /// Adds an interval, and returns the text to write to the terminal.
-    pub fn draw(&mut self, row: &Row) -> String {
+    /// Adds an interval, and returns the sequence that erases the last drawing, and the new one.
+    pub fn draw(&mut self, row: &Row) -> (String, String) {
         if self.rows.len() == WIDTH {
             self.rows.pop_front();
         }
@@ -33,8 +33,7 @@ impl Dashboard {
             let _ = write!(out, "\x1b[{}A\x1b[J", self.lines);
         }
         self.lines = text.lines().count();
-        out.push_str(&text);
-        out
+        (out, text)
     }
 
     fn text(&self, row: &Row) -> String {
@@ -91,10 +90,10 @@ mod tests {
     fn each_drawing_takes_the_place_of_the_one_before() {
         let mut dashboard = Dashboard::default();
         let row = |ok| Row { length_s: 1.0, ok, ..Row::default() };
-        let first = dashboard.draw(&row(8));
-        assert!(!first.contains('\x1b'));
-        let second = dashboard.draw(&row(4));
-        assert!(second.starts_with(&format!("\x1b[{}A\x1b[J", first.lines().count())));
+        let (erasure, first) = dashboard.draw(&row(8));
+        assert_eq!(erasure, "");
+        let (erasure, second) = dashboard.draw(&row(4));
+        assert_eq!(erasure, format!("\x1b[{}A\x1b[J", first.lines().count()));
         let line = second.lines().find(|line| line.starts_with("succeeded")).unwrap();
         assert!(line.ends_with("\u{2588}\u{2584}"), "{line}");
         for _ in 0..100 {

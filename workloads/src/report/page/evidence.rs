@@ -9,6 +9,7 @@ use crate::judge::{Anomaly, Check, Results};
 use crate::words::cut;
 use checker::sort::SharedSort;
 use maud::{Markup, html};
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -99,7 +100,7 @@ fn anomaly(
 /// scripts in images.
 fn drawing(dir: &Path, file: &Path, bytes: &mut usize) -> Markup {
     let svg = match fs::read(dir.join(file)) {
-        Ok(svg) => percent_encode(&svg),
+        Ok(svg) => percent_encode(&svg, RESERVED).to_string(),
         Err(error) => {
             return html! { p.note { "The drawing " (file.display()) " cannot be read: " (error) } };
         }
@@ -114,14 +115,6 @@ fn drawing(dir: &Path, file: &Path, bytes: &mut usize) -> Markup {
     }
 }
 
-fn percent_encode(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        if byte.is_ascii_alphanumeric() || b" -_.:;,=/()".contains(byte) {
-            text.push(char::from(*byte));
-        } else {
-            text.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    text
-}
+/// The bytes that a data URL cannot hold as they are.
+const RESERVED: &AsciiSet =
+    &CONTROLS.add(b'"').add(b'#').add(b'%').add(b'&').add(b'\'').add(b'<').add(b'>').add(b'?');

@@ -9,7 +9,6 @@ use checker::history::Operation;
 use checker::isolation::levels;
 use checker::{CheckReport, History, Options, Verdict, render};
 use program::Model;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -110,7 +109,7 @@ pub(crate) fn draw(report: &CheckReport, result: &mut WorkloadResult, out: &Path
     let evidence = result.checks.iter_mut().flat_map(|check| &mut check.anomalies);
     for (number, (anomaly, evidence)) in anomalies.zip(evidence).enumerate().take(DRAWINGS_MAX) {
         let file = folder.join(format!("witness-{}.svg", number + 1));
-        match fs::write(out.join(&file), standalone(&render::svg(&anomaly.witness))) {
+        match secrets::write(out.join(&file), standalone(&render::svg(&anomaly.witness))) {
             Ok(()) => evidence.drawing = Some(file),
             Err(error) => tracing::warn!(file = %file.display(), %error, "a witness is not drawn"),
         }
@@ -221,6 +220,7 @@ mod tests {
     use super::*;
     use checker::history::event::{Event, Header, What};
     use serde_json::{Value, json};
+    use std::fs;
 
     fn history(whats: Vec<What>) -> History {
         let header = Header { seed: 1, nodes: 1, ..Header::new("set", "assay") };

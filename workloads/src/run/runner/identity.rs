@@ -38,6 +38,7 @@ pub(super) async fn state(identity: Identity, testbed: Option<&Testbed>, collect
             .collect()
     };
     let files: Vec<(String, String)> = tokio::task::spawn_blocking(describe).await.unwrap_or_default();
+    identity.settings.iter().for_each(|(name, value)| secrets::learn_variable(name, value));
     let settings: BTreeSet<String> =
         identity.settings.iter().map(|(name, value)| setting(name, value)).collect();
     let tested = |part: &str, values: Vec<String>| {
@@ -80,12 +81,13 @@ fn setting(name: &str, value: &str) -> String {
     format!("{name}={}", if may_be_secret(name, value) { "<hidden>" } else { value })
 }
 
-/// Only short and plain values are safe to show, since URLs and lists of options may hold passwords.
+/// Only paths and short, plain values are safe to show, since URLs and lists of options may hold passwords.
 pub(crate) fn may_be_secret(name: &str, value: &str) -> bool {
     let is_plain = value.len() <= VALUE_CHARS_MAX
         && !value.contains("--")
         && value.chars().all(|letter| letter.is_ascii_alphanumeric() || " .,_-+".contains(letter));
-    !is_plain || SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part))
+    (!is_plain || SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part)))
+        && !secrets::recognise::is_path(value)
 }
 
 #[cfg(test)]
@@ -95,6 +97,7 @@ mod tests {
     #[test]
     fn values_that_may_be_secrets_are_hidden() {
         assert_eq!(setting("ISOLATION", "repeatable read"), "ISOLATION=repeatable read");
+        assert_eq!(setting("TLS_KEY", "/etc/db/key.pem"), "TLS_KEY=/etc/db/key.pem");
         for (name, value) in [
             ("Root_Password", "a"),
             ("URL", "db://a:b@c"),

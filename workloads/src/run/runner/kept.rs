@@ -8,7 +8,7 @@ use checker::render::visible;
 use harness::duration;
 use std::any::Any;
 use std::fs;
-use std::io::{self, Write};
+use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +26,7 @@ impl Kept {
         let outer = netns::outer_pid();
         let mut lines =
             vec![String::new(), format!("the cluster stays up for {}, healed:", duration::format(time))];
+        let mut scripts = Vec::new();
         for node in self.testbed.nodes() {
             let entry = match (outer, self.testbed.pids(node.index).await.first()) {
                 (Some(outer), Some(server)) => enter(outer, *server),
@@ -33,6 +34,14 @@ impl Kept {
             };
             let way = match (self.testbed.state(node.index).await, self.clients.get(node.index.0)) {
                 (ProcessState::Exited { .. }, _) => format!("has ended; see {}", node.log.display()),
+                (_, Some(client)) if secrets::masked(client) != *client => match private_script(client) {
+                    Ok(script) => {
+                        let way = format!("{entry}sh {}", quote(&script.path().to_string_lossy()));
+                        scripts.push(script);
+                        way
+                    }
+                    Err(error) => format!("{entry}sh  # no script with the client's password: {error}"),
+                },
                 (_, Some(client)) if client.contains([';', '|', '&', '$']) => {
                     format!("{entry}sh -c {}", quote(client))
                 }
@@ -48,10 +57,16 @@ impl Kept {
     }
 }
 
+/// A command that holds a password cannot be shown. Only its owner can read this file, which ends with the cluster.
+fn private_script(command: &str) -> std::io::Result<tempfile::NamedTempFile> {
+    let mut file = tempfile::NamedTempFile::new()?;
+    writeln!(file, "{command}").map(|()| file)
+}
+
 /// Standard output may be JSON.
 fn print(lines: &[String]) {
     for line in lines {
-        let _ = writeln!(io::stderr(), "{}", visible(line));
+        let _ = writeln!(secrets::stderr(), "{}", visible(line));
     }
 }
 

@@ -4,13 +4,13 @@ use crate::cluster::faults::{self, FaultRecord};
 use crate::judge::{Fate, FaultOutcome, Observations, Phase};
 use crate::run::folder::{OBSERVATIONS, RunFolder};
 use harness::PhaseResult;
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 pub(super) fn write(folder: &Path, observed: &Observations) {
     let written = serde_json::to_vec(observed)
         .map_err(io::Error::from)
-        .and_then(|json| fs::write(folder.join(OBSERVATIONS), json));
+        .and_then(|json| secrets::write(folder.join(OBSERVATIONS), json));
     if let Err(error) = written {
         tracing::warn!(%error, "{OBSERVATIONS} cannot be written, so the folder cannot be judged again");
     }

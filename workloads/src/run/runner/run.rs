@@ -118,6 +118,8 @@ pub(crate) async fn run_and_keep(
         results.doubt(Doubt::new(DoubtKind::Interrupted, sentence));
     }
     if is_virtual {
+        // Only this process knows the exported secrets.
+        secrets::seal(&spec.out);
         // The process above the supervisor completes the results.
         return report::write(&spec.out, &results).map(|()| results).map_err(RunError::Report);
     }
@@ -139,6 +141,7 @@ pub(crate) async fn run_and_keep(
 
 /// Writes the results, and the report if there is something to see.
 pub(crate) fn write_results(spec: &RunSpec, results: &Results, stop: &Stop) -> io::Result<()> {
+    secrets::seal(&spec.out);
     if spec.is_round
         && (results.verdict == Conclusion::Valid
             || stop.is_stopped() && results.verdict == Conclusion::Unknown)

@@ -12,7 +12,7 @@ use crate::generator::Rate;
 use crate::report::{Conclusion, cut, inert_line};
 use crate::request::{Given, Output, Request, Series};
 use crate::run::trial;
-use std::io::{self, Write};
+use std::io::Write;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub(crate) fn choose_clock(
     if !left_out.iter().any(gains) {
         return Ok(None);
     }
-    let _ = writeln!(io::stderr(), "trying the store on virtual time, where power losses need no root");
+    let _ = writeln!(secrets::stderr(), "trying the store on virtual time, where power losses need no root");
     if let Some(why) = probe(request, tested)? {
         let why = inert_line(why.split(['\n', ';']).next().unwrap_or_default());
         let _ = FAILED_PROBE.set(cut(&why, REASON_CHARS_MAX));

@@ -11,7 +11,7 @@ use checker::render::visible;
 use cluster::task::WaitFor;
 use program::SystemFile;
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io::Write;
 use std::sync::Arc;
 
 impl Remote {
@@ -53,14 +53,15 @@ impl Remote {
             Pods::survey(&Kubectl::connect(&context).await?, image, self.storage_class.clone(), self.rights)
                 .await?;
         let _ = writeln!(
-            io::stderr(),
+            secrets::stderr(),
             "pods in the namespace {} of the context {}",
             pods.namespace(),
             visible(&context)
         );
         if let Err(error) = pods.isolate().await {
             let reason = error.to_string();
-            let _ = writeln!(io::stderr(), "note: other pods may reach the servers: {}", visible(&reason));
+            let _ =
+                writeln!(secrets::stderr(), "note: other pods may reach the servers: {}", visible(&reason));
         }
         Ok(pods)
     }

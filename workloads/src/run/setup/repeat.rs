@@ -6,8 +6,9 @@ use super::swarm::draws_load;
 use crate::request::{Concurrency, Output, Request, Running, Series, Settings};
 use crate::words::quote;
 
-/// A command as typed in a shell.
+/// A command as typed in a shell. It takes its secrets from variables.
 pub(crate) fn command(program: &str, words: &[String]) -> String {
+    let words = secrets::conceal(words);
     let all = std::iter::once(program).chain(words.iter().map(String::as_str));
     all.map(quote).collect::<Vec<_>>().join(" ")
 }

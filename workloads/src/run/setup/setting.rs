@@ -110,7 +110,7 @@ impl Setting {
             disk_model: request.clock.disk_model.unwrap_or_default(),
             out,
             command: self.command(&repeated, seed),
-            args: pinned.command(),
+            args: secrets::conceal(&pinned.command()),
             notes,
             left_out,
             baseline,

@@ -54,6 +54,8 @@ impl Child {
         if !shows_progress {
             command.stderr(File::create(log_path(out))?);
         }
+        // The plan of the child then has references that this process can resolve.
+        secrets::hand_over(&mut command, &secrets::conceal(&request.command()));
         // The parent writes the one summary.
         command.env_remove("GITHUB_STEP_SUMMARY");
         netns::set_apart(&mut command);

@@ -36,6 +36,13 @@ impl Execution<'_> {
         command.arg(self.spec.disk_model.name());
         command.args(stop_at.map(|time| time.as_nanos().to_string()));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(self.folder.join(OUTPUT))?);
+        secrets::hand_over(command.as_std_mut(), &self.plan.header.args);
+        // The environment is an input. A replay has these variables, and the first run may have lacked them.
+        for part in self.plan.header.args.iter().flat_map(|word| secrets::parts(word)) {
+            if let secrets::Part::Reference { name, .. } = part {
+                command.env_remove(name);
+            }
+        }
         netns::set_apart(command.as_std_mut());
         // Ctrl-C must not end the supervisor before the run has healed its faults.
         command.process_group(0).kill_on_drop(true).spawn()
@@ -69,7 +76,7 @@ impl Execution<'_> {
             let status = child.try_wait()?;
             while is_shown && output.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
                 let text = self.with_real_paths(&String::from_utf8_lossy(&std::mem::take(&mut line)));
-                is_shown = !text.starts_with(failure::PREFIX) && write!(io::stderr(), "{text}").is_ok();
+                is_shown = !text.starts_with(failure::PREFIX) && write!(secrets::stderr(), "{text}").is_ok();
             }
             if let Some(status) = status {
                 return Ok(status);

@@ -28,7 +28,7 @@ impl Proof {
 
 /// Executes the run again; `None` after an interruption. A second run that differs stays.
 pub(super) async fn repeat(first: &Execution<'_>, results: &Results) -> Option<Proof> {
-    let _ = writeln!(io::stderr(), "running the seed again, to see whether it repeats exactly");
+    let _ = writeln!(secrets::stderr(), "running the seed again, to see whether it repeats exactly");
     let folder = &first.folder.join(FOLDER).join("again");
     let proof = match (Execution { folder, ..*first }).complete().await {
         _ if first.stop.is_stopped() => None,

@@ -9,7 +9,7 @@ use crate::run::folder::RunFolder;
 use crate::run::runner::{self, RunSpec, Stop};
 use crate::run::trial::{self, Order, Pool, Width};
 use std::collections::BTreeSet;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 /// Real time does not repeat, so one run may miss the anomaly.
@@ -38,7 +38,7 @@ pub(super) async fn review(
     {
         return results.notes.push(format!("{refused}; the replayed run has the same kind of anomaly"));
     }
-    let _ = writeln!(io::stderr(), "{refused}; running the same faults on real time");
+    let _ = writeln!(secrets::stderr(), "{refused}; running the same faults on real time");
     let why = match confirm(spec, results, stop).await {
         Ok(Some(folder)) => {
             return results.notes.insert(

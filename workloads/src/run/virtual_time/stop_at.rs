@@ -99,7 +99,7 @@ pub(crate) async fn stop_replay(
     };
     let commands = commands(&record, &results, &spec.out)?;
     writeln!(
-        io::stdout(),
+        secrets::stdout(),
         "stopped at {:.6} s, {proof}\n{commands}\nCtrl-C ends the nodes.",
         time.as_secs_f64()
     )?;

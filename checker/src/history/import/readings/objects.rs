@@ -1,11 +1,12 @@
 //! Readings of what each call is about.
 
 use super::super::hints::{Column, Hints};
-use super::super::mapping::{flag, quoted};
+use super::super::mapping::flag;
 use super::super::normalize::ONLY_REGISTER;
 use super::super::objects;
 use super::reading::Reading;
 use crate::history::History;
+use crate::render::shell_word;
 use crate::workloads::Spec;
 
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
@@ -34,7 +35,7 @@ fn by_column(history: &History, column: &Column) -> Reading {
         assumes: format!("the field `{}` names what each call is about", column.name),
         remedy: match (has_keys, Hints::of(history).key_field.as_deref()) {
             (false, _) => format!("pass {}", flag("key", &column.name)),
-            (true, Some(key)) => format!("pass --map {}", quoted(&format!("key={},{key}", column.name))),
+            (true, Some(key)) => format!("pass --map {}", shell_word(&format!("key={},{key}", column.name))),
             (true, None) => "make it a part of the key".to_owned(),
         },
     }

@@ -1,11 +1,11 @@
 //! Readings in which the store did not begin empty. The checks of registers infer their initial values themselves.
 
+use crate::render::shell_word;
 use std::cmp::Reverse;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use super::super::mapping::quoted;
 use super::reading::Reading;
 use crate::history::accesses::{self, elements};
 use crate::history::codes::whole;
@@ -57,7 +57,7 @@ pub(crate) fn likely_starts(history: &History) -> Vec<Value> {
 }
 
 pub(crate) fn flag_for_start(start: &Value) -> String {
-    format!("--initial {}", if *start == ANY { ANY.to_owned() } else { quoted(&start.to_string()) })
+    format!("--initial {}", if *start == ANY { ANY.to_owned() } else { shell_word(&start.to_string()) })
 }
 
 /// Removes the initial elements from the answers of sets or queues: those in a list, or with [`ANY`] all that no call has added.

@@ -3,8 +3,8 @@
 use super::engine::Engine;
 use crate::ClusterError;
 use crate::hosts::remote::{Agent, Host, Shell};
-use crate::linux::tool::quoted;
 use crate::testbed::{Script, last_lines};
+use checker::render::shell_word;
 use std::io;
 use std::net::Ipv4Addr;
 use tokio::io::AsyncReadExt;
@@ -61,12 +61,12 @@ impl Machine {
     /// Runs a script beside the node's server, with the same network and disk. Returns its output.
     pub(super) async fn run(&self, engine: &Engine, script: &Script) -> Result<String, ClusterError> {
         let variables: Vec<String> =
-            script.variables.iter().map(|(name, value)| quoted(&format!("{name}={value}"))).collect();
+            script.variables.iter().map(|(name, value)| shell_word(&format!("{name}={value}"))).collect();
         let command = format!(
             "timeout -s KILL {} env {} sh -euc {}",
             script.limit.as_secs_f64(),
             variables.join(" "),
-            quoted(&script.text)
+            shell_word(&script.text)
         );
         self.execute(engine, &command, format!("running a command in {}", self.name)).await
     }

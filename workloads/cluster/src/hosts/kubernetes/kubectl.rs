@@ -1,6 +1,5 @@
 //! Runs the user's `kubectl`, and explains its errors.
 
-use crate::linux::tool;
 use crate::{ClusterError, Tool};
 use serde_json::Value;
 use std::io;
@@ -202,12 +201,7 @@ impl Kubectl {
 
 /// The words as a line for a shell.
 pub(super) fn quoted(words: &[String]) -> String {
-    let quote = |word: &String| {
-        let is_plain =
-            word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_./:,=@".contains(letter));
-        if is_plain { word.clone() } else { tool::quoted(word) }
-    };
-    words.iter().map(quote).collect::<Vec<_>>().join(" ")
+    words.iter().map(|word| checker::render::shell_word(word)).collect::<Vec<_>>().join(" ")
 }
 
 /// The error for a command that printed `stderr`. It is a usage error if the user must change something.

@@ -9,7 +9,7 @@ use crate::linux::process::Cleanup;
 use crate::testbed::lock;
 use serde_json::{Value, json};
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, Write};
+use std::io::Write;
 use std::ops::Deref;
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
@@ -144,7 +144,7 @@ impl Drop for Namespace {
         let removed = Command::new(&words[0]).args(&words[1..]).stdin(Stdio::null()).output();
         if !removed.is_ok_and(|output| output.status.success()) {
             // The log may not have been set up.
-            let _ = writeln!(io::stderr(), "assay: {}", self.remedy());
+            let _ = writeln!(secrets::stderr(), "assay: {}", self.remedy());
         }
     }
 }

@@ -170,7 +170,7 @@ pub fn enter() -> Result<(), Why> {
         Part::Init { parent } => {
             let failure = init(&parent);
             // There is no way back from here. A fallback must be chosen earlier, with the help of `available`.
-            eprintln!("assay: setting up namespaces: {failure}");
+            eprintln!("assay: setting up namespaces: {}", secrets::inert_line(&failure));
             exit(3)
         }
         Part::Outside => {

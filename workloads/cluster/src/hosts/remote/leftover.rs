@@ -1,6 +1,7 @@
 //! Things that a killed run has left behind.
 
-use crate::linux::tool::{quoted, run};
+use crate::linux::tool::run;
+use checker::render::shell_word;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::process::Command;
@@ -24,7 +25,7 @@ impl Leftover {
 
     /// The names of mount points in the folder end with `.disk`.
     pub(crate) fn folder(path: &Path) -> Leftover {
-        let word = quoted(&path.to_string_lossy());
+        let word = shell_word(&path.to_string_lossy());
         Leftover::new(
             format!("folder {}", path.display()),
             format!("umount -l {word}/*.disk 2>/dev/null; rm -rf {word}"),

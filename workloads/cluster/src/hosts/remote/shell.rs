@@ -2,7 +2,7 @@
 
 use super::{Login, RemoteError};
 use crate::linux::process::last_lines;
-use crate::linux::tool::quoted;
+use checker::render::shell_word;
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -103,13 +103,13 @@ impl Shell {
     /// The command that removes leftovers from an SSH host.
     pub(super) fn clean_command(&self) -> Option<String> {
         let config =
-            self.config.as_ref().map(|file| format!(" --ssh-config {}", quoted(&file.to_string_lossy())));
+            self.config.as_ref().map(|file| format!(" --ssh-config {}", shell_word(&file.to_string_lossy())));
         self.is_ssh.then(|| format!("assay clean --hosts {}{}", self.name, config.unwrap_or_default()))
     }
 
     /// The command that runs these words on the host. It has pipes for all three streams, and Ctrl-C does not reach it.
     pub fn command(&self, words: impl IntoIterator<Item = impl AsRef<str>>) -> Command {
-        let word = |word: &str| if self.is_ssh { quoted(word) } else { word.to_owned() };
+        let word = |word: &str| if self.is_ssh { shell_word(word) } else { word.to_owned() };
         let mut command = Command::new(&self.prefix[0]);
         command.args(&self.prefix[1..]).args(words.into_iter().map(|one| word(one.as_ref())));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);

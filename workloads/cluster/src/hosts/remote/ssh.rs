@@ -4,8 +4,8 @@ use super::access::first_blocked;
 use super::protocol::{PROBE_PORT, Request};
 use super::{Agent, Host, Leftover, Powers, RemoteError, Seat, Shell, Site};
 use crate::ClusterError;
-use crate::linux::tool::quoted;
 use async_trait::async_trait;
+use checker::render::shell_word;
 use futures_util::future::try_join_all;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -78,7 +78,7 @@ impl SshHosts {
         }
         for cache in shell.caches().await? {
             let is_earlier = earlier.contains(&cache);
-            let command = format!("rm -rf {}", quoted(&cache));
+            let command = format!("rm -rf {}", shell_word(&cache));
             let mut failure = None;
             // A copy that was made only for this sweep always goes.
             if removes || !is_earlier {

@@ -5,6 +5,7 @@
 //! harness that was killed. Source: Linux, Documentation/admin-guide/cgroup-v{1/blkio-controller,2}.rst.
 
 use crate::linux::process::{Cleanup, has_ended, mark_prefix};
+use checker::render::shell_word;
 use nix::unistd::Pid;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -54,7 +55,7 @@ impl Throttle {
         let entries = root().into_iter().flat_map(fs::read_dir).flatten().flatten();
         entries.filter(move |entry| entry.file_name().to_string_lossy().starts_with(&start)).map(|entry| {
             let group = entry.path().display().to_string();
-            let remove = format!("rmdir {}", crate::linux::tool::quoted(&group));
+            let remove = format!("rmdir {}", shell_word(&group));
             (group, format!("{remove} || {{ sleep 2; {remove}; }}"))
         })
     }

@@ -2,7 +2,6 @@
 
 mod arrivals;
 mod cleanup;
-mod colours;
 mod descriptors;
 mod log;
 mod orphans;
@@ -14,7 +13,6 @@ mod watchdog;
 pub(crate) use arrivals::TimedLog;
 pub use arrivals::log_arrivals;
 pub(crate) use cleanup::Cleanup;
-pub use colours::without_colours;
 pub(crate) use descriptors::{owns_listener, tcp_listeners, udp_listeners, written_files};
 pub use log::last_lines;
 pub(crate) use log::{Output, log_tail};

@@ -244,20 +244,5 @@ impl<T> Connection<T> {
 
 /// Decodes a gRPC status message, in which bytes other than printable ASCII are sent as `%` and two hexadecimal digits.
 fn percent_decoded(text: &[u8]) -> String {
-    let mut out = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((&first, after)) = rest.split_first() {
-        let digits = after.get(..2).and_then(|digits| std::str::from_utf8(digits).ok());
-        match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(octet) if first == b'%' => {
-                out.push(octet);
-                rest = &after[2..];
-            }
-            _ => {
-                out.push(first);
-                rest = after;
-            }
-        }
-    }
-    String::from_utf8_lossy(&out).into_owned()
+    percent_encoding::percent_decode(text).decode_utf8_lossy().into_owned()
 }

@@ -13,11 +13,11 @@ use super::subnet::{self, Subnet};
 use super::watchdog::Watchdog;
 use super::{fresh_image, leftovers, shared};
 use crate::hosts::remote::Leftover;
-use crate::linux::tool::quoted;
 use crate::{ClusterError, System};
+use checker::render::shell_word;
 use nix::sys::statvfs::statvfs;
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs};
@@ -88,7 +88,8 @@ impl Front {
         let cleared = project.remove().await;
         watchdog.dismiss();
         if let Err(error) = cleared {
-            let _ = writeln!(io::stderr(), "assay: something of {} may be left: {error}", project.name());
+            let _ =
+                writeln!(secrets::stderr(), "assay: something of {} may be left: {error}", project.name());
         }
         outcome
     }
@@ -134,7 +135,7 @@ impl Front {
             })
         };
         let words: Option<Vec<String>> =
-            self.arguments.iter().map(|word| word.to_str().map(quoted)).collect();
+            self.arguments.iter().map(|word| word.to_str().map(shell_word)).collect();
         let Some(words) = words else {
             return Err(ClusterError::Spec("compose takes only arguments in UTF-8".to_owned()));
         };
@@ -175,13 +176,15 @@ async fn replace_images(project: &Project, variables: &[&'static str]) -> Vec<(&
     if variables.is_empty() {
         return Vec::new();
     }
-    let _ =
-        writeln!(io::stderr(), "the images are older than this program; building one with it for this run");
+    let _ = writeln!(
+        secrets::stderr(),
+        "the images are older than this program; building one with it for this run"
+    );
     match fresh_image::build(project).await {
         Ok(name) => variables.iter().map(|variable| (*variable, name.clone())).collect(),
         Err(error) => {
             let _ = writeln!(
-                io::stderr(),
+                secrets::stderr(),
                 "assay: {error}; the older images are tested; .docker/build-images makes them anew"
             );
             Vec::new()
@@ -304,7 +307,7 @@ mod tests {
         let variables = front.variables(&owner, subnet, "/run/docker.sock").unwrap();
         let value = |name: &str| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| value.as_str());
         assert_eq!(value("ASSAY_COMMAND"), Some("'run'"));
-        assert_eq!(value("ASSAY_ARGS"), Some("'--cluster' 'compose' '--out' 'it'\\''s here'"));
+        assert_eq!(value("ASSAY_ARGS"), Some("--cluster compose --out \"it's here\""));
         assert_eq!(value("ASSAY_SUBNET"), Some("10.213.9"));
         assert_eq!(value("ASSAY_STORE"), Some("/var/tmp/it's here"));
         assert_eq!(value("ASSAY_STORE"), value("ASSAY_STORE_INSIDE"));

@@ -7,7 +7,7 @@ use super::owner::Owner;
 use super::project::Project;
 use crate::ClusterError;
 use crate::hosts::remote::Leftover;
-use crate::linux::tool::quoted;
+use checker::render::shell_word;
 
 /// Lists the leftovers, and removes them if asked. Those of living processes and of manual use of compose are none.
 ///
@@ -42,7 +42,7 @@ pub async fn sweep(removes: bool) -> Result<Vec<Leftover>, ClusterError> {
     };
     let mut found = Vec::new();
     let mut add = |project, kind: &str, name: &str, remove: &str| {
-        let command = format!("docker {kind} {remove} {}", quoted(name));
+        let command = format!("docker {kind} {remove} {}", shell_word(name));
         found.push((project, Leftover::new(format!("docker {kind} {name}"), command)));
     };
     let labels =

@@ -1,57 +1,24 @@
-//! Finds the possible secrets of a run, and hides them in its text. A server may repeat any of its settings in a log or an error.
+//! Hides the possible secrets of a run in a finding. It goes to strangers, so this hides more than a run does: also weak
+//! passwords, words that look like keys, and the values of all variables.
 
-use super::escapes::Unescaped;
-use super::forms::{CHARS_MIN, Forms};
-use super::split::{is_source, words};
 use crate::request::{Request, flags_of};
 use crate::run::runner::may_be_secret;
 use program::Model;
-use regex_lite::{Captures, Regex};
+use regex_lite::Captures;
+use secrets::recognise::{
+    IN_TEXT, in_file, in_text, is_number, is_path, keys, paths_in, read_files, spellings,
+};
+use secrets::{CHARS_MIN, Forms};
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
 
-pub(super) const HIDDEN: &str = "<hidden>";
-/// Values of switches such as `auth`, which are no secrets.
-const SWITCHES: [&str; 7] = ["no", "yes", "on", "off", "nil", "true", "false"];
+pub(crate) const HIDDEN: &str = "<hidden>";
 /// The places in a line of a history that hold Assay's own words. A weak password may equal one.
 const OWN_WORDS: [&str; 8] =
     ["/type", "/f", "/node", "/scenario", "/clock", "/level", "/value/fault", "/error/kind"];
-/// From this length on, letters and digits without a break may be a key.
-const KEY_CHARS_MIN: usize = 20;
 /// From this length on, the value of any variable is hidden.
 const VARIABLE_CHARS_MIN: usize = 8;
-/// Limits of the user's files that are searched.
-const FILES_MAX: usize = 500;
-const FILE_BYTES_MAX: u64 = 1 << 20;
-
-const NAME: &str = r"(?:passw\w*|passphrase|pass|pwd|secret\w*|token|cookie|credentials?|auth|encrypt|(?:api|access|private|license)[_-]?key)";
-const VALUE: &str = r#""[^"\n]+"|'[^'\n]+'|[^\s"']+"#;
-
-fn pattern(text: &str) -> Regex {
-    Regex::new(text).expect("a test uses each pattern")
-}
-
-/// In each pattern, the one group that takes part is the secret.
-static IN_TEXT: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(&format!(
-        r#"(?i)(?:{NAME}["']? *[:=] *|--[\w-]*{NAME} +|bearer |authorization\W+basic )({VALUE})|://[^\s/:]*:([^\s/]+)@"#
-    ))
-});
-/// Configuration files also separate by spaces, and hold keys without a name.
-static IN_FILES: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(&format!(
-        r"(?im)(?:^[^#\n]*?{NAME}|identified by)[ \t]+({VALUE})|([a-z0-9+]{{{KEY_CHARS_MIN},}}[\w+/=-]*)|\A\s*(\S+)\s*\z"
-    ))
-});
-
-static STRING: LazyLock<Regex> = LazyLock::new(|| pattern(r#""([^"\n]*)"|'([^'\n]*)'|(?:#|//)(.*)"#));
-/// A variable, a command or a template that stands in the place of a secret, and the name of an exception.
-static NO_SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(r#"^["']?(?:\$[A-Z_]+["']?$|\$[{(]|\{\w+\}|(?:[A-Z][a-z]+)+(?:Error|Exception)$)"#)
-});
 
 #[derive(Default)]
 pub(super) struct Secrets {
@@ -83,9 +50,9 @@ impl Secrets {
                 && !command.contains(&value)
                 && !public.contains(&value)
             {
-                spellings(&value).for_each(|text| secrets.possible.add(&text));
+                spellings(&value).into_iter().for_each(|text| secrets.possible.add(&text));
             }
-            matches(&IN_TEXT, &value).for_each(|secret| secrets.add(secret));
+            in_text(&value).into_iter().for_each(|secret| secrets.add(secret));
         }
         let mut request = request.clone();
         request.store.env.retain(|(name, _)| !revealed.contains(name));
@@ -101,26 +68,16 @@ impl Secrets {
         let of_program = std::mem::take(&mut request.maelstrom.arguments);
         let arguments = [request.command(), of_program].concat();
         let line = arguments.join(" ");
-        matches(&IN_TEXT, &line).for_each(|secret| secrets.add(secret));
+        in_text(&line).into_iter().for_each(|secret| secrets.add(secret));
         let paths = arguments.iter().flat_map(|word| word.split('=')).map(PathBuf::from);
-        secrets.add_files(paths.chain(named_in(&line, Path::new("."))).collect());
+        secrets.add_files(paths.chain(paths_in(&line, Path::new("."))).collect());
         secrets
     }
 
-    pub(super) fn add_files(&mut self, mut pending: Vec<PathBuf>) {
-        let mut seen = BTreeSet::new();
-        while let Some(path) = pending.pop().filter(|_| seen.len() < FILES_MAX) {
-            if fs::metadata(&path)
-                .is_ok_and(|file| file.is_file() && (1..FILE_BYTES_MAX).contains(&file.len()))
-                && seen.insert(path.canonicalize().ok())
-                && let Some(bytes) = fs::read(&path).ok().filter(|bytes| !bytes.starts_with(b"\x7fELF"))
-            {
-                // Without its zero bytes, the ASCII of UTF-16 reads as usual.
-                let text = String::from_utf8_lossy(&bytes).replace(['\0', '\u{feff}', '\u{fffd}'], "");
-                in_file(&path, &text).into_iter().for_each(|secret| self.add(secret));
-                pending.extend(named_in(&text, path.parent().unwrap_or(&path)));
-            }
-        }
+    pub(super) fn add_files(&mut self, paths: Vec<PathBuf>) {
+        read_files(paths, &mut BTreeSet::new(), &mut |path, text| {
+            in_file(path, text).into_iter().for_each(|secret| self.add(secret));
+        });
     }
 
     fn add(&mut self, secret: &str) {
@@ -139,7 +96,7 @@ impl Secrets {
                 [format!("\"{word}\""), format!("'{word}'"), format!("={word}"), format!("-p{word}")];
             is_number(word) || is_weak && !places.iter().any(|place| text.contains(place))
         };
-        in_file(path, text).into_iter().any(|secret| spellings(secret).next().is_some())
+        in_file(path, text).into_iter().any(|secret| !spellings(secret).is_empty())
             || self.likely.replace(text, HIDDEN, &is_chance) != text
     }
 
@@ -193,27 +150,6 @@ fn hide(known: &Forms, text: &str, is_spared: &dyn Fn(&str) -> bool) -> String {
     IN_TEXT.replace_all(&text, without_secret).into_owned()
 }
 
-fn matches<'a>(pattern: &'a Regex, text: &'a str) -> impl Iterator<Item = &'a str> {
-    pattern.captures_iter(text).filter_map(|found| Some(found.iter().skip(1).flatten().next()?.as_str()))
-}
-
-/// The secrets that a file states.
-fn in_file<'a>(path: &Path, text: &'a str) -> Vec<&'a str> {
-    let mut all = Vec::from_iter(matches(&IN_TEXT, text));
-    // Outside of its strings, `token = ask()` is a statement.
-    if is_source(path) {
-        all.retain(|secret| secret.starts_with(['"', '\'']));
-        for string in matches(&STRING, text) {
-            all.extend(matches(&IN_TEXT, string));
-            all.extend(keys(string).filter(|key| key.contains(|letter: char| letter.is_ascii_digit())));
-        }
-    } else {
-        all.extend(matches(&IN_FILES, text));
-    }
-    all.retain(|secret| !NO_SECRET.is_match(secret));
-    all
-}
-
 /// Changes the texts of a request that may hold secrets. The others are paths, numbers, names and Assay's own words.
 fn with_free_texts(request: &Request, change: &dyn Fn(&str) -> String) -> Request {
     let is_compound = |text: &str| text.contains([' ', ':']);
@@ -233,53 +169,22 @@ fn with_free_texts(request: &Request, change: &dyn Fn(&str) -> String) -> Reques
     })
 }
 
-/// The words of a text that are as long as a key.
-fn keys(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| word.len() >= KEY_CHARS_MIN)
-}
-
-/// Each line of a secret that can be searched for. A URL or a file may have it with escapes, and a log without.
-fn spellings(secret: &str) -> impl Iterator<Item = String> {
-    let lines = secret.lines().map(|line| line.trim_matches(['"', '\'', ' ', ',', ';']));
-    let all = lines.flat_map(|line| {
-        Unescaped::all(line.as_bytes())
-            .flat_map(|plain| String::from_utf8(plain.bytes))
-            .chain([line.to_owned()])
-    });
-    all.filter(|secret| is_distinct(secret))
-}
-
 /// The shape of a short value, of a path and of a list of options says nothing, so only its name counts.
 fn is_suspect(name: &str, value: &str) -> bool {
     let is_setting = ["/", "./", "-"].iter().any(|start| value.starts_with(start))
         && value.chars().all(|letter| letter.is_alphanumeric() || " ./_-=:,".contains(letter))
         && keys(value).next().is_none();
-    may_be_secret(name, if value.len() < CHARS_MIN || is_setting { "" } else { value })
+    !is_path(value) && may_be_secret(name, if value.len() < CHARS_MIN || is_setting { "" } else { value })
 }
 
 fn is_plain(text: &str) -> bool {
     text.chars().all(|letter| letter.is_ascii_alphabetic() || " -".contains(letter))
 }
 
-/// Keys and values are often small numbers.
-fn is_number(text: &str) -> bool {
-    text.len() < CHARS_MIN && text.parse::<u16>().is_ok()
-}
-
-/// Whether a value can be told from ordinary text. Any other is hidden only after its name.
-fn is_distinct(secret: &str) -> bool {
-    let is_word = secret.len() > 1 && secret.contains(char::is_alphanumeric);
-    (secret.len() >= CHARS_MIN || is_word) && !SWITCHES.contains(&&*secret.to_lowercase())
-}
-
-/// Every word of a text as a path, and the file that compose reads unasked.
-fn named_in(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
-    words(text).chain([".env"]).map(|word| folder.join(word)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     fn request(line: &str) -> Request {
         Request::of_command(&crate::words::unquote(line)).unwrap()
@@ -331,13 +236,6 @@ mod tests {
             ),
             "a stale read of <hidden> with token: 7 after the partition"
         );
-    }
-
-    #[test]
-    fn source_code_has_secrets_only_in_strings() {
-        let code = "token = ask()\npassword = 'amber'\nurl = f'db://u:cedar@h' # secret: daisy\nexcept ConnectionRefusedError:";
-        assert_eq!(in_file(Path::new("a.py"), code), ["'amber'", "cedar", "daisy"]);
-        assert_eq!(in_file(Path::new("a.toml"), "start = 'db --password $PASSWORD'"), [""; 0]);
     }
 
     #[test]

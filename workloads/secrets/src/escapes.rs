@@ -10,15 +10,15 @@ const DECODERS: [(u8, Decoder); 3] = [(b'%', percent), (b'\\', backslash), (b'&'
 /// The length of `&#x10ffff;` and of `\u{10ffff}`.
 const ESCAPE_BYTES_MAX: usize = 10;
 
-pub(super) struct Unescaped {
-    pub(super) bytes: Vec<u8>,
+pub(crate) struct Unescaped {
+    pub(crate) bytes: Vec<u8>,
     /// For each byte and for the end, the offset in the escaped text.
     offsets: Vec<usize>,
 }
 
 impl Unescaped {
     /// One for each kind of escape that the text has.
-    pub(super) fn all(text: &[u8]) -> impl Iterator<Item = Unescaped> {
+    pub(crate) fn all(text: &[u8]) -> impl Iterator<Item = Unescaped> {
         let decoders = DECODERS.into_iter().filter(|(sign, _)| text.contains(sign));
         decoders
             .map(|(sign, decode)| Unescaped::new(text, sign, decode))
@@ -46,7 +46,7 @@ impl Unescaped {
     }
 
     /// The part of the escaped text from which these bytes come.
-    pub(super) fn origin(&self, part: Range<usize>) -> Range<usize> {
+    pub(crate) fn origin(&self, part: Range<usize>) -> Range<usize> {
         self.offsets[part.start]..self.offsets[part.end]
     }
 }

@@ -1,15 +1,19 @@
 //! The forms in which a known secret can stand in a text, and the search for them.
 
-use super::escapes::Unescaped;
+use crate::escapes::Unescaped;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// A shorter text would match by chance within other words.
-pub(super) const CHARS_MIN: usize = 4;
+pub const CHARS_MIN: usize = 4;
 /// Layers of escapes, as of a URL in JSON in a quoted field of a log.
 const LAYERS_MAX: usize = 3;
+/// From this length on, the start of a secret is found where a message has cut it short.
+const CUT_CHARS_MIN: usize = 5;
+/// No shorter text is cut without a mark.
+const CUT_TEXT_CHARS_MIN: usize = 40;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Extent {
@@ -19,16 +23,21 @@ enum Extent {
     Base64,
 }
 
-/// By their first two bytes, so that a search takes one pass for all secrets.
 #[derive(Default)]
-pub(super) struct Forms(BTreeMap<[u8; 2], BTreeSet<(String, Extent)>>);
+pub struct Forms {
+    /// By their first two bytes, so that a search takes one pass for all secrets.
+    by_start: BTreeMap<[u8; 2], BTreeSet<(String, Extent)>>,
+    /// For each pair of bytes, whether it is a key of the map. Whole histories are searched, and this lookup is much faster.
+    is_start: Vec<bool>,
+}
 
 impl Forms {
-    pub(super) fn add(&mut self, secret: &str) {
+    pub fn add(&mut self, secret: &str) {
         let extent = if secret.len() < CHARS_MIN { Extent::WholeWord } else { Extent::Anywhere };
         self.insert(secret.to_owned(), extent);
-        // As forms of HTML, shells, SQL and CSV write it.
-        for (sign, written) in [(' ', "+"), ('\'', r"'\''"), ('\'', r#"'"'"'"#), ('\'', "''"), ('"', "\"\"")]
+        // As forms of HTML, shells, SQL, CSV and compose write it.
+        for (sign, written) in
+            [(' ', "+"), ('\'', r"'\''"), ('\'', r#"'"'"'"#), ('\'', "''"), ('"', "\"\""), ('$', "$$")]
         {
             self.insert(secret.replace(sign, written), extent);
         }
@@ -65,14 +74,16 @@ impl Forms {
 
     fn insert(&mut self, form: String, extent: Extent) {
         if let Some(&start) = form.as_bytes().first_chunk() {
-            self.0.entry(start).or_default().insert((form, extent));
+            self.is_start.resize(1 << 16, false);
+            self.is_start[usize::from(u16::from_be_bytes(start))] = true;
+            self.by_start.entry(start).or_default().insert((form, extent));
         }
     }
 
     /// Replaces the matches that are not `is_spared`. Matches that overlap get one replacement together.
-    pub(super) fn replace(&self, text: &str, replacement: &str, is_spared: &dyn Fn(&str) -> bool) -> String {
+    pub fn replace(&self, text: &str, replacement: &str, is_spared: &dyn Fn(&str) -> bool) -> String {
         let mut is_secret = vec![false; text.len()];
-        for found in self.find(text.as_bytes(), LAYERS_MAX) {
+        for found in self.find(text.as_bytes()) {
             if !text.get(found.clone()).is_some_and(is_spared) {
                 is_secret[found].fill(true);
             }
@@ -88,14 +99,23 @@ impl Forms {
         replaced
     }
 
-    fn find(&self, text: &[u8], layers: usize) -> Vec<Range<usize>> {
+    pub(crate) fn find(&self, text: &[u8]) -> Vec<Range<usize>> {
+        if self.by_start.is_empty() { Vec::new() } else { self.find_in_layers(text, LAYERS_MAX) }
+    }
+
+    fn find_in_layers(&self, text: &[u8], layers: usize) -> Vec<Range<usize>> {
         let mut found = Vec::new();
-        for (at, start) in text.windows(2).enumerate() {
-            for (form, extent) in self.0.get(start).into_iter().flatten() {
-                if !text[at..].starts_with(form.as_bytes()) {
+        for at in 0..text.len().saturating_sub(1) {
+            let start = [text[at], text[at + 1]];
+            if !self.is_start[usize::from(u16::from_be_bytes(start))] {
+                continue;
+            }
+            for (form, extent) in &self.by_start[&start] {
+                let same = form.bytes().zip(&text[at..]).take_while(|(one, other)| one == *other).count();
+                if same < form.len() && !is_cut(text, at..at + same) {
                     continue;
                 }
-                let part = at..at + form.len();
+                let part = at..at + same;
                 match extent {
                     Extent::WholeWord if grow(text, &part, b"-_") != part => {}
                     Extent::WholeWord | Extent::Anywhere => found.push(part),
@@ -105,11 +125,26 @@ impl Forms {
         }
         if layers > 0 {
             for plain in Unescaped::all(text) {
-                found.extend(self.find(&plain.bytes, layers - 1).into_iter().map(|part| plain.origin(part)));
+                found.extend(
+                    self.find_in_layers(&plain.bytes, layers - 1).into_iter().map(|part| plain.origin(part)),
+                );
             }
         }
         found
     }
+}
+
+/// Whether the start of a secret ends where a text was cut. Without a mark, a plain word or a number stands there by chance.
+fn is_cut(text: &[u8], part: Range<usize>) -> bool {
+    if part.len() < CUT_CHARS_MIN {
+        return false;
+    }
+    let rest = &text[part.end..];
+    let is_end = part.end >= CUT_TEXT_CHARS_MIN && rest.first().is_none_or(|byte| *byte == b'"');
+    let is_all =
+        |class: fn(&u8) -> bool| text[part.clone()].iter().all(|byte| class(byte) || b" -".contains(byte));
+    ["...", " ...", "…"].iter().any(|dots| rest.starts_with(dots.as_bytes()))
+        || is_end && !is_all(u8::is_ascii_lowercase) && !is_all(u8::is_ascii_digit)
 }
 
 /// Extends a part over the letters, digits and `signs` on both sides.
