@@ -14,7 +14,7 @@ FURTHER_USERS = {
     "ARCHITECTURE.md": {"manual"},
     "docs/": {"manual"},
     "examples/": {"assay-program"},
-    "docker-compose.yml": {"assay-cluster"},
+    "docker-compose.yml": {"assay-remote"},
     "workloads/fuzz/": {"assay-load"},
     "workloads/src/campaigns/mutants/": {"mutants"},
     "workloads/src/cli/": {"mutants"},

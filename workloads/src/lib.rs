@@ -18,5 +18,5 @@ mod viewer;
 mod words;
 
 use checker::history::recorder;
-use workload::{self, driver, generator, scenario};
-use {cluster, load, sim};
+use workload::{self, driver, scenario};
+use {cluster, generator, load, sim};

@@ -1,28 +1,26 @@
 //! How busy the whole machine is, with the work of other programs and containers.
 
+use cluster::linux::proc;
+use procfs_core::{FromRead, LoadAverage};
 use std::time::Duration;
 use std::{fs, process, thread};
 
 /// The runnable threads but this one. Source: proc_loadavg(5).
 pub(crate) fn runnable_threads() -> Option<usize> {
-    let text = fs::read_to_string("/proc/loadavg").ok()?;
-    text.split([' ', '/']).nth(3)?.parse::<usize>().ok()?.checked_sub(1)
+    (LoadAverage::from_file("/proc/loadavg").ok()?.cur as usize).checked_sub(1)
 }
 
 /// The CPU time of all processes below this one, including those that have ended. Source: proc_pid_stat(5).
 pub(crate) fn cpu_time_of_descendants() -> Duration {
     /// `USER_HZ` is 100 on x86-64 and arm64.
     const TICK: Duration = Duration::from_millis(10);
-    let read = |entry: fs::DirEntry| {
-        let pid: u32 = entry.file_name().to_str()?.parse().ok()?;
-        let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
-        // The name of the program may contain anything. The parent is the second field after it.
-        let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
-        let ticks = |at: usize| fields.get(at)?.parse::<u32>().ok();
-        let own = if pid == process::id() { 0 } else { ticks(11)? + ticks(12)? };
-        Some((pid, ticks(1)?, TICK * own + TICK * ticks(13)? + TICK * ticks(14)?))
+    let read = |pid: u32| {
+        let stat = proc::stat(pid)?;
+        let own = if pid == process::id() { 0 } else { stat.utime + stat.stime };
+        let ticks = own.saturating_add_signed(stat.cutime + stat.cstime);
+        Some((pid, stat.ppid.cast_unsigned(), TICK * u32::try_from(ticks).ok()?))
     };
-    let all: Vec<_> = fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(read).collect();
+    let all: Vec<_> = proc::pids().into_iter().filter_map(read).collect();
     let mut family = vec![process::id()];
     let mut sum = Duration::ZERO;
     while let Some(member) = family.pop() {

@@ -72,7 +72,7 @@ pub enum ClusterError {
 
 impl ClusterError {
     /// Creates an error for a failed system call. `doing` describes the action.
-    pub(super) fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> ClusterError {
+    pub fn io(doing: impl Into<String>) -> impl FnOnce(io::Error) -> ClusterError {
         let doing = doing.into();
         move |source| ClusterError::Io { doing, source }
     }

@@ -4,19 +4,18 @@
 //!
 //! A [`Testbed`](testbed::Testbed) is a store on hosts. [`netns`] gives every node its own network namespace behind
 //! iptables, with the kernel's real TCP. [`local`] runs plain processes on loopback addresses, and needs no privileges.
-//! [`compose`] runs containers on a docker network. [`faults`] is the nemesis, which knows neither the hosts nor the store.
+//! `assay-remote` has the other hosts. [`faults`] is the nemesis, which knows neither the hosts nor the store.
 //!
 //! A [`Cluster`] is a testbed whose store is a [`System`]: etcd or Assay's server. Only [`etcd`] knows their API.
 
-mod ability;
-mod compat;
 mod error;
 pub mod etcd;
 pub mod events;
 pub mod faults;
-mod hosts;
+pub mod hosts;
+mod lack;
 mod links;
-mod linux;
+pub mod linux;
 mod netns_error;
 #[cfg(test)]
 #[path = "../../../tests/skip.rs"]
@@ -28,18 +27,12 @@ pub mod task;
 pub mod testbed;
 pub mod virtual_time;
 
-pub use ability::{Ability, Lack};
-#[expect(deprecated, reason = "released names")]
-pub use compat::Hosts;
-#[expect(deprecated, reason = "released names")]
-pub use compat::nemesis;
 pub use error::{ClusterError, Tool};
 pub use etcd::{Cluster, MemberStatus};
 pub use hosts::latency::Delays;
 pub use hosts::layout::lay_out;
-pub use hosts::leftovers::sweep_this_machine;
-pub use hosts::{compose, local, netns};
-pub use hosts::{kubernetes, remote};
+pub use hosts::{local, netns};
+pub use lack::Lack;
 pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use linux::memory::MemoryLimit;
 pub use linux::process::last_words;
@@ -47,5 +40,5 @@ pub use linux::process::{Crash, Ended, ProcessState, is_panic};
 pub use linux::relay;
 pub use linux::user::find_user;
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
-pub use system::{SERVER_ARGV0, System, etcd_dir};
+pub use system::{SERVER_ARGV0, System, etcd_dir, version_in};
 pub use testbed::{Armed, Failpoint, Tampering};

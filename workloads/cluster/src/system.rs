@@ -237,7 +237,7 @@ impl System {
 /// Extracts the version from the output of `--version`, such as `etcd Version: 3.5.30`. It is the first word that
 /// starts with a digit. For our own server, it is in a separate line, because the first line is the etcd version that
 /// it emulates.
-pub(super) fn version_in(text: &str) -> Option<String> {
+pub fn version_in(text: &str) -> Option<String> {
     let own = text.lines().find(|line| line.starts_with(SERVER_ARGV0));
     let mut words = own.or(text.lines().next())?.split_whitespace();
     words.find(|word| word.starts_with(|c: char| c.is_ascii_digit())).map(str::to_owned)

@@ -3,7 +3,8 @@
 //! Stores differ in that: all nodes may serve everything, or only a leader may take writes, or only a leader may serve at all. The first
 //! audit finds it out before the first fault, and the second one must find as much after healing.
 
-use crate::completion::{Completion, is_refusal, is_service};
+use crate::Completion;
+use crate::completion::{is_refusal, is_service};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 

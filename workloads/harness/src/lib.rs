@@ -147,12 +147,12 @@ mod wait;
 mod wanted;
 
 pub use clients::{Clients, Process, Settings, Show};
-pub use completion::Completion;
 pub use completion::NOT_SENT;
 pub use driver::Driver;
 pub use evidence::{Gap, GapKind, is_answer};
+pub use generator::{Completion, Invocation};
 pub use job::Job;
-pub use load::{Invocation, Load};
+pub use load::Load;
 pub use open_loop::Sent;
 pub use phase::{Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;

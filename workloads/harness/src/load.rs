@@ -1,18 +1,9 @@
 //! A workload together with the driver of its store.
 
-use crate::{Clients, Completion, Impossible, Wanted};
+use crate::{Clients, Completion, Impossible, Invocation, Wanted};
 use checker::history::event::{OpError, ProcessId};
-use serde_json::Value;
 use std::io;
 use std::time::Duration;
-
-/// An operation as the history records its start.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Invocation {
-    pub f: &'static str,
-    pub key: Option<String>,
-    pub value: Value,
-}
 
 /// Draws the operations of one workload, and executes them.
 pub trait Load: Send + Sync + Sized + 'static {

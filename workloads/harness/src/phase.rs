@@ -10,8 +10,9 @@ use cluster::faults::{self, Plan, Summary};
 use cluster::testbed::Testbed;
 use cluster::{Crash, ProcessState};
 use futures_util::future::join_all;
+use parking_lot::Mutex as SyncMutex;
 use std::io;
-use std::sync::{Arc, Mutex as StdMutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -260,7 +261,7 @@ impl Phase<'_> {
         }
         self.note_faults(summary, outcome);
         outcome.slow_recoveries = slow_recoveries.into_inner();
-        outcome.crashes_in_faults.append(&mut crashes.lock().unwrap_or_else(PoisonError::into_inner));
+        outcome.crashes_in_faults.append(&mut crashes.lock());
         let mut errors = Vec::new();
         outcome.sent =
             done.into_iter().map(|sent| finished(sent).map_err(|error| errors.push(error)).ok()).collect();
@@ -331,7 +332,7 @@ impl Phase<'_> {
         let written: faults::Written = Arc::new(move |node, since| {
             jobs.iter().map(|job| job.has_written(node.0, since)).max().flatten()
         });
-        faults::run_beside_clients(&plan, Arc::clone(testbed), sink, written, first_audit, recovery, async {
+        faults::run(&plan, Arc::clone(testbed), sink, written, first_audit, recovery, async {
             stop.await;
         })
         .await
@@ -396,7 +397,7 @@ impl Phase<'_> {
     }
 
     /// Records the events of faults, and collects the crashes in their proofs.
-    fn sink(&self, crashes: Arc<StdMutex<Vec<Crash>>>) -> faults::Sink {
+    fn sink(&self, crashes: Arc<SyncMutex<Vec<Crash>>>) -> faults::Sink {
         let name = |planned: &faults::Planned| (planned.number, self.driver.event_name(planned.fault));
         let names: Vec<(u64, String)> = self.plan.faults.iter().map(name).collect();
         let (recorders, show) = (self.recorders(), Arc::clone(&self.show));
@@ -409,7 +410,7 @@ impl Phase<'_> {
                 f.clone_from(name);
             }
             if let What::NemesisStart { proof, .. } | What::NemesisEnd { proof, .. } = &what {
-                let mut all = crashes.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut all = crashes.lock();
                 for crash in Crash::in_proof(proof) {
                     if !all.contains(&crash) {
                         all.push(crash);

@@ -1,9 +1,10 @@
 //! Regular compaction during a load. Without it, the store would grow for the whole run.
 
 use super::endpoint::Endpoint;
+use parking_lot::Mutex;
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::{CompactionRequest, RangeRequest};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -48,7 +49,7 @@ impl Compactor {
                     _ = ends.wait_for(|end| *end) => return,
                 }
                 let outcome = compact(&endpoint, channel.clone()).await;
-                let mut notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut notes = notes.lock();
                 match outcome {
                     Ok(()) => notes.done += 1,
                     Err(error) => {
@@ -69,7 +70,7 @@ impl Compactor {
             // The thread cannot panic. If it did, the counters would still be valid.
             let _ = thread.join();
         }
-        std::mem::take(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.seen.lock())
     }
 }
 

@@ -6,12 +6,13 @@
 use ::http2::frame::{self, HEAD_BYTES, Head, flag, kind, setting};
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -116,7 +117,7 @@ impl Drop for NullServer {
 impl Shared {
     /// When to respond to a call that arrives now.
     fn answer_at(&self, now: Instant) -> Instant {
-        let mut clock = self.clock.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clock = self.clock.lock();
         let (first, free) = clock.get_or_insert((now, now));
         match self.behaviour {
             Behaviour::Queue { per_s, saved } => {

@@ -1,14 +1,17 @@
 //! Resource usage of server processes, once per second, from /proc and from the servers' metrics.
 
 use nix::time::{ClockId, clock_gettime};
+use parking_lot::Mutex;
+use procfs_core::FromRead;
+use procfs_core::process::{Io, Stat};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -137,7 +140,7 @@ impl Sampler {
                     }
                     let reading = read_usage(server, if last { LAST_TRIES } else { 1 });
                     series.add(start.elapsed().as_secs_f64(), server.pid, reading);
-                    let mut notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut notes = notes.lock();
                     notes.insert(server.name.clone(), series.usages.clone());
                 }
                 if last {
@@ -158,7 +161,7 @@ impl Sampler {
             // The thread cannot panic. If it did, the readings would still be valid.
             let _ = thread.join();
         }
-        std::mem::take(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.seen.lock())
     }
 }
 
@@ -277,10 +280,7 @@ fn detached(pid: u32) -> Vec<u32> {
         let mut entries = environment.split(|byte| *byte == 0);
         entries.find(|entry| entry.starts_with(b"ASSAY_PROCESS=")).map(<[u8]>::to_vec)
     };
-    let parent = |pid: &u32| {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        status.lines().find_map(|line| line.strip_prefix("PPid:"))?.trim().parse().ok()
-    };
+    let parent = |pid: &u32| Some(Stat::from_file(format!("/proc/{pid}/stat")).ok()?.ppid.cast_unsigned());
     let Some(own) = mark(pid) else { return Vec::new() };
     let line: Vec<u32> = std::iter::successors(Some(pid), parent).collect();
     let adopted = line[1..].iter().flat_map(|ancestor| children(*ancestor));
@@ -289,20 +289,17 @@ fn detached(pid: u32) -> Vec<u32> {
 
 /// Reads the usage of a process from /proc, with the CPU time of its ended children. Source: proc(5).
 fn read_proc(pid: u32) -> Reading {
-    let read = |name: &str| fs::read_to_string(format!("/proc/{pid}/{name}")).unwrap_or_default();
-    let stat = read("stat");
-    // The fields after the process name, which is in parentheses and may contain any character.
-    let fields: Vec<&str> = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().collect();
-    let ticks = |at: usize| fields.get(at).and_then(|text| text.parse::<f64>().ok());
-    let number = |text: &str, name: &str| {
-        let line = text.lines().find(|line| line.starts_with(name));
-        line.and_then(|line| line.split_whitespace().nth(1)?.parse::<f64>().ok())
-    };
+    let stat = Stat::from_file(format!("/proc/{pid}/stat")).ok();
+    let ticks = stat.map(|stat| (stat.utime + stat.stime).saturating_add_signed(stat.cutime + stat.cstime));
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    let kib = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmRSS:")?.split_whitespace().next()?.parse::<f64>().ok());
     Reading {
         // On Linux, these times are in hundredths of a second on all platforms of Rust's std.
-        cpu_s: (11..=14).map(ticks).sum::<Option<f64>>().map(|ticks| ticks / 100.0),
-        memory_mib: number(&read("status"), "VmRSS:").map(|kib| kib / 1024.0),
-        written_mib: number(&read("io"), "write_bytes:").map(|bytes| bytes / MIB),
+        cpu_s: ticks.map(|ticks| ticks as f64 / 100.0),
+        memory_mib: kib.map(|kib| kib / 1024.0),
+        written_mib: Io::from_file(format!("/proc/{pid}/io")).ok().map(|io| io.write_bytes as f64 / MIB),
         ..Reading::default()
     }
 }

@@ -9,10 +9,11 @@ use super::source::Token;
 use checker::history::event::{OpError, ProcessId, What};
 use checker::history::late;
 use checker::history::recorder::Recorder;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// The recorder of a load's history, shared by all workers.
 pub struct Trace {
@@ -97,7 +98,7 @@ impl Trace {
 
     /// The error that made the history incomplete, if any.
     pub fn failure(&self) -> Option<io::Error> {
-        self.failed.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.failed.lock().take()
     }
 
     /// Records the invocation of a call.
@@ -146,8 +147,7 @@ impl Trace {
     }
 
     fn append(&self, what: What) -> Option<u64> {
-        let keep =
-            |error| _ = self.failed.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+        let keep = |error| _ = self.failed.lock().get_or_insert(error);
         self.recorder.append(what).map_err(keep).ok()
     }
 }

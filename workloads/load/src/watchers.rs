@@ -10,6 +10,7 @@ use super::http2::Failure;
 use super::interval::Tally;
 use super::mix::Workload;
 use super::stamp::Stamp;
+use parking_lot::Mutex;
 use proto::etcdserverpb::watch_client::WatchClient;
 use proto::etcdserverpb::watch_request::RequestUnion;
 use proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
@@ -17,8 +18,8 @@ use proto::mvccpb::Event;
 use proto::mvccpb::event::EventType;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -159,7 +160,7 @@ impl Watchers {
     }
 
     pub(super) fn take(&self) -> Tally {
-        std::mem::take(&mut self.seen.tally.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.seen.tally.lock())
     }
 
     /// Waits until `due` events have arrived in all, or until no more arrive. Returns the results since [`Watchers::take`]. A
@@ -192,7 +193,7 @@ impl Watchers {
 
     /// The error that ended a stream early, if any.
     pub(super) fn error(&self) -> Option<String> {
-        self.seen.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.seen.error.lock().clone()
     }
 }
 
@@ -248,7 +249,7 @@ async fn run(
             };
             if let Err(error) = ended {
                 let _ = tell.send(Err(error.clone()));
-                seen.error.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+                seen.error.lock().get_or_insert(error);
             }
         });
     }
@@ -300,7 +301,7 @@ fn count_events(message: &WatchResponse, seen: &WatchResults) {
         return;
     }
     let (now_ns, mut stamped) = (clock::now_ns(), 0);
-    let mut tally = seen.tally.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut tally = seen.tally.lock();
     for stamp in message.events.iter().filter_map(stamp) {
         tally.ok += 1;
         tally.response.saturating_record(now_ns.saturating_sub(stamp.due_ns));

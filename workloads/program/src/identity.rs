@@ -3,13 +3,12 @@
 use crate::form::Inputs;
 use crate::{Model, Source, Store};
 use cluster::NodeIndex;
-use cluster::compose::Containers;
 use futures_util::future::join_all;
+use remote::compose::Containers;
 use std::path::PathBuf;
 
 /// The facts about a store that has started. The pairs of `versions` and `images` begin with the name of a node.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Identity {
     pub versions: Vec<(String, String)>,
     pub images: Vec<(String, String)>,

@@ -10,7 +10,6 @@
 //! <https://github.com/jepsen-io/maelstrom>.
 
 pub mod adapter_check;
-mod compat;
 mod conditions;
 mod error;
 mod executable;
@@ -31,16 +30,6 @@ mod transport;
 mod unused_keys;
 mod workload;
 
-#[expect(deprecated, reason = "released names")]
-pub use compat::Config;
-#[expect(deprecated, reason = "released names")]
-pub use compat::Fault;
-#[expect(deprecated, reason = "released names")]
-pub use compat::Outcome;
-#[expect(deprecated, reason = "released names")]
-pub use compat::System;
-#[expect(deprecated, reason = "released names")]
-pub use compat::run;
 pub use conditions::{Conditions, Latency};
 pub use error::RunError;
 pub use form::Channel;

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 /// The settings of a program's nodes.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Program {
     pub path: PathBuf,
     pub arguments: Vec<String>,

@@ -47,7 +47,7 @@ pub struct Store {
     pub(crate) connections: Arc<Connections>,
     /// The scripts of a system file.
     pub(crate) scripts: Option<Arc<Scripts>>,
-    pub(crate) containers: Option<Arc<cluster::compose::Containers>>,
+    pub(crate) containers: Option<Arc<remote::compose::Containers>>,
     /// Empty for a program.
     pub(crate) adapters: Vec<Adapter>,
     /// Why they do not run beside their nodes.
@@ -66,7 +66,6 @@ pub struct Store {
 
 /// Observations of a store besides its answers.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Remarks {
     /// Violations of the protocol. A run with any proves nothing about the guarantees of the nodes.
     pub complaints: Vec<Complaint>,

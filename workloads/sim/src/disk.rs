@@ -1,5 +1,6 @@
 //! An in-memory disk. It loses or tears unflushed writes at a power loss, and can fail or corrupt data.
 
+use parking_lot::{Mutex, MutexGuard};
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashMap;
@@ -7,7 +8,7 @@ use server::disk::{AppendFile, Files};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Sector size in bytes: the unit that a disk writes atomically.
 const SECTOR: usize = 512;
@@ -147,7 +148,7 @@ pub(super) struct SimFile(SimFiles, usize);
 
 impl SimFiles {
     fn disk(&self) -> MutexGuard<'_, Disk> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Returns another disk with the files of one directory.

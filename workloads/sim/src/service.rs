@@ -70,7 +70,7 @@ impl Workload for Service {
 
     async fn execute(&self, (): &(), client: &mut Client) -> Completion {
         match if self.is_learner { try_learner(client).await } else { self.try_all(client).await } {
-            Ok(()) => Completion::Ok { value: Value::Null, rev: None },
+            Ok(()) => Completion::Ok(Value::Null, None),
             Err(why) => Completion::Fail(checker::history::event::OpError {
                 kind: "service".into(),
                 text: why.to_string(),

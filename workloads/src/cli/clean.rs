@@ -2,10 +2,10 @@
 
 use super::{Failure, UNKNOWN, print};
 use checker::render::visible;
-use cluster::kubernetes::Kubectl;
-use cluster::remote::{Leftover, SshHosts};
 use cluster::task::WaitFor;
-use cluster::{compose, sweep_this_machine};
+use remote::kubernetes::Kubectl;
+use remote::{Leftover, SshHosts};
+use remote::{compose, sweep_this_machine};
 use std::fmt::Display;
 use std::path::PathBuf;
 

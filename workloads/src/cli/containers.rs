@@ -1,10 +1,11 @@
 //! Runs in containers: the host's part, and the hidden subcommands.
 
 use super::Failure;
-use crate::cluster::{System, compose};
+use crate::cluster::System;
 use crate::report;
 use crate::request::Request;
 use cluster::task::WaitFor;
+use remote::compose;
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

@@ -31,7 +31,6 @@ mod sim;
 mod validate;
 
 use crate::campaigns::workers;
-use crate::cluster::{compose, remote};
 use crate::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
 use crate::output::{colour, log, print, print_json};
 use crate::request::bench::BenchArgs;
@@ -40,6 +39,7 @@ use crate::run::folder::RunFolder;
 use crate::run::{trial, virtual_time};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use remote::compose;
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::PathBuf;

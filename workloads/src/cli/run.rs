@@ -10,7 +10,6 @@ mod typed;
 use super::{Failure, containers, print};
 use crate::campaigns::runs::{repeated, supervised};
 use crate::campaigns::workers::Site;
-use crate::cluster::compose;
 use crate::cluster::netns::Forwarding;
 use crate::output::print_notes;
 use crate::request::{Given, Profile, Request};
@@ -18,6 +17,7 @@ use crate::run::setup::{
     self, Instead, Resolved, Setting, check_bounds, choose_rights_of_pods, end_with_steps, faults_of,
     read_baseline, resolve, steps_of, suite_of,
 };
+use remote::compose;
 pub(super) use search::{SearchArgs, as_in_search, search};
 use std::fs::File;
 use std::io::{self, BufReader, Seek};

@@ -7,13 +7,14 @@ use crate::recorder::{Record, Recorder};
 use crate::workload::Completion;
 use checker::history::event::What;
 use checker::render::visible;
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::collections::VecDeque;
 use std::io::{self, IsTerminal, Write};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -36,7 +37,7 @@ impl Tally {
     /// Counts a completion.
     pub fn completed(&self, completion: &Completion) {
         let (count, error) = match completion {
-            Completion::Ok { .. } => (&self.ok, None),
+            Completion::Ok(..) => (&self.ok, None),
             Completion::Fail(error) => (&self.fail, Some(error)),
             Completion::Info(error) => (&self.info, Some(error)),
         };
@@ -246,8 +247,8 @@ pub(super) fn plain(value: &Value) -> String {
 }
 
 impl Shared {
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, State> {
+        self.state.lock()
     }
 
     fn fault(&self, event: &What) {
@@ -364,7 +365,7 @@ mod tests {
         use checker::history::event::OpError;
         let tally = Tally::default();
         let error = |kind: &str| OpError { kind: kind.into(), text: String::new() };
-        tally.completed(&Completion::Ok { value: Value::Null, rev: None });
+        tally.completed(&Completion::Ok(Value::Null, None));
         tally.completed(&Completion::Fail(error("refused")));
         tally.completed(&Completion::Info(error("malformed")));
         assert_eq!(tally.counts(), Counts { ok: 1, fail: 1, info: 1 });

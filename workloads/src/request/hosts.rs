@@ -4,9 +4,9 @@ use super::counts::Nodes;
 use super::latency::Latencies;
 use super::stop_at::StopAt;
 use super::text;
-use crate::cluster::kubernetes::Rights;
 use clap::ValueEnum;
 use program::{Conditions, Placement};
+use remote::kubernetes::Rights;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 

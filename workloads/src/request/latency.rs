@@ -1,7 +1,7 @@
 //! The value of `--latency`, and the delays that it gives to the links between servers.
 
 use crate::cluster::testbed::Need;
-use crate::cluster::{Ability, Delays, Disturbance, Lack, Link, NodeIndex};
+use crate::cluster::{Delays, Disturbance, Lack, Link, NodeIndex};
 use crate::failure::Failure;
 use program::{Conditions, Latency, Placement, Subject};
 use std::fmt;
@@ -90,7 +90,7 @@ impl Latencies {
     /// The delays of a store behind the protocol. A program gets none, since its router delays the messages.
     pub(crate) fn of_subject(&self, subject: &Subject) -> Result<Delays, Failure> {
         if subject.channel().has_adapters {
-            let lack = || subject.lack(Need::Hosts(Ability::Packets));
+            let lack = || subject.lack(Need::Packets);
             self.delays(subject.nodes(), subject.placement(), lack)
         } else if self.rules.is_empty() {
             Ok(Delays::new())

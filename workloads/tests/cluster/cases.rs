@@ -1,8 +1,10 @@
 //! Test cases that need no namespaces, and those shared with the cases that do.
-#![expect(deprecated, reason = "the released names of the nemesis are tested here")]
 
 use crate::setup::{Bench, runtime, spec};
 use checker::history::event::What;
+use cluster::faults::{self, FaultRecord, FaultSet, Options, Pace, Plan, Sink, Summary};
+use cluster::testbed::Port;
+use cluster::{Block, Cluster, ClusterError, Kind, Link, NodeIndex, Probe, ProcessState, System};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -10,16 +12,14 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use workloads::cluster::{Block, Cluster, ClusterError, Kind, Link, NodeIndex, Probe, ProcessState, System};
-use workloads::nemesis::{self, FaultSet, Options, Outcome, Pace, Plan, Summary};
 
 const N1: NodeIndex = NodeIndex(0);
 const N2: NodeIndex = NodeIndex(1);
 const N3: NodeIndex = NodeIndex(2);
 
-async fn start(kind: Kind, nodes: usize, dir: &Path) -> Arc<Cluster> {
+async fn start(kind: Kind, nodes: usize, dir: &Path) -> Cluster {
     let started = Cluster::start(spec(kind, nodes, dir)).await;
-    Arc::new(started.unwrap_or_else(|error| panic!("the cluster does not start: {error}")))
+    started.unwrap_or_else(|error| panic!("the cluster does not start: {error}"))
 }
 
 pub(crate) fn local_basics() {
@@ -30,45 +30,51 @@ pub(crate) fn local_basics() {
 /// Kills, pauses and isolates nodes directly, and checks the effects from outside.
 pub(crate) async fn basics(kind: Kind, dir: &Path) {
     let cluster = start(kind, 3, dir).await;
+    let testbed = cluster.testbed();
     assert!(cluster.leader().await.is_some());
 
-    let ended = cluster.kill(N2).await.expect("killed").expect("it ran");
+    let ended = testbed.kill(N2).await.expect("killed").expect("it ran");
     assert!(ended.status.contains("SIGKILL"), "{ended:?}");
-    assert!(cluster.refuses(N2).await, "a port without a process refuses");
-    assert_eq!(cluster.kill(N2).await.expect("nothing to do"), None);
-    cluster.start_node(N2).await.expect("started again");
+    assert_eq!(
+        testbed.hosts().knock(testbed.node(N2)).await,
+        Port::Refuses,
+        "a port without a process refuses"
+    );
+    assert_eq!(testbed.kill(N2).await.expect("nothing to do"), None);
+    testbed.start_node(N2).await.expect("started again");
     cluster.wait_ready(Duration::from_secs(20)).await.expect("all serve again");
-    assert!(!cluster.refuses(N2).await);
+    assert_eq!(testbed.hosts().knock(testbed.node(N2)).await, Port::Accepts);
 
-    let ProcessState::Paused { pid } = cluster.pause(N3).await.expect("paused") else { panic!("not paused") };
+    let ProcessState::Paused { pid } = testbed.pause(N3).await.expect("paused") else { panic!("not paused") };
     cluster.status(N3).await.expect_err("a stopped process does not answer");
-    assert_eq!(cluster.resume(N3).await.expect("resumed"), ProcessState::Running { pid });
+    assert_eq!(testbed.resume(N3).await.expect("resumed"), ProcessState::Running { pid });
     cluster.wait_ready(Duration::from_secs(20)).await.expect("it answers again");
-    cluster.pause(N3).await.expect("paused");
-    assert!(cluster.kill(N3).await.expect("killed").is_some(), "a stopped process can be ended");
-    cluster.resume(N3).await.expect("nothing to resume is no error");
+    testbed.pause(N3).await.expect("paused");
+    assert!(testbed.kill(N3).await.expect("killed").is_some(), "a stopped process can be ended");
+    testbed.resume(N3).await.expect("nothing to resume is no error");
 
     cuts(&cluster).await;
-    assert_eq!(cluster.state(N3).await, ProcessState::Killed);
-    cluster.heal().await.expect("healed");
+    assert_eq!(testbed.state(N3).await, ProcessState::Killed);
+    testbed.heal().await.expect("healed");
     cluster.wait_ready(Duration::from_secs(20)).await.expect("all serve after healing");
-    assert_eq!(cluster.crashes().await, [], "nothing ended by itself");
-    let log = fs::read_to_string(&cluster.node(N2).log).expect("a log");
+    assert_eq!(testbed.crashes().await, [], "nothing ended by itself");
+    let log = fs::read_to_string(&testbed.node(N2).log).expect("a log");
     assert_eq!(log.matches("--- start ").count(), 3, "one mark a start: {log}");
 }
 
 /// Overlapping partitions while one node is down.
 async fn cuts(cluster: &Cluster) {
+    let testbed = cluster.testbed();
     let (there, back) = (Link::new(N1, N2), Link::new(N2, N1));
-    let probe = async |link| cluster.probe(link).await.expect("a probe");
+    let probe = async |link| testbed.hosts().probe(link).await.expect("a probe");
     assert_eq!(probe(there).await, Probe::Arrived);
-    cluster.cut(1, BTreeMap::from([(there, Block::Payload)])).await.expect("cut");
+    testbed.cut(1, BTreeMap::from([(there, Block::Payload)])).await.expect("cut");
     assert_eq!(probe(there).await, Probe::Lost, "the handshake passes, the payload does not");
     assert_eq!(probe(back).await, Probe::Arrived, "the other way is open");
     // Only the members' own traffic counts.
     let counted = async {
         loop {
-            match cluster.dropped().await.expect("counters").get(&there).copied() {
+            match testbed.hosts().dropped().await.expect("counters").get(&there).copied() {
                 count @ Some(1..) => break count,
                 Some(0) | None => tokio::time::sleep(Duration::from_millis(20)).await,
             }
@@ -78,24 +84,24 @@ async fn cuts(cluster: &Cluster) {
         tokio::time::timeout(Duration::from_secs(60), counted).await.expect("dropped heartbeats or votes");
 
     let both = BTreeMap::from([(there, Block::Packets), (back, Block::Packets)]);
-    cluster.cut(2, both.clone()).await.expect("cut");
+    testbed.cut(2, both.clone()).await.expect("cut");
     assert_ne!(probe(there).await, Probe::Arrived);
     assert_ne!(probe(back).await, Probe::Arrived);
     let uncut = probe(Link::new(N1, N3)).await;
     assert_eq!(uncut, Probe::Arrived, "others are untouched, and so is one without process");
     cluster.status(N2).await.expect("clients reach a node that is cut off");
     // The rules survive a restart.
-    cluster.kill(N2).await.expect("killed");
-    cluster.start_node(N2).await.expect("started");
+    testbed.kill(N2).await.expect("killed");
+    testbed.start_node(N2).await.expect("started");
     assert_ne!(probe(there).await, Probe::Arrived, "still cut after a restart");
-    assert_eq!(cluster.blocked().await, both);
+    assert_eq!(testbed.blocked().await, both);
 
-    cluster.mend(2).await.expect("mended");
+    testbed.mend(2).await.expect("mended");
     assert_eq!(probe(there).await, Probe::Lost, "the first cut is still there");
     assert_eq!(probe(back).await, Probe::Arrived);
-    cluster.mend(1).await.expect("mended");
+    testbed.mend(1).await.expect("mended");
     assert_eq!(probe(there).await, Probe::Arrived);
-    let after = cluster.dropped().await.expect("counters").get(&there).copied();
+    let after = testbed.hosts().dropped().await.expect("counters").get(&there).copied();
     assert!(after >= before, "counters outlive the rules: {before:?}, then {after:?}");
 }
 
@@ -103,10 +109,15 @@ pub(crate) fn side_by_side() {
     let (one, other) = (Bench::new(), Bench::new());
     runtime().block_on(async {
         let (one, other) = tokio::join!(start(Kind::Local, 3, one.dir()), start(Kind::Local, 3, other.dir()));
-        let urls: BTreeSet<_> =
-            one.nodes().iter().chain(other.nodes()).map(|node| &node.client_url).collect();
+        let urls: BTreeSet<_> = one
+            .testbed()
+            .nodes()
+            .iter()
+            .chain(other.testbed().nodes())
+            .map(|node| &node.client_url)
+            .collect();
         assert_eq!(urls.len(), 6);
-        one.kill(N1).await.expect("killed");
+        one.testbed().kill(N1).await.expect("killed");
         other.status(N1).await.expect("the other cluster has nothing to do with it");
     });
 }
@@ -115,12 +126,18 @@ pub(crate) fn side_by_side() {
 pub(crate) const PROCESSES_AND_LINKS: &str = "kill-leader,kill-follower,kill-lagging,kill-one,kill-minority,\
      kill-majority,kill-all,kill-loop,stop,pause,vanish,partition,cpu,memory";
 
+fn fault_set(names: &str) -> FaultSet {
+    FaultSet::parse(names, &[], cluster::etcd::fault_names).expect("known faults")
+}
+
 /// A fast plan with the given faults: each of them once, or random ones if they overlap.
 fn plan(seed: u64, faults: &str, nodes: usize, overlap: usize) -> Plan {
-    let faults = FaultSet::parse(faults).expect("known faults").for_nodes(nodes).0;
+    let faults = fault_set(faults).for_nodes(nodes).0;
     let pace = Pace { fault_ms: 100..=250, gap_ms: 20..=80 };
     let time_limit = Duration::from_millis(if overlap == 1 { 60_000 } else { 3000 });
-    let mut plan = Plan::draw(&Options { seed, time_limit, faults, pace, overlap });
+    let mut options = Options::new(seed, time_limit, faults);
+    (options.pace, options.overlap) = (pace, overlap);
+    let mut plan = Plan::draw(&options);
     if overlap == 1 {
         let mut drawn = BTreeSet::new();
         plan.faults.retain(|planned| drawn.insert(planned.fault));
@@ -139,33 +156,39 @@ pub(crate) async fn carry_out(kind: Kind, faults: &str, overlap: usize, dir: &Pa
     let (summary, events) = run(&plan, &cluster, std::future::pending()).await;
     assert_eq!(summary.doubts(), Vec::<String>::new(), "{events:#?}");
     let mut seen = BTreeSet::new();
-    for Outcome { planned, result } in &summary.outcomes {
+    for FaultRecord { planned, result } in &summary.outcomes {
         match result {
-            nemesis::Result::Proved { start_ms, end_ms } => {
+            faults::Result::Proved { start_ms, end_ms } => {
                 assert!(end_ms - start_ms >= planned.duration_ms, "{planned:?} from {start_ms} to {end_ms}");
                 seen.insert(planned.fault);
             }
-            nemesis::Result::Skipped if overlap > 1 => {}
+            faults::Result::Skipped if overlap > 1 => {}
             other => panic!("{planned:?} came to {other:?}"),
         }
     }
     if overlap == 1 {
-        assert_eq!(seen, FaultSet::parse(faults).expect("known").iter().collect(), "every fault came up");
+        assert_eq!(seen, fault_set(faults).iter().collect(), "every fault came up");
     }
     assert_paired(&events);
     assert_healed(&cluster).await;
 }
 
 /// Executes a plan, and collects its events.
-async fn run(plan: &Plan, cluster: &Arc<Cluster>, stop: impl Future<Output = ()>) -> (Summary, Vec<What>) {
+async fn run(plan: &Plan, cluster: &Cluster, stop: impl Future<Output = ()>) -> (Summary, Vec<What>) {
     let events = Arc::new(Mutex::new(Vec::new()));
-    let sink: nemesis::Sink = {
+    let sink: Sink = {
         let events = Arc::clone(&events);
         Arc::new(move |what| events.lock().expect("no panic in the sink").push(what))
     };
-    let summary = nemesis::run(plan, Arc::clone(cluster), sink, stop).await;
+    let summary = run_with(plan, cluster, sink, stop).await;
     let events = events.lock().expect("no panic in the sink").clone();
     (summary, events)
+}
+
+/// Executes a plan without clients, and without waiting for the store between faults.
+async fn run_with(plan: &Plan, cluster: &Cluster, sink: Sink, stop: impl Future<Output = ()>) -> Summary {
+    let testbed = Arc::clone(cluster.testbed());
+    faults::run(plan, testbed, sink, Arc::new(|_, _| None), async {}, |_| async { true }, stop).await
 }
 
 /// Checks that every start has a proof, and a matching end with a proof.
@@ -188,9 +211,10 @@ fn assert_paired(events: &[What]) {
 }
 
 async fn assert_healed(cluster: &Cluster) {
-    assert!(cluster.blocked().await.is_empty());
-    for node in cluster.indexes() {
-        assert!(matches!(cluster.state(node).await, ProcessState::Running { .. }), "{node}");
+    let testbed = cluster.testbed();
+    assert!(testbed.blocked().await.is_empty());
+    for node in testbed.indexes() {
+        assert!(matches!(testbed.state(node).await, ProcessState::Running { .. }), "{node}");
     }
     cluster.wait_ready(Duration::from_secs(20)).await.expect("all serve");
 }
@@ -215,7 +239,7 @@ pub(crate) fn stop_heals() {
         }
         let (begun, both) = oneshot::channel();
         let begun = Mutex::new((0, Some(begun)));
-        let sink: nemesis::Sink = Arc::new(move |what| {
+        let sink: Sink = Arc::new(move |what| {
             let mut begun = begun.lock().expect("no panic in the sink");
             begun.0 += usize::from(matches!(what, What::NemesisStart { .. }));
             if begun.0 == 2
@@ -225,7 +249,7 @@ pub(crate) fn stop_heals() {
             }
         });
         let stop = async { both.await.expect("two faults begin") };
-        let summary = nemesis::run(&plan, Arc::clone(&cluster), sink, stop).await;
+        let summary = run_with(&plan, &cluster, sink, stop).await;
         assert!(summary.stopped);
         assert_eq!(summary.heal_errors, Vec::<String>::new());
         assert_eq!(summary.proved().values().sum::<usize>(), 2, "both were undone: {summary:?}");
@@ -237,14 +261,15 @@ pub(crate) fn crash() {
     let bench = Bench::new();
     runtime().block_on(async {
         let cluster = start(Kind::Local, 3, bench.dir()).await;
-        let ProcessState::Running { pid } = cluster.state(N2).await else { panic!("n2 runs") };
+        let testbed = cluster.testbed();
+        let ProcessState::Running { pid } = testbed.state(N2).await else { panic!("n2 runs") };
         let own = nix::unistd::Pid::from_raw(i32::try_from(pid).expect("a process id"));
         let mut plan = plan(1, "pause-leader", 3, 1);
         // The plan must not end before the process has, which may take a second on a busy machine.
         plan.faults[0].start_ms = plan.time_limit_ms / 2;
         let stop = async {
             nix::sys::signal::kill(own, nix::sys::signal::Signal::SIGABRT).expect("our own child");
-            let gone = async || matches!(cluster.state(N2).await, ProcessState::Exited { .. });
+            let gone = async || matches!(testbed.state(N2).await, ProcessState::Exited { .. });
             while !gone().await {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
@@ -253,7 +278,7 @@ pub(crate) fn crash() {
         assert_eq!(summary.crashes.len(), 1, "{summary:?}");
         assert_eq!(summary.crashes[0].node, "n2", "{summary:?}");
         assert_healed(&cluster).await;
-        assert_eq!(cluster.crashes().await.len(), 1, "told once, although it runs again");
+        assert_eq!(testbed.crashes().await.len(), 1, "told once, although it runs again");
     });
 }
 
@@ -261,16 +286,17 @@ pub(crate) fn unproved() {
     let bench = Bench::new();
     runtime().block_on(async {
         let cluster = start(Kind::Local, 3, bench.dir()).await;
-        let ProcessState::Running { pid } = cluster.state(N2).await else { panic!("n2 runs") };
+        let testbed = cluster.testbed();
+        let ProcessState::Running { pid } = testbed.state(N2).await else { panic!("n2 runs") };
         let own = nix::unistd::Pid::from_raw(i32::try_from(pid).expect("a process id"));
         nix::sys::signal::kill(own, nix::sys::signal::Signal::SIGTERM).expect("our own child");
-        while !matches!(cluster.state(N2).await, ProcessState::Exited { .. }) {
+        while !matches!(testbed.state(N2).await, ProcessState::Exited { .. }) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         let mut plan = plan(1, "kill-all", 3, 1);
         plan.faults.truncate(1);
         let (summary, events) = run(&plan, &cluster, std::future::pending()).await;
-        let [Outcome { result: nemesis::Result::Failed { error }, .. }] = &summary.outcomes[..] else {
+        let [FaultRecord { result: faults::Result::Failed { error }, .. }] = &summary.outcomes[..] else {
             panic!("a kill of what does not run is no kill: {summary:?}")
         };
         assert!(error.contains("n2 did not run"), "{error}");

@@ -2,10 +2,10 @@
 
 use crate::cases;
 use crate::setup::{runtime, spec};
+use cluster::{Cluster, Kind, netns};
 use std::path::Path;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
-use workloads::cluster::{Cluster, Kind, netns};
 
 /// Runs a part with the files in `dir`, and returns the exit status.
 pub(crate) fn main(part: &str, dir: &Path) -> i32 {

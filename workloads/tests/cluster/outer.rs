@@ -1,13 +1,13 @@
 //! Test cases with whole processes: those that enter namespaces, and what remains after they end.
 
 use crate::setup::{Bench, eventually, processes_with};
+use cluster::netns;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, geteuid};
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
-use workloads::cluster::netns;
 
 /// Whether namespaces are available. Prints a message if not.
 fn available() -> bool {

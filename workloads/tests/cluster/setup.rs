@@ -1,11 +1,11 @@
 //! Setup for the test cases: a folder with the programs, and helpers to inspect processes.
 
+use cluster::{Kind, Spec, System};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{env, fs};
 use tempfile::TempDir;
-use workloads::cluster::{Kind, Spec, System};
 
 /// A folder that every user can read, with this program and a program `etcd`: the real one from `ASSAY_ETCD_BIN`, or
 /// else a link to this program. Its subfolder `out` is writable for every user.

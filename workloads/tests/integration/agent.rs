@@ -1,9 +1,9 @@
 //! Agents as children of the test, on hosts that are loopback addresses.
 
 use async_trait::async_trait;
-use cluster::remote::{Order, Powers, Seat, Shell, Site, lay_out};
 use cluster::testbed::Layout;
 use cluster::{ClusterError, NodeIndex, ProcessState};
+use remote::{Order, Powers, Seat, Shell, Site, lay_out};
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;

@@ -255,7 +255,7 @@ async fn killed_run_heals_and_leaves_no_containers() {
     run.0.wait().unwrap();
     let pid = run.0.id();
     // Each run that starts now sweeps like this.
-    let swept = cluster::compose::sweep(true).await.unwrap();
+    let swept = remote::compose::sweep(true).await.unwrap();
     assert!(!swept.iter().any(|part| part.what.contains(&format!("assay-{pid}-"))), "{swept:?}");
     wait_for("the removal of the containers", || of_child(pid).is_empty());
     let history = checker::History::load(&history).unwrap();
@@ -442,7 +442,7 @@ async fn sweep_removes_only_the_parts_of_a_dead_run() {
     let pid = run.0.id();
     let name = parts_of(pid).pop().expect("the project's folder");
     let sweep = async |removes| {
-        let found = cluster::compose::sweep(removes).await.unwrap();
+        let found = remote::compose::sweep(removes).await.unwrap();
         found.iter().any(|leftover| leftover.what.contains(&name))
     };
     assert!(!sweep(true).await, "the run is alive");

@@ -2,7 +2,8 @@
 
 use crate::support::folder::Folder;
 use crate::support::program::{example, without_python};
-use cluster::{Ability, Kind, netns};
+use cluster::testbed::Need;
+use cluster::{Kind, netns};
 
 /// Registers behind a protocol of lines. With `TRUSTING`, it also executes a line without its end.
 const SERVER: &str = r#"
@@ -85,7 +86,7 @@ fn cut_requests_show_a_server_that_executes_their_start() {
 
 #[test]
 fn server_is_held_before_its_answer() {
-    if let Some(lack) = Ability::Syscalls.lack_of_hosts(Kind::Local) {
+    if let Some(lack) = Need::Syscalls.lack_of_hosts(Kind::Local) {
         return crate::skip(&lack.text);
     }
     let steps = r#"{ request = "write", wait = false, deadline = "300ms" }, { before = "send" },

@@ -163,7 +163,7 @@ def sync(file):
     thread = threading.Thread(target=lambda: (os.ftruncate(file.fileno(), os.fstat(file.fileno()).st_size), real(file)))
     thread.start(); thread.join()
 os.fsync = sync";
-    let has_strace = cluster::Ability::Syscalls.lack_of_hosts(cluster::Kind::Local).is_none();
+    let has_strace = cluster::testbed::Need::Syscalls.lack_of_hosts(cluster::Kind::Local).is_none();
     if !has_strace {
         crate::skip("crash points on real time need strace");
     }

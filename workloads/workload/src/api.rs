@@ -16,9 +16,9 @@ use super::{
     operations,
 };
 use crate::driver::{Client, DriverError};
-use crate::generator::{Purpose, rng};
 use calls::Calls;
 use checker::session::{Exchange, Session};
+use generator::{Purpose, rng};
 use proto::etcdserverpb::CompactionRequest;
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
@@ -154,13 +154,13 @@ impl Api {
             Err(error) if session.exchanges.is_empty() => {
                 // Quick failures would outnumber the sessions that succeed, and so understate the availability.
                 clock.sleep_until(ends).await;
-                return Completion::of_write_error(&error);
+                return error.of_write();
             }
             Err(error) => session.error = Some(error.to_string()),
         }
         session.compacted = (self.own_store && self.may_compact).then(|| self.compacted.load(Relaxed));
         session.watches = watches.into_logs();
-        Completion::Ok { value: json!(session), rev: None }
+        Completion::Ok(json!(session), None)
     }
 
     /// Carries out the steps until an error leaves the state of the session's keys unknown.

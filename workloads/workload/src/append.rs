@@ -9,10 +9,10 @@
 use super::list::{self, List};
 use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations, request};
 use crate::driver::{Client, DriverError, revision};
-use crate::generator::{Purpose, Shape, Source, Step, Weights, rng};
 use crate::seeded::Seeded;
 use checker::online;
 use checker::sort::SharedSort;
+use generator::{Purpose, Shape, Source, Step, Weights, rng};
 use proto::etcdserverpb::ResponseOp;
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::response_op::Response;
@@ -69,18 +69,18 @@ impl Workload for Append {
     async fn execute(&self, op: &Self::Op, client: &mut Client) -> Completion {
         let (read, read_rev) = match self.read(op, client).await {
             Ok(read) => read,
-            Err(error) => return Completion::of_read_error(&error),
+            Err(error) => return error.of_read(),
         };
         let (value, written) = apply(op, &read);
         if written.is_empty() {
-            return Completion::Ok { value, rev: Some(read_rev) };
+            return Completion::Ok(value, Some(read_rev));
         }
         let unchanged = read.iter().map(|(key, list)| list::unchanged(&self.space, key, list.mod_revision));
         let puts = written.iter().map(|(key, items)| list::put(&self.space, key, items));
         match request::put_if(client, unchanged.collect(), puts.collect()).await {
-            Ok(Some(rev)) => Completion::Ok { value, rev: Some(rev) },
+            Ok(Some(rev)) => Completion::Ok(value, Some(rev)),
             Ok(None) => Completion::failed("guard", "a list changed after it was read"),
-            Err(error) => Completion::of_write_error(&error),
+            Err(error) => error.of_write(),
         }
     }
 }

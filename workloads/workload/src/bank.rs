@@ -5,8 +5,8 @@
 
 use super::{Completion, Definition, Invocation, Phase, Space, Workload, list, operations, request};
 use crate::driver::{Client, DriverError, revision};
-use crate::generator::{Purpose, Shape, Source, Weights, rng};
 use crate::seeded::Seeded;
+use generator::{Purpose, Shape, Source, Weights, rng};
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::response_op::Response;
 use proto::mvccpb::KeyValue;
@@ -89,8 +89,8 @@ impl Workload for Bank {
     async fn execute(&self, op: &BankOp, client: &mut Client) -> Completion {
         match *op {
             BankOp::Read { whole } => match self.read(whole, client).await {
-                Ok((value, rev)) => Completion::Ok { value, rev: Some(rev) },
-                Err(error) => Completion::of_read_error(&error),
+                Ok((value, rev)) => Completion::Ok(value, Some(rev)),
+                Err(error) => error.of_read(),
             },
             BankOp::Transfer { from, to, amount } => self.transfer((from, to), amount, client).await,
         }
@@ -155,7 +155,7 @@ impl Bank {
     async fn transfer(&self, (from, to): (usize, usize), amount: i64, client: &mut Client) -> Completion {
         let read = match self.balances(&[from, to], client).await {
             Ok((balances, _)) => balances,
-            Err(error) => return Completion::of_read_error(&error),
+            Err(error) => return error.of_read(),
         };
         let [(source, source_mod), (target, target_mod)] = read[..] else {
             return Completion::failed("malformed", "two accounts were asked for");
@@ -169,9 +169,9 @@ impl Bank {
         match request::put_if(client, compare, vec![put(from, source - amount), put(to, target + amount)])
             .await
         {
-            Ok(Some(rev)) => Completion::Ok { value: Value::Null, rev: Some(rev) },
+            Ok(Some(rev)) => Completion::Ok(Value::Null, Some(rev)),
             Ok(None) => Completion::failed("guard", "an account changed after it was read"),
-            Err(error) => Completion::of_write_error(&error),
+            Err(error) => error.of_write(),
         }
     }
 }

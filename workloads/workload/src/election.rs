@@ -7,8 +7,9 @@
 use super::lock::{make_under_lease, release};
 use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, request};
 use crate::driver::{Client, DriverError};
-use crate::generator::{Purpose, rng};
+use crate::read_completion;
 use checker::answers::Leader;
+use generator::{Purpose, rng};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -105,27 +106,27 @@ impl Workload for Election {
     async fn execute(&self, op: &ElectionOp, client: &mut Client) -> Completion {
         let key = self.space.key(&op.election);
         match &op.act {
-            Act::Observe => Completion::of_read(observe(&key, client).await),
+            Act::Observe => read_completion(observe(&key, client).await),
             Act::Campaign { candidate, lead, resigns } => {
                 let lease = match client.lease_grant(TTL_S).await {
                     Ok(lease) => lease.id,
-                    Err(error) => return Completion::of_read_error(&error),
+                    Err(error) => return error.of_read(),
                 };
                 let made = make_under_lease(client, &key, &candidate.to_string(), lease).await;
                 let term = match made {
                     Ok(Some(term)) => term,
                     // The campaign was lost, so the current leader is read.
                     Ok(None) => {
-                        return Completion::of_read(observe(&key, client).await);
+                        return read_completion(observe(&key, client).await);
                     }
-                    Err(error) => return Completion::of_write_error(&error),
+                    Err(error) => return error.of_write(),
                 };
                 tokio::time::sleep(*lead).await;
                 if *resigns {
                     // If the request is lost, the lease ends the term.
                     let _ = release(client.start_operation(), &key, term).await;
                 }
-                Completion::Ok { value: json!(Leader { term, leader: *candidate }), rev: None }
+                Completion::Ok(json!(Leader { term, leader: *candidate }), None)
             }
         }
     }

@@ -15,9 +15,10 @@ use super::{
 use crate::driver::{Client, DriverError, revision};
 use checker::online::KeyValues;
 use checker::spec::kv_types::{Request, Response};
+use parking_lot::Mutex;
 use proto::etcdserverpb::CompactionRequest;
 use serde_json::{Value, json};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 pub use kv_generator::KvGenerator;
 
@@ -113,16 +114,16 @@ impl Workload for Kv {
     async fn execute(&self, op: &Request, client: &mut Client) -> Completion {
         match self.send(op, client).await {
             Ok((response, rev)) => {
-                let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut seen = self.seen.lock();
                 seen.note(op, &response, rev, |range| {
                     *range == kv_generator::all(&self.space, range.revision)
                 });
                 drop(seen);
                 let value: Value = json!(response);
-                Completion::Ok { value, rev: Some(rev) }
+                Completion::Ok(value, Some(rev))
             }
-            Err(error) if only_reads(op) => Completion::of_read_error(&error),
-            Err(error) => Completion::of_write_error(&error),
+            Err(error) if only_reads(op) => error.of_read(),
+            Err(error) => error.of_write(),
         }
     }
 }

@@ -3,16 +3,17 @@
 use super::kv::only_reads;
 use super::kv_seen::Seen;
 use super::{Generator, Space, TxnRevisions};
-use crate::generator::{Purpose, rng};
 use checker::spec::kv_types::{
     Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange, PutRequest, RangeRequest, Request, Selection,
     SortTarget, TxnRequest,
 };
+use generator::{Purpose, rng};
+use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The keys, without their prefix.
 const KEYS: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
@@ -59,7 +60,7 @@ impl Generator for KvGenerator {
     type Op = Request;
 
     fn next(&mut self) -> Request {
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let seen = self.seen.lock().clone();
         if let Some(planned) = self.planned.pop_front() {
             return self.planned(planned, &seen);
         }
@@ -117,7 +118,7 @@ impl Generator for KvGenerator {
     }
 
     fn last_looks(&self) -> Vec<Request> {
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let seen = self.seen.lock();
         let dark = seen.all_dark().take(LAST_LOOKS_MAX);
         dark.map(|revision| Request::Range(all(&self.places.space, revision))).collect()
     }

@@ -16,8 +16,9 @@ use super::{
     Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, request, watch,
 };
 use crate::driver::{Client, Clock, DriverError, WatchStream};
-use crate::generator::{Purpose, rng};
+use crate::read_completion;
 use checker::answers::{FinalLeaseRead, LeaseLife, RemainingKeys};
+use generator::{Purpose, rng};
 use keys::{Keys, Rewrite, ends_with_lease};
 use proto::etcdserverpb::{LeaseGrantResponse, LeaseTimeToLiveRequest, PutRequest, RangeRequest};
 use rand::RngExt;
@@ -174,9 +175,9 @@ impl Workload for Lease {
                 let keys = Keys::new(self.space.key(&format!("{number}/")), rewrites);
                 let plan = LeaseScript { id: *id, ttl_s: *ttl_s, keys, keep: *keep, revoked: *revoked };
                 // If the response to a grant is lost, the lease expires by itself.
-                Completion::of_read(self.live(plan, client).await.map(|life| json!(life)))
+                read_completion(self.live(plan, client).await.map(|life| json!(life)))
             }
-            LeaseOp::Read => Completion::of_read(self.left(client).await.map(|read| json!(read))),
+            LeaseOp::Read => read_completion(self.left(client).await.map(|read| json!(read))),
         }
     }
 }

@@ -11,7 +11,6 @@ mod bank;
 mod definition;
 pub mod driver;
 mod election;
-pub mod generator;
 mod kv;
 mod kv_convert;
 mod kv_generator;
@@ -35,6 +34,7 @@ pub use bank::Bank;
 pub use checker::calls::Scope;
 pub use definition::{Definition, OnlineCheck, Phase, Setup, TxnRevisions, WatchPace};
 pub use election::Election;
+pub use generator::{Completion, Invocation};
 pub use kv::Kv;
 pub use lease::Lease;
 pub use lock::Lock;
@@ -46,64 +46,14 @@ pub use set::Set;
 pub use txn::Txn;
 pub use watch::Watch;
 
-use crate::driver::{Certainty, Client, DriverError};
-use checker::history::event::OpError;
+use crate::driver::{Client, DriverError};
 use serde_json::Value;
 use std::fmt::Debug;
 use std::future::Future;
 
-/// The outcome of an operation.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Completion {
-    /// The operation definitely took effect.
-    Ok {
-        /// The result of the function; null if it has none.
-        value: Value,
-        /// The revision in the response, if any.
-        rev: Option<i64>,
-    },
-    /// The operation definitely had no effect.
-    Fail(OpError),
-    /// The outcome is unknown.
-    Info(OpError),
-}
-
-impl Completion {
-    /// The outcome of a failed read, which never has an effect.
-    pub fn of_read_error(error: &DriverError) -> Completion {
-        Completion::Fail(error.op_error())
-    }
-
-    fn failed(kind: &str, text: &str) -> Completion {
-        Completion::Fail(OpError { kind: kind.into(), text: text.into() })
-    }
-
-    /// The outcome of a read whose revision is not recorded.
-    fn of_read(found: Result<Value, DriverError>) -> Completion {
-        match found {
-            Ok(value) => Completion::Ok { value, rev: None },
-            Err(error) => Completion::of_read_error(&error),
-        }
-    }
-
-    /// The outcome of a failed write.
-    pub fn of_write_error(error: &DriverError) -> Completion {
-        match error.certainty() {
-            Certainty::Definite => Completion::Fail(error.op_error()),
-            Certainty::Indeterminate => Completion::Info(error.op_error()),
-        }
-    }
-}
-
-/// The invocation of an operation, as recorded.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Invocation {
-    /// Name of the function.
-    pub f: &'static str,
-    /// The key, if the function has one.
-    pub key: Option<String>,
-    /// The argument; null if there is none.
-    pub value: Value,
+/// The outcome of a read whose revision is not recorded.
+fn read_completion(found: Result<Value, DriverError>) -> Completion {
+    found.map_or_else(|error| error.of_read(), |value| Completion::Ok(value, None))
 }
 
 /// Generates the operations of a workload, derived from the run's seed and, for operands that should match, from
@@ -206,8 +156,8 @@ mod tests {
     fn a_failed_read_had_no_effect_but_a_failed_write_may_have() {
         let lost = DriverError::Lost { text: "reset".into() };
         let refused = DriverError::Refused { text: "refused".into() };
-        assert!(matches!(Completion::of_read_error(&lost), Completion::Fail(_)));
-        assert!(matches!(Completion::of_write_error(&lost), Completion::Info(_)));
-        assert!(matches!(Completion::of_write_error(&refused), Completion::Fail(_)));
+        assert!(matches!(lost.of_read(), Completion::Fail(_)));
+        assert!(matches!(lost.of_write(), Completion::Info(_)));
+        assert!(matches!(refused.of_write(), Completion::Fail(_)));
     }
 }

@@ -10,8 +10,8 @@
 use super::list::{self, List};
 use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, operations, request};
 use crate::driver::{Client, DriverError};
-use crate::generator::{KeyPool, Purpose, rng};
 use checker::answers::LockHold;
+use generator::{KeyPool, Purpose, rng};
 use proto::etcdserverpb::compare::TargetUnion;
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::{Compare, PutRequest};
@@ -130,8 +130,8 @@ impl Workload for Lock {
     async fn execute(&self, op: &LockOp, client: &mut Client) -> Completion {
         match op.act {
             LockAct::Read => match self.read(&op.lock, client).await {
-                Ok((List { items, .. }, rev)) => Completion::Ok { value: json!(items), rev: Some(rev) },
-                Err(error) => Completion::of_read_error(&error),
+                Ok((List { items, .. }, rev)) => Completion::Ok(json!(items), Some(rev)),
+                Err(error) => error.of_read(),
             },
             LockAct::Hold { element, sleep } => self.hold(&op.lock, element, sleep, client).await,
         }
@@ -183,12 +183,12 @@ impl Lock {
         let fence = match self.take(lock, element, client).await {
             Ok(Some(fence)) => fence,
             Ok(None) => return Completion::failed("taken", "others held the lock all the time"),
-            Err(error) => return Completion::of_read_error(&error),
+            Err(error) => return error.of_read(),
         };
         let from_ns = self.now_ns();
         let mut items = match self.read(lock, client.start_operation()).await {
             Ok((list, _)) => list.items,
-            Err(error) => return Completion::of_read_error(&error),
+            Err(error) => return error.of_read(),
         };
         tokio::time::sleep(sleep).await;
         items.push(element);
@@ -199,11 +199,9 @@ impl Lock {
         // If the request fails, the lock expires with its lease.
         let _ = release(client.start_operation(), &self.lock_key(lock), fence).await;
         match written {
-            Ok(Some(wrote)) => {
-                Completion::Ok { value: json!(LockHold { fence, from_ns, to_ns, wrote }), rev: Some(wrote) }
-            }
+            Ok(Some(wrote)) => Completion::Ok(json!(LockHold { fence, from_ns, to_ns, wrote }), Some(wrote)),
             Ok(None) => Completion::failed("lost", "the lock was lost before the list was written"),
-            Err(error) => Completion::of_write_error(&error),
+            Err(error) => error.of_write(),
         }
     }
 

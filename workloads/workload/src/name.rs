@@ -1,10 +1,10 @@
 //! The names of the workloads.
 
-use crate::generator::Shape;
 use crate::{
     Append, Bank, Definition, Operations, Register, Scope, Setup, Space, Txn, api, append, bank, election,
     kv, lease, lock, operations, register, roles, set, txn, watch,
 };
+use generator::Shape;
 use std::fmt;
 use std::str::FromStr;
 
@@ -90,16 +90,9 @@ impl WorkloadName {
         self.definition().name
     }
 
-    /// Its name in Maelstrom's protocol, if programs and adapters have it too. Their `lock` is another workload.
+    /// Its name in Maelstrom's protocol, if programs and adapters have it too.
     pub fn protocol_name(self) -> Option<&'static str> {
-        match self {
-            WorkloadName::Register => Some("lin-kv"),
-            WorkloadName::Append => Some("txn-list-append"),
-            WorkloadName::Set => Some("g-set"),
-            WorkloadName::Txn => Some("txn-rw-register"),
-            WorkloadName::Bank => Some("bank"),
-            _ => None,
-        }
+        generator::protocol_name(self.name())
     }
 
     /// See [`about`](crate::Definition::about).

@@ -5,9 +5,9 @@
 
 use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations, request};
 use crate::driver::{Client, DriverError, revision};
-use crate::generator::{Act, Purpose, Shape, Source, Weights, rng};
 use crate::seeded::Seeded;
 use checker::online::Registers;
+use generator::{Act, Purpose, Shape, Source, Weights, rng};
 use proto::etcdserverpb::RangeRequest;
 use proto::etcdserverpb::compare::TargetUnion;
 use proto::etcdserverpb::request_op::Request;
@@ -77,16 +77,16 @@ impl Workload for Register {
         let key = self.space.key(&format!("k{key}"));
         match act {
             Act::Read { serializable } => match read(client, key, *serializable).await {
-                Ok((value, rev)) => Completion::Ok { value, rev: Some(rev) },
-                Err(error) => Completion::of_read_error(&error),
+                Ok((value, rev)) => Completion::Ok(value, Some(rev)),
+                Err(error) => error.of_read(),
             },
             Act::Write(value) => match write(client, key, *value).await {
-                Ok(rev) => Completion::Ok { value: Value::Null, rev: Some(rev) },
-                Err(error) => Completion::of_write_error(&error),
+                Ok(rev) => Completion::Ok(Value::Null, Some(rev)),
+                Err(error) => error.of_write(),
             },
             Act::Cas { old, new } => match cas(client, key, *old, *new).await {
-                Ok((swapped, rev)) => Completion::Ok { value: json!({ "swapped": swapped }), rev: Some(rev) },
-                Err(error) => Completion::of_write_error(&error),
+                Ok((swapped, rev)) => Completion::Ok(json!({ "swapped": swapped }), Some(rev)),
+                Err(error) => error.of_write(),
             },
         }
     }

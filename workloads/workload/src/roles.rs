@@ -5,8 +5,8 @@
 
 use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, number, operations};
 use crate::driver::{Client, DriverError};
-use crate::generator::{KeyPool, Purpose, rng};
 use checker::sort::SharedSort;
+use generator::{KeyPool, Purpose, rng};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -99,8 +99,8 @@ impl Roles {
             granted = client.role_grant_range(role, key, end).await;
         }
         match granted {
-            Ok(()) => Completion::Ok { value: Value::Null, rev: None },
-            Err(error) => Completion::of_write_error(&error),
+            Ok(()) => Completion::Ok(Value::Null, None),
+            Err(error) => error.of_write(),
         }
     }
 
@@ -119,9 +119,9 @@ impl Roles {
         match permissions {
             Ok(mut permissions) => {
                 permissions.shared_sort();
-                Completion::Ok { value: json!(permissions), rev: None }
+                Completion::Ok(json!(permissions), None)
             }
-            Err(error) => Completion::of_read_error(&error),
+            Err(error) => error.of_read(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The generator of the workloads that every store has, as etcd's API uses it.
 
 use crate::Generator;
-use crate::generator::Source;
+use generator::Source;
 use rand_chacha::ChaCha8Rng;
 
 /// A [`Source`] with its random stream.

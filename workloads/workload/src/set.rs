@@ -7,10 +7,10 @@
 use super::list::{self, List};
 use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workload, operations, request};
 use crate::driver::Client;
-use crate::generator::{Purpose, Shape, Source, Step, Weights, rng};
 use crate::seeded::Seeded;
 use checker::online::Sets;
 use checker::sort::SharedSort;
+use generator::{Purpose, Shape, Source, Step, Weights, rng};
 use serde_json::{Value, json};
 
 const TRIES_MAX: u32 = 5;
@@ -77,9 +77,9 @@ impl Set {
         {
             Ok((List { mut items, .. }, rev)) => {
                 items.shared_sort();
-                Completion::Ok { value: json!(items), rev: Some(rev) }
+                Completion::Ok(json!(items), Some(rev))
             }
-            Err(error) => Completion::of_read_error(&error),
+            Err(error) => error.of_read(),
         }
     }
 
@@ -88,14 +88,14 @@ impl Set {
             let read = client.range(request::get(&self.space.key(key))).await;
             let List { mut items, mod_revision } = match read.and_then(|answer| List::of(&answer.kvs)) {
                 Ok(list) => list,
-                Err(error) => return Completion::of_read_error(&error),
+                Err(error) => return error.of_read(),
             };
             items.push(element);
             let unchanged = list::unchanged(&self.space, key, mod_revision);
             match request::put_if(client, vec![unchanged], vec![list::put(&self.space, key, &items)]).await {
-                Ok(Some(rev)) => return Completion::Ok { value: Value::Null, rev: Some(rev) },
+                Ok(Some(rev)) => return Completion::Ok(Value::Null, Some(rev)),
                 Ok(None) => {}
-                Err(error) => return Completion::of_write_error(&error),
+                Err(error) => return error.of_write(),
             }
         }
         Completion::failed("contention", &format!("others wrote first, {TRIES_MAX} times"))

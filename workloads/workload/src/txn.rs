@@ -5,8 +5,8 @@
 
 use super::{Completion, Definition, Invocation, Phase, Space, Workload, operations, request};
 use crate::driver::{Client, DriverError, revision};
-use crate::generator::{Purpose, Shape, Source, Step, Weights, rng};
 use crate::seeded::Seeded;
+use generator::{Purpose, Shape, Source, Step, Weights, rng};
 use proto::etcdserverpb::TxnResponse;
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::response_op::Response;
@@ -65,9 +65,9 @@ impl Workload for Txn {
         let answer = answer.and_then(|answer| Ok((values(op, &answer)?, revision(answer.header.as_ref())?)));
         let writes = op.iter().any(|step| step.written.is_some());
         match answer {
-            Ok((value, rev)) => Completion::Ok { value, rev: Some(rev) },
-            Err(error) if writes => Completion::of_write_error(&error),
-            Err(error) => Completion::of_read_error(&error),
+            Ok((value, rev)) => Completion::Ok(value, Some(rev)),
+            Err(error) if writes => error.of_write(),
+            Err(error) => error.of_read(),
         }
     }
 }

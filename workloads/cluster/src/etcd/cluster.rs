@@ -2,16 +2,17 @@
 
 use super::MemberStatus;
 use super::database::Etcd;
-use super::layout::{lay_out, lay_out_on, version_of};
-use crate::hosts::remote::Site;
+use super::layout::{lay_out, version_of};
 use crate::starting::{self, Excerpt};
-use crate::testbed::Testbed;
+use crate::testbed::{Layout, Testbed};
 use crate::{ClusterError, Kind, Node, NodeIndex, ProcessState, Spec, System};
 use futures_util::future::join_all;
+use proto::etcdserverpb::SnapshotResponse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
+use tonic::Streaming;
 use tonic::metadata::{Ascii, MetadataValue};
 
 /// Interval between polls while waiting for a condition.
@@ -22,13 +23,26 @@ const POLL: Duration = Duration::from_millis(20);
 /// Calls on different nodes, and on nodes and links, may overlap.
 #[derive(Debug)]
 pub struct Cluster {
-    pub(super) testbed: Arc<Testbed>,
-    pub(super) etcd: Arc<Etcd>,
+    testbed: Arc<Testbed>,
+    etcd: Arc<Etcd>,
     version: String,
 }
 
+impl Spec {
+    /// Checks the number of nodes.
+    ///
+    /// # Errors
+    /// If no cluster can have that many.
+    pub fn check_size(&self) -> Result<(), ClusterError> {
+        if (1..=Spec::NODES_MAX).contains(&self.nodes) {
+            return Ok(());
+        }
+        Err(ClusterError::Spec(format!("a cluster has 1 to {} nodes, not {}", Spec::NODES_MAX, self.nodes)))
+    }
+}
+
 impl Cluster {
-    /// Starts a cluster with clean data, and waits until every node answers a linearizable read.
+    /// Starts a cluster on this machine with clean data, and waits until every node answers a linearizable read.
     ///
     /// For a `netns` cluster the process must have called [`enter`](crate::hosts::netns::enter).
     ///
@@ -44,23 +58,21 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::start`].
     pub async fn start_from(spec: Spec, first: System) -> Result<Cluster, ClusterError> {
-        Cluster::start_on(None, spec, first).await
+        spec.check_size()?;
+        let (layout, version) = lay_out(&spec, &first).await?;
+        Cluster::start_on(layout, spec, first, version).await
     }
 
-    /// The same on the hosts of a site, if there is one. [`Spec::kind`] must be [`Kind::Local`] then.
+    /// The same on given hosts, where the program of `first` reports `version`.
+    ///
+    /// # Errors
+    /// As [`Cluster::start`].
     pub async fn start_on(
-        site: Option<&dyn Site>,
+        layout: Layout,
         spec: Spec,
         first: System,
+        version: String,
     ) -> Result<Cluster, ClusterError> {
-        if !(1..=Spec::NODES_MAX).contains(&spec.nodes) {
-            let text = format!("a cluster has 1 to {} nodes, not {}", Spec::NODES_MAX, spec.nodes);
-            return Err(ClusterError::Spec(text));
-        }
-        let (layout, version) = match site {
-            Some(site) => lay_out_on(site, &spec, &first).await?,
-            None => lay_out(&spec, &first).await?,
-        };
         let upgraded = if first == spec.system { version.clone() } else { version_of(&spec.system).await? };
         let etcd = Arc::new(Etcd::new(spec, first, [version.clone(), upgraded], &layout)?);
         let cluster = Cluster { testbed: Arc::new(Testbed::new(layout, etcd.clone())), etcd, version };
@@ -104,11 +116,6 @@ impl Cluster {
         &self.version
     }
 
-    /// The node whose current or former member id is `member_id`.
-    pub fn node_of(&self, member_id: u64) -> Option<NodeIndex> {
-        self.etcd.known().ids.get(&member_id).copied()
-    }
-
     /// Records the member id of a node.
     pub fn know(&self, member_id: u64, index: NodeIndex) {
         self.etcd.known().ids.insert(member_id, index);
@@ -132,6 +139,11 @@ impl Cluster {
     /// The member's error, or a timeout after one second.
     pub async fn status(&self, index: NodeIndex) -> Result<MemberStatus, tonic::Status> {
         self.etcd.clients[index.0].status().await
+    }
+
+    /// Requests a snapshot of a member's data.
+    pub async fn snapshot(&self, index: NodeIndex) -> Result<Streaming<SnapshotResponse>, tonic::Status> {
+        self.etcd.clients[index.0].snapshot().await
     }
 
     /// The status of each member that answers within half a second.
@@ -215,7 +227,7 @@ impl Cluster {
         ClusterError::NotReady { node: index.to_string(), after, last_error, log_tail }
     }
 
-    /// The URL at which other hosts reach each member. That in [`Cluster::nodes`] may be a tunnel from this machine.
+    /// The URL at which other hosts reach each member. That in [`Testbed::nodes`] may be a tunnel from this machine.
     pub fn listen_urls(&self) -> &[String] {
         &self.etcd.listen_urls
     }

@@ -1,6 +1,7 @@
 //! The token that the requests of an operator carry if the cluster has users.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use parking_lot::RwLock;
+use std::sync::Arc;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
@@ -11,13 +12,13 @@ pub(super) struct Credentials(Arc<RwLock<Option<MetadataValue<Ascii>>>>);
 
 impl Credentials {
     pub(super) fn set(&self, token: MetadataValue<Ascii>) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = Some(token);
+        *self.0.write() = Some(token);
     }
 }
 
 impl Interceptor for Credentials {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(token) = &*self.0.read().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(token) = &*self.0.read() {
             request.metadata_mut().insert("token", token.clone());
         }
         Ok(request)

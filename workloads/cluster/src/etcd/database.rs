@@ -6,10 +6,10 @@ use crate::task::erased;
 use crate::testbed::{Admin, Database, Launch, Layout, Members, SnapshotParts, View};
 use crate::{ClusterError, Node, NodeIndex, Spec, System};
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{fs, io};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -71,7 +71,7 @@ impl Etcd {
     }
 
     pub(super) fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     pub(super) async fn statuses(&self) -> BTreeMap<NodeIndex, MemberStatus> {

@@ -4,11 +4,11 @@ mod admin;
 mod cluster;
 mod credentials;
 mod database;
-mod forward;
 mod layout;
 mod selection;
 mod status;
 
 pub use cluster::Cluster;
+pub use layout::{CLIENT_PORT, PEER_PORT, url, version_of};
 pub use selection::{fault_names, lack, prepare};
 pub use status::MemberStatus;

@@ -1,8 +1,9 @@
 //! The faults that a cluster of etcd or of our server can have.
 
-use crate::faults::{Call, CrashPoint, Fault, KillPoint};
+use crate::faults::{Call, CrashPoint, Fault};
+use crate::linux::clocks;
 use crate::testbed::Need;
-use crate::{Ability, Kind, Lack, Spec, System};
+use crate::{Kind, Lack, Spec, System, virtual_time};
 
 /// Number of log entries between two images, whose files get their names by a rename.
 const SNAPSHOT_COUNT: u64 = 100;
@@ -21,7 +22,7 @@ pub fn fault_names(name: &str) -> Option<Vec<Fault>> {
 /// Why a cluster cannot meet a need on this machine. For a `netns` cluster, the process must have entered its namespaces.
 pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<Lack> {
     match need {
-        Need::Hosts(ability) => ability.lack(kind, system),
+        Need::TimeOfDay if !virtual_time::is_chosen() => lack_of_time_of_day(kind, system),
         Need::DataFiles if kind == Kind::Compose => {
             Lack::always("the data of containers is out of reach; use --cluster netns or local")
         }
@@ -30,7 +31,15 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         Need::Messages => {
             Lack::always("only a --program has single messages; servers get the faults `packet`")
         }
-        Need::ClientPackets => Need::lack_of_client_packets(Some(kind)),
+        Need::ClientLinks
+        | Need::Payload
+        | Need::Packets
+        | Need::Syscalls
+        | Need::Disks
+        | Need::SlowDisks
+        | Need::TimeOfDay
+        | Need::Uptime
+        | Need::ClientPackets => need.lack_of_hosts(kind),
         Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
         Need::Links
         | Need::DataFiles
@@ -42,20 +51,32 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
     }
 }
 
+fn lack_of_time_of_day(kind: Kind, system: &System) -> Option<Lack> {
+    match system {
+        System::Etcd { .. } if kind != Kind::Compose => {
+            Lack::always("libfaketime does not reach a program in Go, such as etcd; clock-monotonic does")
+        }
+        System::Etcd { .. } => Need::TimeOfDay.lack_of_hosts(kind),
+        System::Assay { .. } => Need::TimeOfDay.lack_of_hosts(kind).or_else(|| {
+            let text = "this program is linked statically, which libfaketime does not reach".to_owned();
+            (!clocks::is_dynamic()).then_some(Lack { text, of_machine: true })
+        }),
+    }
+}
+
 /// Configures a cluster so that these faults are possible, with adjustable disks and clocks if needed.
 pub fn prepare(spec: &mut Spec, faults: impl IntoIterator<Item = Fault>) {
     for fault in faults {
         let needs_images = matches!(
             fault,
-            Fault::Syscall(Call::FailedRename | Call::KillAtRename)
+            Fault::Syscall(Call::FailedRename | Call::KillAtRename | Call::KillAtUnlink | Call::KillAtCreate)
                 | Fault::PowerLossAt(CrashPoint::Rename | CrashPoint::Unlink | CrashPoint::Create)
-                | Fault::KillAtCall(KillPoint::Unlink | KillPoint::Create)
         );
         // etcd renames a file when it is told to defragment.
         if needs_images && matches!(spec.system, System::Assay { .. }) {
             spec.tuning.snapshot_count.get_or_insert(SNAPSHOT_COUNT);
         }
         spec.disks |= fault.needs_disks();
-        spec.clocks |= fault.needs().contains(&Need::Hosts(Ability::TimeOfDay));
+        spec.clocks |= fault.needs().contains(&Need::TimeOfDay);
     }
 }

@@ -4,7 +4,7 @@ use super::calls::{Calls, Tracers, describe};
 use super::{DiskCall, Kinds, Logs};
 use crate::testbed::gate::{Caught, Counts, Filter, Pattern, Point, Standstill};
 use crate::testbed::{Need, Testbed};
-use crate::{Ability, Armed, ClusterError, NodeIndex};
+use crate::{Armed, ClusterError, NodeIndex};
 use futures_util::future::select_all;
 use parking_lot::Mutex;
 use std::future::pending;
@@ -41,9 +41,7 @@ impl Event {
         match self {
             Event::Leader => Some(Need::Leader),
             Event::Message { .. } => Some(Need::Messages),
-            Event::Send { .. } | Event::Connect { .. } | Event::Disk { .. } => {
-                Some(Need::Hosts(Ability::Syscalls))
-            }
+            Event::Send { .. } | Event::Connect { .. } | Event::Disk { .. } => Some(Need::Syscalls),
             Event::Log(_) => None,
         }
     }

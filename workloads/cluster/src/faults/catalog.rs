@@ -7,10 +7,9 @@ use super::kinds::{
 };
 use super::words::Word;
 use super::{
-    Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, KillPoint,
-    Laggard, MessageTrouble, Moment, PowerLoss, Rudeness, Shape, Target, Task,
+    Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, Laggard,
+    MessageTrouble, Moment, PowerLoss, Rudeness, Shape, Target, Task,
 };
-use crate::Ability;
 use crate::testbed::Need;
 use futures_util::future::BoxFuture;
 use serde::de::Error;
@@ -33,7 +32,6 @@ macro_rules! faults {
     ($($(#[$about:meta])* $kind:ident $(($detail:ident: $type:ty))? = $definition:ty,)*) => {
         /// A fault, as named in a plan.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        #[non_exhaustive]
         pub enum Fault {
             $($(#[$about])* $kind $(($type))?,)*
         }
@@ -142,8 +140,6 @@ faults! {
     Delete(target: Target) = delete::Delete,
     /// Disturbs single messages.
     Message(trouble: MessageTrouble) = message::Message,
-    /// Kills a process at the system calls that [`Call`] lacks.
-    KillAtCall(point: KillPoint) = crash_point::KillAtCall,
     /// Cuts the power of a node at a system call.
     PowerLossAt(point: CrashPoint) = crash_point::PowerLossAt,
     /// Delays the requests to a node, or cuts them.
@@ -153,19 +149,25 @@ faults! {
 impl Fault {
     /// Whether the fault needs a disk for each node.
     pub fn needs_disks(self) -> bool {
-        self.needs().iter().any(|need| matches!(need, Need::Hosts(Ability::Disks | Ability::SlowDisks)))
+        self.needs().iter().any(|need| matches!(need, Need::Disks | Need::SlowDisks))
     }
 
     /// Whether the fault is one of those that `all` selects for etcd. New kinds of faults are not.
     pub(crate) fn is_classic(self) -> bool {
         self <= Fault::Admin(Task::Compact)
+            && !matches!(
+                self,
+                Fault::Syscall(
+                    Call::KillAtSend | Call::KillAtUnlink | Call::KillAtTruncate | Call::KillAtCreate
+                )
+            )
     }
 
     /// Whether `all` and the bare name of its family leave it out, so that released seeds keep their faults.
     pub(super) fn needs_star(self) -> bool {
         matches!(
             self,
-            Fault::KillAtCall(KillPoint::Truncate | KillPoint::Create)
+            Fault::Syscall(Call::KillAtTruncate | Call::KillAtCreate)
                 | Fault::PowerLossAt(CrashPoint::Truncate | CrashPoint::Create)
                 | Fault::Rude(_)
         )

@@ -5,6 +5,7 @@ use super::{Family, Target, View, target};
 use crate::task::erased;
 use crate::testbed::{Admin, Members, Need, Testbed};
 use crate::{ClusterError, NodeIndex};
+use parking_lot::{Mutex, MutexGuard};
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 #[derive(Debug)]
@@ -80,7 +81,7 @@ impl Held {
     }
 
     fn lock(&self) -> MutexGuard<'_, Reservations> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

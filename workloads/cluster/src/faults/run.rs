@@ -9,12 +9,12 @@ use super::{
     Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, Target, begin, rename,
 };
 use crate::task::erased;
-use crate::testbed::{Need, Testbed, lock};
+use crate::testbed::{Need, Testbed};
 use crate::{Link, Probe, ProcessState};
 use checker::sort::SharedSort;
-use futures_util::FutureExt;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
@@ -42,33 +42,11 @@ struct Shared {
 ///
 /// Events are sent to `sink`: a start when a fault is proved, an end when its undoing is proved, and an error if either
 /// failed.
-pub async fn run(
-    plan: &Plan,
-    testbed: Arc<Testbed>,
-    sink: Sink,
-    ready: impl Future<Output = ()>,
-    stop: impl Future<Output = ()>,
-) -> Summary {
-    run_with_recovery(plan, testbed, sink, ready, |_| async {}, stop).await
-}
-
-/// Like [`run`]. In a plan without overlap, the pause before a fault begins only when `recovery` of the previous fault has
-/// completed. The caller must bound its time.
-pub async fn run_with_recovery<F: Future<Output = ()>>(
-    plan: &Plan,
-    testbed: Arc<Testbed>,
-    sink: Sink,
-    ready: impl Future<Output = ()>,
-    recovery: impl Fn(Fault) -> F,
-    stop: impl Future<Output = ()>,
-) -> Summary {
-    let recovery = |fault| recovery(fault).map(|()| true);
-    run_beside_clients(plan, testbed, sink, Arc::new(|_, _| None), ready, recovery, stop).await
-}
-
-/// Like [`run_with_recovery`], with what the clients have seen. `recovery` tells whether the store has recovered. As long as it
-/// does, the faults that the plan's test of failovers lacks follow the planned ones.
-pub async fn run_beside_clients<F: Future<Output = bool>>(
+///
+/// In a plan without overlap, the pause before a fault begins only when `recovery` of the previous fault has completed. The
+/// caller must bound its time. It tells whether the store has recovered. As long as it does, the faults that the plan's test
+/// of failovers lacks follow the planned ones.
+pub async fn run<F: Future<Output = bool>>(
     plan: &Plan,
     testbed: Arc<Testbed>,
     sink: Sink,
@@ -266,7 +244,7 @@ impl Shared {
         let waited = lanes.available_permits() < wanted;
         let lane =
             Arc::clone(lanes).acquire_many_owned(wanted as u32).await.expect("nobody closes the lanes");
-        let last_end = *lock(&self.last_end);
+        let last_end = *self.last_end.lock();
         if let Some(last_end) = last_end
             && (waited || self.active.load(Ordering::SeqCst) == 0)
         {
@@ -391,6 +369,6 @@ impl Shared {
     }
 
     fn begin_pause(&self) {
-        *lock(&self.last_end) = Some(Instant::now());
+        *self.last_end.lock() = Some(Instant::now());
     }
 }

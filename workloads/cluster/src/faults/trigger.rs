@@ -18,7 +18,6 @@ const LOG_LINE_EVERY: u64 = 5;
 /// An event that a planned fault waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Trigger {
     /// A node sends a message of this type to another.
     Message(String),

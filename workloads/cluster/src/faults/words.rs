@@ -39,7 +39,6 @@ macro_rules! words {
 
 words! {
     /// Kind of a fault. Faults of one family are reported together, and at most one of them is active at a time.
-    #[non_exhaustive]
     Family {
         /// Processes are killed with SIGKILL, and restart with their existing data.
         Kill = "kill",

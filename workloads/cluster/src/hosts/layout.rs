@@ -16,7 +16,7 @@ use std::{fs, io};
 const DISK_FREE_MIN: u64 = 512 << 20;
 
 /// Creates the folder for logs and data. Fails before any process is started if it is of no use.
-pub(crate) fn make_folder(dir: &Path) -> Result<(), ClusterError> {
+pub fn make_folder(dir: &Path) -> Result<(), ClusterError> {
     let making = || ClusterError::io(format!("creating {}", dir.display()));
     fs::create_dir_all(dir).map_err(making())?;
     let dir = dir.canonicalize().map_err(making())?;

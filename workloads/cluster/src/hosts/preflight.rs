@@ -1,8 +1,9 @@
-//! Finds out which abilities this machine gives to a kind of cluster.
+//! Finds out which needs a kind of hosts meets on this machine.
 
 use crate::hosts::netns;
 use crate::linux::{clocks, disk};
-use crate::{Ability, Kind, Lack, System, virtual_time};
+use crate::testbed::Need;
+use crate::{Kind, Lack, virtual_time};
 use std::path::Path;
 use std::{env, fs};
 
@@ -17,66 +18,66 @@ impl Lack {
     }
 }
 
-impl Ability {
-    /// Why a cluster of this kind and system lacks the ability on this machine; `None` if it has the ability. For a
-    /// `netns` cluster, the process must have entered its namespaces.
-    pub fn lack(self, kind: Kind, system: &System) -> Option<Lack> {
-        match (self, system) {
-            _ if virtual_time::is_chosen() => self.lack_of_hosts(kind),
-            (Ability::TimeOfDay, System::Etcd { .. }) if kind != Kind::Compose => {
-                Lack::always("libfaketime does not reach a program in Go, such as etcd; clock-monotonic does")
-            }
-            (Ability::TimeOfDay, System::Assay { .. }) => self.lack_of_hosts(kind).or_else(|| {
-                let text = "this program is linked statically, which libfaketime does not reach".to_owned();
-                (!clocks::is_dynamic()).then_some(Lack { text, of_machine: true })
-            }),
-            _ => self.lack_of_hosts(kind),
-        }
-    }
-
-    /// The same whatever the nodes run.
+impl Need {
+    /// Why hosts of this kind do not meet the need on this machine, whatever the nodes run. For `netns`, the process must
+    /// have entered its namespaces.
     pub fn lack_of_hosts(self, kind: Kind) -> Option<Lack> {
         let never = |text: &str| Lack::always(text);
         let not_here = |text: String| Some(Lack { text, of_machine: true });
         match (self, kind) {
-            (Ability::SlowDisks, _) if virtual_time::is_chosen() => {
+            (Need::SlowDisks, _) if virtual_time::is_chosen() => {
                 never("virtual disks have no throttle; use syscall-slow-sync")
             }
+            (Need::ClientPackets, _) => Need::lack_of_client_packets(Some(kind)),
             _ if virtual_time::is_chosen() => None,
-            (Ability::ClientLinks, Kind::Netns | Kind::Compose) => None,
-            (Ability::ClientLinks, Kind::Local) => {
+            (Need::ClientLinks, Kind::Netns | Kind::Compose) => None,
+            (Need::ClientLinks, Kind::Local) => {
                 Lack::of_namespaces("the links of clients need network namespaces")
             }
-            (Ability::Payload, Kind::Netns) => netns::payload_available().err().and_then(|error| {
+            (Need::Payload, Kind::Netns) => netns::payload_available().err().and_then(|error| {
                 not_here(format!(
                     "iptables cannot match payload ({error}); it needs the kernel module xt_bpf"
                 ))
             }),
             // The proxy supports it, and machines can work without it.
-            (Ability::Payload, Kind::Local | Kind::Compose) => None,
-            (Ability::Packets, Kind::Netns) => netns::packets_available().err().and_then(|error| {
+            (Need::Payload, Kind::Local | Kind::Compose) => None,
+            (Need::Packets, Kind::Netns) => netns::packets_available().err().and_then(|error| {
                 not_here(format!("the kernel hands out no packets ({error}); it needs NFQUEUE"))
             }),
-            (Ability::Packets, Kind::Local | Kind::Compose) => {
+            (Need::Packets, Kind::Local | Kind::Compose) => {
                 Lack::of_namespaces("packet faults need network namespaces")
             }
-            (Ability::Syscalls, Kind::Netns | Kind::Local) => no_strace().and_then(not_here),
-            (Ability::Syscalls, Kind::Compose) => {
+            (Need::Syscalls, Kind::Netns | Kind::Local) => no_strace().and_then(not_here),
+            (Need::Syscalls, Kind::Compose) => {
                 never("strace does not reach into containers; use --cluster netns or local")
             }
-            (Ability::Disks, Kind::Netns) => no_loop_devices().and_then(not_here),
-            (Ability::SlowDisks, Kind::Netns) => {
+            (Need::Disks, Kind::Netns) => no_loop_devices().and_then(not_here),
+            (Need::SlowDisks, Kind::Netns) => {
                 no_loop_devices().or_else(disk::Throttle::lack).and_then(not_here)
             }
-            (Ability::Disks | Ability::SlowDisks, Kind::Local | Kind::Compose) => {
+            (Need::Disks | Need::SlowDisks, Kind::Local | Kind::Compose) => {
                 let lack = Lack::of_namespaces("disk faults need namespaces")?;
                 if lack.of_machine { Some(lack) } else { never(&format!("{}, as root", lack.text)) }
             }
-            (Ability::TimeOfDay | Ability::Uptime, Kind::Compose) => {
+            (Need::TimeOfDay | Need::Uptime, Kind::Compose) => {
                 never("clocks are set where the harness starts the processes; use --cluster netns or local")
             }
-            (Ability::TimeOfDay, Kind::Netns | Kind::Local) => no_libfaketime().and_then(not_here),
-            (Ability::Uptime, Kind::Netns | Kind::Local) => no_time_namespaces(kind),
+            (Need::TimeOfDay, Kind::Netns | Kind::Local) => no_libfaketime().and_then(not_here),
+            (Need::Uptime, Kind::Netns | Kind::Local) => no_time_namespaces(kind),
+            // The answer depends on the kind of store.
+            (
+                Need::Links
+                | Need::DataFiles
+                | Need::Leader
+                | Need::LogFiles
+                | Need::Members
+                | Need::Admin
+                | Need::Upgrade
+                | Need::Custom(_)
+                | Need::Pods
+                | Need::Messages,
+                _,
+            ) => None,
         }
     }
 }
@@ -126,7 +127,7 @@ fn no_time_namespaces(kind: Kind) -> Option<Lack> {
 }
 
 /// The missing requirement for nodes with their own disks, if any.
-pub(crate) fn no_loop_devices() -> Option<String> {
+pub fn no_loop_devices() -> Option<String> {
     for (program, package) in [("mkfs.ext4", "e2fsprogs"), ("mount", "mount"), ("umount", "mount")] {
         if !on_path(program) {
             return Some(format!("there is no program `{program}`; run `sudo apt-get install {package}`"));
@@ -144,7 +145,7 @@ pub(crate) fn no_loop_devices() -> Option<String> {
     None
 }
 
-pub(crate) fn on_path(program: &str) -> bool {
+pub fn on_path(program: &str) -> bool {
     let path = env::var_os("PATH").unwrap_or_default();
     let usual = ["/usr/sbin", "/sbin"].map(std::path::PathBuf::from);
     env::split_paths(&path).chain(usual).any(|folder| folder.join(program).is_file())

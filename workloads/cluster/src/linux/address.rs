@@ -5,18 +5,18 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::path::{Path, PathBuf};
 
 #[derive(Clone, Debug)]
-pub(crate) struct Address {
-    pub(crate) index: NodeIndex,
-    pub(crate) client_url: String,
-    pub(crate) peer_url: String,
-    pub(crate) peer_listen_url: String,
+pub struct Address {
+    pub index: NodeIndex,
+    pub client_url: String,
+    pub peer_url: String,
+    pub peer_listen_url: String,
     /// Its data directory, if that is not in the run's folder.
-    pub(crate) data: Option<PathBuf>,
+    pub data: Option<PathBuf>,
 }
 
 impl Address {
     /// The node at this address, with its files in `dir`.
-    pub(crate) fn into_node(self, dir: &Path) -> Node {
+    pub fn into_node(self, dir: &Path) -> Node {
         let name = self.index.to_string();
         Node {
             index: self.index,
@@ -31,7 +31,7 @@ impl Address {
 }
 
 /// The address from which this machine sends to another one. No packet is sent to find it.
-pub(crate) fn own_address(to: IpAddr) -> Option<IpAddr> {
+pub fn own_address(to: IpAddr) -> Option<IpAddr> {
     let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).ok()?;
     socket.connect((to, 1)).ok()?;

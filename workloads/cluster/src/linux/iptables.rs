@@ -7,15 +7,15 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 /// The TCP ports of probes: those of echo, discard and other services that no store uses.
-pub(crate) const PROBE_PORTS: RangeInclusive<u16> = 1..=19;
+pub const PROBE_PORTS: RangeInclusive<u16> = 1..=19;
 
 /// Neighbour discovery passes, as ARP does. Otherwise a link that is cut one way would fail in both.
-pub(crate) const DISCOVERY: [&str; 2] =
+pub const DISCOVERY: [&str; 2] =
     ["-p ipv6-icmp --icmpv6-type 135 -j RETURN", "-p ipv6-icmp --icmpv6-type 136 -j RETURN"];
 
 /// Matches TCP segments with payload: the total length minus the lengths of both headers is not zero. The classic BPF
 /// program is the output of `tcpdump -y RAW -ddd 'tcp and ip[2:2]-((ip[0]&0xf)<<2)-((tcp[12]&0xf0)>>2)!=0'`.
-pub(crate) const PAYLOAD: &str = "23,48 0 0 0,84 0 0 240,21 0 19 64,48 0 0 9,21 0 17 6,40 0 0 2,2 0 0 1,48 0 0 0,\
+pub const PAYLOAD: &str = "23,48 0 0 0,84 0 0 240,21 0 19 64,48 0 0 9,21 0 17 6,40 0 0 2,2 0 0 1,48 0 0 0,\
      84 0 0 15,100 0 0 2,7 0 0 5,96 0 0 1,28 0 0 0,2 0 0 5,177 0 0 0,80 0 0 12,84 0 0 240,116 0 0 2,\
      7 0 0 9,96 0 0 5,29 1 0 0,6 0 0 262144,6 0 0 0";
 
@@ -24,7 +24,7 @@ const PAYLOAD_V6: &str = "8,48 0 0 52,84 0 0 240,116 0 0 2,7 0 0 0,40 0 0 4,29 1
 
 /// Input for `iptables-restore -n` that makes `rules` the only ones of the chain. Naming the chain clears it, and the
 /// commit replaces all rules atomically.
-pub(crate) fn chain(rules: impl IntoIterator<Item = String>) -> String {
+pub fn chain(rules: impl IntoIterator<Item = String>) -> String {
     let rules: String = rules.into_iter().map(|rule| format!("-A ASSAY {rule}\n")).collect();
     format!("*filter\n:ASSAY - [0:0]\n{rules}COMMIT\n")
 }
@@ -32,7 +32,7 @@ pub(crate) fn chain(rules: impl IntoIterator<Item = String>) -> String {
 /// The rules that drop what `block` names on the way from one address to another, or to any.
 ///
 /// The store's packets have rules of their own, so that no counter mixes them with those of `probes` or of the kernel.
-pub(crate) fn drops(
+pub fn drops(
     from: IpAddr,
     to: Option<IpAddr>,
     block: Block,
@@ -56,12 +56,12 @@ pub(crate) fn drops(
 }
 
 /// Whether a rule of [`drops`] matches only packets of the store.
-pub(crate) fn is_of_store(rule: &str) -> bool {
+pub fn is_of_store(rule: &str) -> bool {
     rule.contains(" ! --dport ") || rule.contains(" -p udp ")
 }
 
 /// Checks that a chain still drops incoming packets. `listed` has the rules of `INPUT` and of the chain.
-pub(crate) fn check_in_force(listed: &str, chain: &str) -> Result<(), ClusterError> {
+pub fn check_in_force(listed: &str, chain: &str) -> Result<(), ClusterError> {
     let jump = format!(" -j {chain}");
     let mut input = listed.lines().filter(|line| line.contains("-A INPUT ") && !line.contains(" -i lo "));
     let drops =
@@ -77,10 +77,7 @@ pub(crate) fn check_in_force(listed: &str, chain: &str) -> Result<(), ClusterErr
 
 /// Sums the store's packets that the chain has dropped, by the `key` of each rule's sender and receiver. `saved` is the output
 /// of `iptables-save -c`: `[41:2460] -A ASSAY -s 10.99.0.11/32 -d 10.99.0.12/32 -p udp -j DROP`.
-pub(crate) fn counters<K: Ord>(
-    saved: &str,
-    key: impl Fn(IpAddr, Option<IpAddr>) -> Option<K>,
-) -> BTreeMap<K, u64> {
+pub fn counters<K: Ord>(saved: &str, key: impl Fn(IpAddr, Option<IpAddr>) -> Option<K>) -> BTreeMap<K, u64> {
     let counter = |line: &str| {
         let (count, rule) = line.strip_prefix('[')?.strip_suffix(" -j DROP")?.split_once("] -A ASSAY ")?;
         let address = |flag: &str| {
@@ -94,7 +91,7 @@ pub(crate) fn counters<K: Ord>(
 }
 
 /// Adds counters to a total. The counters of new rules start at zero, so those of replaced rules must be kept.
-pub(crate) fn add<K: Ord>(total: &mut BTreeMap<K, u64>, more: impl IntoIterator<Item = (K, u64)>) {
+pub fn add<K: Ord>(total: &mut BTreeMap<K, u64>, more: impl IntoIterator<Item = (K, u64)>) {
     for (key, packets) in more {
         *total.entry(key).or_insert(0) += packets;
     }

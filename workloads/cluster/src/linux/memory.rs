@@ -5,6 +5,7 @@
 //! limit, and the kernel kills processes that exceed it.
 
 use crate::ClusterError;
+use crate::linux::proc;
 use nix::libc;
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::MetadataExt;
@@ -20,7 +21,7 @@ pub struct MemoryLimit {
 }
 
 /// Limits a process to its current memory.
-pub(crate) fn limit(pid: u32) -> Result<MemoryLimit, ClusterError> {
+pub fn limit(pid: u32) -> Result<MemoryLimit, ClusterError> {
     let doing = || ClusterError::io(format!("limiting the memory of process {pid}"));
     let in_use = data_segment(pid).map_err(doing())?;
     let old = exchange(pid, None).map_err(doing())?;
@@ -46,9 +47,7 @@ pub(crate) fn unlimit(pid: u32) -> Result<(), ClusterError> {
 
 /// Size of a process's data segment in bytes.
 fn data_segment(pid: u32) -> io::Result<u64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmData:"));
-    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
+    let kib = proc::status_kib(pid, "VmData");
     kib.map(|kib| kib * 1024).ok_or_else(|| io::Error::other("it has no memory any more"))
 }
 

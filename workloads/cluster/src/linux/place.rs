@@ -19,14 +19,14 @@ type Job = Box<dyn FnOnce() + Send>;
 /// The processes receive SIGKILL when the thread ends: when this is dropped, or when this whole process ends for any
 /// reason.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub struct Place {
     jobs: Sender<Job>,
     namespace: PathBuf,
 }
 
 impl Place {
     /// Creates a place in the caller's network namespace.
-    pub(crate) fn here(name: &str) -> io::Result<Place> {
+    pub fn here(name: &str) -> io::Result<Place> {
         Place::new(name, || Ok(()))
     }
 
@@ -37,16 +37,13 @@ impl Place {
     }
 
     /// Creates a place in the network namespace of a process. Requires root.
-    pub(crate) fn beside(name: &str, pid: u32) -> io::Result<Place> {
+    pub fn beside(name: &str, pid: u32) -> io::Result<Place> {
         let namespace = std::fs::File::open(format!("/proc/{pid}/ns/net"))?;
         Place::new(name, move || setns(namespace, CloneFlags::CLONE_NEWNET).map_err(io::Error::from))
     }
 
     /// `settle` runs first on the new thread.
-    pub(crate) fn new(
-        name: &str,
-        settle: impl FnOnce() -> io::Result<()> + Send + 'static,
-    ) -> io::Result<Place> {
+    pub fn new(name: &str, settle: impl FnOnce() -> io::Result<()> + Send + 'static) -> io::Result<Place> {
         let (jobs, inbox) = mpsc::channel::<Job>();
         let (report, settled) = mpsc::channel();
         thread::Builder::new().name(name.to_owned()).spawn(move || {
@@ -64,13 +61,13 @@ impl Place {
     }
 
     /// A file that represents the place's network namespace.
-    pub(crate) fn namespace(&self) -> &std::path::Path {
+    pub fn namespace(&self) -> &std::path::Path {
         &self.namespace
     }
 
     /// Runs a function on the place's thread. Sockets that it creates belong permanently to the place's namespace. It
     /// must not block.
-    pub(crate) async fn run<T: Send + 'static>(
+    pub async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
@@ -86,7 +83,7 @@ impl Place {
 
     /// Starts a process here. It has its own process group, so that Ctrl-C in a terminal does not reach it, and ends
     /// with this place.
-    pub(crate) async fn spawn(&self, command: Command) -> io::Result<Child> {
+    pub async fn spawn(&self, command: Command) -> io::Result<Child> {
         let runtime = Handle::current();
         self.run(move || {
             let mut command = tokio::process::Command::from(command);

@@ -2,11 +2,12 @@
 
 use crate::Probe;
 use crate::task::erased;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -16,9 +17,9 @@ use tokio::time::timeout;
 
 /// Time limit of a probe, for connecting and for the data each. The first retransmission of a lost packet comes after
 /// 200 ms (payload) or 1 s (handshake). Without loss, a busy machine takes tens of milliseconds.
-pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
+pub const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
 /// Pause before another try to accept a connection.
-pub(crate) const ACCEPT_RETRY: Duration = Duration::from_millis(10);
+pub const ACCEPT_RETRY: Duration = Duration::from_millis(10);
 
 /// Probes in flight, by their numbers.
 #[derive(Debug, Default)]
@@ -29,14 +30,14 @@ struct Awaited {
 
 /// Records the probes that arrive at its listeners. Its tasks end when it is dropped.
 #[derive(Debug, Default)]
-pub(crate) struct Responder {
+pub struct Responder {
     awaited: Arc<Awaited>,
     listeners: JoinSet<()>,
 }
 
 impl Responder {
     /// Starts to accept probes on `listener`.
-    pub(crate) fn listen(&mut self, listener: TcpListener) {
+    pub fn listen(&mut self, listener: TcpListener) {
         let awaited = Arc::clone(&self.awaited);
         self.listeners.spawn(erased(async move {
             let mut connections = JoinSet::new();
@@ -56,7 +57,7 @@ impl Responder {
 
     /// Connects `socket` to `address`, which must be a listener of this responder at the other end of the link, and
     /// sends a number.
-    pub(crate) async fn probe(&self, socket: TcpSocket, address: SocketAddr) -> io::Result<Probe> {
+    pub async fn probe(&self, socket: TcpSocket, address: SocketAddr) -> io::Result<Probe> {
         let number = self.awaited.next.fetch_add(1, Ordering::Relaxed);
         let (arrived, arrival) = oneshot::channel();
         self.probes().insert(number, arrived);
@@ -79,8 +80,8 @@ impl Responder {
         outcome
     }
 
-    fn probes(&self) -> std::sync::MutexGuard<'_, BTreeMap<u64, oneshot::Sender<()>>> {
-        self.awaited.probes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn probes(&self) -> parking_lot::MutexGuard<'_, BTreeMap<u64, oneshot::Sender<()>>> {
+        self.awaited.probes.lock()
     }
 }
 
@@ -90,7 +91,7 @@ async fn take_in(mut stream: TcpStream, awaited: &Awaited) {
     let read = timeout(Duration::from_secs(60), stream.read_exact(&mut number)).await;
     if matches!(read, Ok(Ok(_))) {
         let number = u64::from_be_bytes(number);
-        let waiting = awaited.probes.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
+        let waiting = awaited.probes.lock().remove(&number);
         if let Some(waiting) = waiting {
             // An error means that the probe has already timed out.
             let _ = waiting.send(());

@@ -10,13 +10,14 @@ use crate::task::erased;
 use nix::libc::linger;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::{getsockopt, setsockopt, sockopt};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::future::pending;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::{io, mem};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -74,10 +75,6 @@ pub struct Cut {
     pub is_alone: bool,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Relay {
     /// Starts a relay that reaches the servers as the process `pid` does. Requires root in the user namespace.
     ///
@@ -120,14 +117,14 @@ impl Relay {
     pub fn lose(&self, lost: Half, exchange: usize) -> oneshot::Receiver<Cut> {
         let (cut, receiver) = oneshot::channel();
         self.take_sent();
-        *lock(&self.shared.trap) =
+        *self.shared.trap.lock() =
             Some(Trap { lost, exchange, begun: Vec::new(), waiting: BTreeSet::new(), cut });
         receiver
     }
 
     /// Lets all traffic pass.
     pub fn release(&self) {
-        *lock(&self.shared.trap) = None;
+        *self.shared.trap.lock() = None;
         self.shared.is_held.send_replace(false);
     }
 
@@ -155,7 +152,7 @@ impl Relay {
 
     /// The chunks that servers have got since the last call, or since [`Relay::lose`].
     pub fn take_sent(&self) -> Vec<Vec<u8>> {
-        mem::take(&mut lock(&self.shared.sent))
+        mem::take(&mut self.shared.sent.lock())
     }
 }
 
@@ -168,7 +165,7 @@ impl Relaying {
             connections.spawn(erased(async move {
                 // An error closes both sockets, which tells the other side.
                 let _ = shared.carry(id, client).await;
-                if let Some(trap) = &mut *lock(&shared.trap) {
+                if let Some(trap) = &mut *shared.trap.lock() {
                     trap.waiting.remove(&id);
                 }
             }));
@@ -191,7 +188,7 @@ impl Relaying {
                 bytes = server.read(&mut answer) => (Half::Answer, bytes?),
             };
             self.is_held.subscribe().wait_for(|is_held| !is_held).await.map_err(io::Error::other)?;
-            let sprung = lock(&self.trap).take_if(|trap| bytes > 0 && trap.springs(id, half));
+            let sprung = self.trap.lock().take_if(|trap| bytes > 0 && trap.springs(id, half));
             if let Some(trap) = sprung {
                 self.is_held.send_replace(true);
                 let is_alone = trap.waiting.iter().all(|other| *other == id);
@@ -214,7 +211,7 @@ impl Relaying {
 
     async fn send(&self, server: &mut TcpStream, chunk: &[u8]) -> io::Result<()> {
         server.write_all(chunk).await?;
-        let mut sent = lock(&self.sent);
+        let mut sent = self.sent.lock();
         if sent.len() < SENT_MAX {
             sent.push(chunk.to_vec());
         }

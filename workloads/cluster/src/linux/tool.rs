@@ -8,7 +8,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Child;
 
 /// Runs a program with `input`, and returns its output.
-pub(crate) async fn run(command: &mut Command, input: &str) -> Result<String, ClusterError> {
+pub async fn run(command: &mut Command, input: &str) -> Result<String, ClusterError> {
     let command = prepared(command);
     let line = line(&command);
     let child = tokio::process::Command::from(command).kill_on_drop(true).spawn();
@@ -16,11 +16,7 @@ pub(crate) async fn run(command: &mut Command, input: &str) -> Result<String, Cl
 }
 
 /// Like [`run`], in the network namespace of `place`.
-pub(crate) async fn run_in(
-    place: &Place,
-    command: &mut Command,
-    input: &str,
-) -> Result<String, ClusterError> {
+pub async fn run_in(place: &Place, command: &mut Command, input: &str) -> Result<String, ClusterError> {
     let command = prepared(command);
     let line = line(&command);
     let child = place.spawn(command).await;

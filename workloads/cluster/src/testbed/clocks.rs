@@ -1,7 +1,6 @@
 //! Faults on the clocks of a node.
 
 use super::Testbed;
-use super::handle::lock;
 use crate::linux::clocks;
 use crate::linux::subnet::address;
 use crate::virtual_time::ask;
@@ -37,7 +36,7 @@ impl Testbed {
 
     /// Sets the additional uptime that a node's processes see, from the next start on; `None` for the real uptime.
     pub(crate) fn set_uptime(&self, index: NodeIndex, longer: Option<Duration>) {
-        let mut uptimes = lock(&self.uptimes);
+        let mut uptimes = self.uptimes.lock();
         match longer {
             Some(longer) => uptimes.insert(index, longer),
             None => uptimes.remove(&index),

@@ -98,7 +98,6 @@ pub trait Database: Send + Sync + Debug {
 
 /// How long a store's servers may take.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Limits {
     /// From a restart until the server answers. After the kill of a majority, this includes an election.
     pub start: Duration,

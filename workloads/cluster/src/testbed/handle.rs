@@ -7,16 +7,13 @@ use crate::linux::process::log_tail;
 use crate::{
     Block, ClusterError, Crash, Cuts, Disturbed, Ended, Hindrance, Link, Node, NodeIndex, Probe, ProcessState,
 };
+use parking_lot::Mutex as SyncMutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::sync::{Arc, Mutex as StdMutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
-
-pub(crate) fn lock<T>(mutex: &StdMutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Hosts with their nodes, before any server has started.
 #[derive(Debug)]
@@ -57,13 +54,13 @@ pub struct Testbed {
     hosts: Arc<dyn Hosts>,
     pub(super) has_clocks: bool,
     /// Additional machine uptime that the node's next process sees.
-    pub(super) uptimes: StdMutex<BTreeMap<NodeIndex, Duration>>,
+    pub(super) uptimes: SyncMutex<BTreeMap<NodeIndex, Duration>>,
     cuts: Mutex<Cuts>,
-    excused: StdMutex<Vec<(NodeIndex, Range<u64>)>>,
+    excused: SyncMutex<Vec<(NodeIndex, Range<u64>)>>,
     /// The nodes that a fault has restarted, and that have not answered since.
-    unheard: StdMutex<BTreeSet<NodeIndex>>,
+    unheard: SyncMutex<BTreeSet<NodeIndex>>,
     /// How often a fault has ended each node's server, or has announced that it may end.
-    hits: StdMutex<BTreeMap<NodeIndex, u64>>,
+    hits: SyncMutex<BTreeMap<NodeIndex, u64>>,
     pub(super) storages: Vec<Arc<Storage>>,
 }
 
@@ -135,7 +132,7 @@ impl Testbed {
 
     async fn start_server(&self, index: NodeIndex, server: &mut dyn Server) -> Result<u32, ClusterError> {
         let (node, written) = (self.node(index), self.log_bytes(index));
-        for (_, bytes) in lock(&self.excused).iter_mut().filter(|(of, _)| *of == index) {
+        for (_, bytes) in self.excused.lock().iter_mut().filter(|(of, _)| *of == index) {
             bytes.end = bytes.end.min(written);
         }
         server.start(node, &|| self.launch(node), self.hosts()).await
@@ -143,7 +140,7 @@ impl Testbed {
 
     /// Starts a server that may refuse to run: its end is no crash, however early it comes.
     pub(crate) async fn start_doubtful(&self, index: NodeIndex) -> Result<DoubtfulStart, ClusterError> {
-        lock(&self.excused).push((index, self.log_bytes(index)..u64::MAX));
+        self.excused.lock().push((index, self.log_bytes(index)..u64::MAX));
         let node = self.node(index);
         let mut server = self.servers[index.0].lock().await;
         let hits = self.hits(index);
@@ -168,17 +165,17 @@ impl Testbed {
     }
 
     fn hits(&self, index: NodeIndex) -> u64 {
-        lock(&self.hits).get(&index).copied().unwrap_or_default()
+        self.hits.lock().get(&index).copied().unwrap_or_default()
     }
 
     fn note_hit(&self, index: NodeIndex) {
-        *lock(&self.hits).entry(index).or_default() += 1;
+        *self.hits.lock().entry(index).or_default() += 1;
     }
 
     fn launch(&self, node: &Node) -> Result<Launch, ClusterError> {
         self.storages[node.index.0].note_start();
         let mut launch = self.database.launch(node)?;
-        let extra_uptime = lock(&self.uptimes).get(&node.index).copied();
+        let extra_uptime = self.uptimes.lock().get(&node.index).copied();
         if self.hosts().has_virtual_time() {
             supervisor::Request::Serve { extra_uptime: extra_uptime.unwrap_or_default() }
                 .send_from(&mut launch.command);
@@ -231,7 +228,7 @@ impl Testbed {
 
     /// The parts of a node's log, in bytes, from the times when a fault was meant to end its server.
     pub fn excused(&self, index: NodeIndex) -> Vec<Range<u64>> {
-        lock(&self.excused).iter().filter(|(of, _)| *of == index).map(|(_, bytes)| bytes.clone()).collect()
+        self.excused.lock().iter().filter(|(of, _)| *of == index).map(|(_, bytes)| bytes.clone()).collect()
     }
 
     /// Every server that has ended by itself since the start, even if it was started again.
@@ -250,7 +247,7 @@ impl Testbed {
     /// The first error. The remaining steps are still attempted.
     pub async fn heal(&self) -> Result<(), ClusterError> {
         let mut outcome = self.mend_all().await;
-        lock(&self.uptimes).clear();
+        self.uptimes.lock().clear();
         for index in self.indexes() {
             if self.has_clocks {
                 outcome = outcome.and(self.set_time_of_day(index, 0));
@@ -278,18 +275,18 @@ impl Testbed {
 
     pub async fn answers(&self, index: NodeIndex) -> Result<(), String> {
         self.database.answers(self.node(index)).await?;
-        lock(&self.unheard).remove(&index);
+        self.unheard.lock().remove(&index);
         Ok(())
     }
 
     /// Notes that a fault has restarted a node, which owes an answer from now on.
     pub(crate) fn expect_answer(&self, index: NodeIndex) {
-        lock(&self.unheard).insert(index);
+        self.unheard.lock().insert(index);
     }
 
     /// The nodes that have not answered since a fault restarted them.
     pub fn unheard(&self) -> BTreeSet<NodeIndex> {
-        lock(&self.unheard).clone()
+        self.unheard.lock().clone()
     }
 
     pub(crate) async fn delete(&self, index: NodeIndex) -> Result<serde_json::Value, ClusterError> {
@@ -317,7 +314,7 @@ impl Testbed {
 
     pub(crate) async fn expect_end(&self, index: NodeIndex) {
         self.note_hit(index);
-        lock(&self.excused).push((index, self.log_bytes(index)..u64::MAX));
+        self.excused.lock().push((index, self.log_bytes(index)..u64::MAX));
         self.servers[index.0].lock().await.expect_end();
     }
 
@@ -325,11 +322,11 @@ impl Testbed {
         self.servers[index.0].lock().await.expected_end().await
     }
 
-    pub(crate) async fn pause(&self, index: NodeIndex) -> Result<ProcessState, ClusterError> {
+    pub async fn pause(&self, index: NodeIndex) -> Result<ProcessState, ClusterError> {
         self.servers[index.0].lock().await.pause().await
     }
 
-    pub(crate) async fn resume(&self, index: NodeIndex) -> Result<ProcessState, ClusterError> {
+    pub async fn resume(&self, index: NodeIndex) -> Result<ProcessState, ClusterError> {
         self.servers[index.0].lock().await.resume().await
     }
 
@@ -383,7 +380,7 @@ impl Testbed {
     }
 
     /// The links that are blocked, by all faults together.
-    pub(crate) async fn blocked(&self) -> BTreeMap<Link, Block> {
+    pub async fn blocked(&self) -> BTreeMap<Link, Block> {
         self.cuts.lock().await.total().links
     }
 

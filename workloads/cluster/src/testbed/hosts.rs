@@ -143,7 +143,6 @@ pub trait Tap: Send + Sync + Debug {
 
 /// The reaction of a client port to a new connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Port {
     Accepts,
     /// No process listens.
@@ -157,7 +156,7 @@ pub enum Port {
 }
 
 impl Port {
-    pub(crate) async fn of(connecting: impl Future<Output = io::Result<TcpStream>>) -> Port {
+    pub async fn of(connecting: impl Future<Output = io::Result<TcpStream>>) -> Port {
         match timeout(KNOCK_TIMEOUT, connecting).await {
             Ok(Ok(_)) => Port::Accepts,
             Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Port::Refuses,

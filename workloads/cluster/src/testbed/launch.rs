@@ -10,13 +10,12 @@ use tokio::process::{ChildStdin, ChildStdout};
 pub type Talk = Box<dyn FnOnce(ChildStdin, ChildStdout) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
 
 /// The command of a server.
-#[non_exhaustive]
 pub struct Launch {
     pub command: Command,
     /// Takes standard input and output. Without it there is no input, and all output goes to the log.
     pub talk: Option<Talk>,
     /// The user on another machine; see [`RunAs::OnHost`](super::RunAs::OnHost).
-    pub(crate) user: Option<String>,
+    pub user: Option<String>,
 }
 
 impl From<Command> for Launch {

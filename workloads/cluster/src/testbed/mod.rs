@@ -23,7 +23,6 @@ pub use child::Process;
 pub use database::{Admin, Custom, Database, Limits, Members, SnapshotParts, View};
 pub use failpoint::{Armed, Failpoint, Tampering};
 pub(crate) use failpoint::{CREATIONS, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES};
-pub(crate) use handle::lock;
 pub use handle::{Layout, Testbed};
 pub use hosts::Tap;
 pub use hosts::{Hosts, Launcher, Port, Server};

@@ -1,16 +1,29 @@
 //! What a fault needs of the hosts and the store.
 
-use crate::{Ability, Kind, Lack, virtual_time};
+use crate::{Kind, Lack, virtual_time};
 
 pub(super) const NO_CLIENT_PACKETS: &str =
     "slow and cut requests need real time, and servers in network namespaces";
 
 /// A requirement of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Need {
-    /// An ability of the hosts.
-    Hosts(Ability),
+    /// Clients can be blocked from a node.
+    ClientLinks,
+    /// A link can drop only the packets with payload.
+    Payload,
+    /// Single packets can be delayed, dropped, duplicated or slowed down.
+    Packets,
+    /// System calls can be tampered with.
+    Syscalls,
+    /// A disk can lose power, fill up, or become read-only.
+    Disks,
+    /// The writes of a process to its disk can be limited.
+    SlowDisks,
+    /// The time of day of a running process can be changed.
+    TimeOfDay,
+    /// A process can start with a different uptime.
+    Uptime,
     /// Links between nodes can be cut and probed.
     Links,
     /// The data folders can be read and written from this machine.
@@ -36,6 +49,31 @@ pub enum Need {
 }
 
 impl Need {
+    /// Whether the hosts decide if the need is met. The other needs are up to the kind of store.
+    pub fn is_of_hosts(self) -> bool {
+        match self {
+            Need::ClientLinks
+            | Need::Payload
+            | Need::Packets
+            | Need::Syscalls
+            | Need::Disks
+            | Need::SlowDisks
+            | Need::TimeOfDay
+            | Need::Uptime
+            | Need::Links
+            | Need::DataFiles
+            | Need::ClientPackets => true,
+            Need::Leader
+            | Need::LogFiles
+            | Need::Members
+            | Need::Admin
+            | Need::Upgrade
+            | Need::Custom(_)
+            | Need::Pods
+            | Need::Messages => false,
+        }
+    }
+
     /// Why hosts lack [`Need::ClientPackets`]. `kind` is `None` unless they are servers on this machine.
     pub fn lack_of_client_packets(kind: Option<Kind>) -> Option<Lack> {
         match kind {

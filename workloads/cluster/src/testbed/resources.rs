@@ -1,8 +1,7 @@
 //! Faults on the disk and the memory of a node. Those on disks fail if nodes have no disks of their own.
 
 use super::Testbed;
-use crate::linux::disk::Disk;
-use crate::linux::disk::work::{OnDisk, OnFiles, Work, no_disk};
+use crate::linux::disk::work::{OnDisk, OnFiles, Work};
 use crate::{ClusterError, MemoryLimit, NodeIndex, ProcessState};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -68,11 +67,6 @@ impl Testbed {
         writes: u32,
     ) -> Result<Duration, ClusterError> {
         self.on_disk(index, OnDisk::Time { writes }).await
-    }
-
-    /// The disk of a node on this machine.
-    pub(crate) fn disk(&self, index: NodeIndex) -> Result<&Disk, ClusterError> {
-        self.hosts().disk(index).ok_or_else(no_disk)
     }
 
     /// Limits a node's process to its current memory.

@@ -17,7 +17,6 @@ const POLL: Duration = Duration::from_millis(3);
 
 /// A script for `sh`, with its surroundings.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Script {
     pub text: String,
     pub variables: BTreeMap<String, String>,
@@ -33,7 +32,6 @@ pub struct Script {
 
 /// How root runs a script as another user.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum RunAs {
     User(User),
     /// In a user namespace. Its files belong to root, so the user needs no access to the folders of the run.
@@ -72,7 +70,7 @@ impl Script {
         command
     }
 
-    pub(crate) fn user_on_host(&self) -> Option<String> {
+    pub fn user_on_host(&self) -> Option<String> {
         match &self.user {
             Some(RunAs::OnHost(name)) => Some(name.clone()).filter(|name| !name.is_empty()),
             Some(RunAs::User(_) | RunAs::Mapped(_) | RunAs::Switched(_)) | None => None,
@@ -80,7 +78,7 @@ impl Script {
     }
 
     /// Runs the script, and returns the end of its output. Whatever it leaves running is killed.
-    pub(crate) async fn run<F: Future<Output = io::Result<Child>>>(
+    pub async fn run<F: Future<Output = io::Result<Child>>>(
         &self,
         spawn: impl FnOnce(Command) -> F,
     ) -> Result<String, String> {
@@ -88,7 +86,7 @@ impl Script {
     }
 
     /// The same with another command, such as one that runs the script in a container.
-    pub(crate) async fn run_as<F: Future<Output = io::Result<Child>>>(
+    pub async fn run_as<F: Future<Output = io::Result<Child>>>(
         &self,
         mut command: Command,
         spawn: impl FnOnce(Command) -> F,

@@ -3,10 +3,11 @@
 
 use super::gate::Gate;
 use crate::{Link, NodeIndex};
+use parking_lot::{Mutex, MutexGuard};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Further types, and longer ones, count as [`OTHER_TYPE`].
@@ -76,7 +77,6 @@ struct ActiveRule {
 
 /// The fate of a message under all rules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Treatment {
     pub is_dropped: bool,
     pub delay: Duration,
@@ -105,7 +105,7 @@ struct MessageCounts {
 
 impl Traffic {
     fn lock(&self) -> MutexGuard<'_, MessageCounts> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.counts.lock()
     }
 
     /// Takes note of a message of the type `name`. `is_cut` says that a partition blocks its link.

@@ -6,7 +6,6 @@ use super::outcome::Miss;
 use super::step::Await;
 use super::trail::SKIPPED;
 use crate::duration;
-use cluster::Ability;
 use cluster::events::{Awaited, DiskCall, Event, Kinds, Watch};
 use cluster::testbed::Need;
 use cluster::testbed::gate::{Pattern, Point};
@@ -74,7 +73,7 @@ impl<'a> Director<'a> {
     }
 
     pub(super) fn needs_tracer(&self, event: &Event) -> bool {
-        !self.testbed.hosts().has_virtual_time() && event.need() == Some(Need::Hosts(Ability::Syscalls))
+        !self.testbed.hosts().has_virtual_time() && event.need() == Some(Need::Syscalls)
     }
 
     async fn begin_watch(&mut self, awaited: Awaited) -> Result<Watch<'a>, Miss> {

@@ -18,8 +18,9 @@ use crate::resources::FindProcess;
 use crate::source::{KeySpace, Source};
 use crate::summary::BenchResults;
 use crate::trace::Tracer;
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
@@ -89,7 +90,7 @@ impl Adapters {
     }
 
     fn lock(&self) -> MutexGuard<'_, (Ongoing, Option<Box<dyn Requests>>)> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn names(&self, plan: &Plan) -> Vec<&'static str> {

@@ -11,7 +11,7 @@ use super::trial::Trials;
 use crate::Store;
 use crate::protocol::error_code::is_definite;
 use cluster::testbed::Need;
-use cluster::{Ability, Block, Link, NodeIndex};
+use cluster::{Block, Link, NodeIndex};
 use harness::Driver;
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -47,9 +47,7 @@ pub(super) fn lack(store: &Store) -> Option<String> {
     if store.testbed.members() < MEMBERS_MIN {
         return Some(format!("it needs at least {MEMBERS_MIN} nodes"));
     }
-    [Need::Links, Need::Hosts(Ability::Payload)]
-        .into_iter()
-        .find_map(|need| Some(store.subject.lack(need)?.text))
+    [Need::Links, Need::Payload].into_iter().find_map(|need| Some(store.subject.lack(need)?.text))
 }
 
 /// Returns the observations in words. If the store does not name its leader, each node takes that role in turn.

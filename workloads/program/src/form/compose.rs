@@ -4,10 +4,10 @@ use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
 use crate::RunError;
 use crate::nodes::containers::{self, Services};
 use async_trait::async_trait;
-use cluster::compose::{Containers, Setup};
+use cluster::Lack;
 use cluster::task::erased;
 use cluster::testbed::{Layout, Need};
-use cluster::{Ability, Lack};
+use remote::compose::{Containers, Setup};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,10 +38,10 @@ impl Form for Compose {
 
     fn lack(&self, need: Need) -> Option<Lack> {
         foreign_lack(need).or_else(|| match need {
-            Need::Hosts(Ability::Disks | Ability::SlowDisks) | Need::DataFiles => {
+            Need::Disks | Need::SlowDisks | Need::DataFiles => {
                 Containers::lack(need).or_else(|| Lack::always(self.no_disk.as_deref()?))
             }
-            Need::Hosts(_) | Need::Links => Containers::lack(need),
+            _ if need.is_of_hosts() => Containers::lack(need),
             _ => Lack::always(
                 "a compose file tells too little about the store, such as its leader; write a system file with `image`",
             ),

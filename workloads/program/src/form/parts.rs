@@ -7,11 +7,11 @@ use crate::transport::connections::Connections;
 use crate::transport::sdk_files::SdkFiles;
 use crate::{Placement, Program, RunError, SystemFile};
 use async_trait::async_trait;
-use cluster::compose::Containers;
+use cluster::Lack;
 use cluster::faults::Fault;
-use cluster::kubernetes::StatefulSet;
 use cluster::testbed::{Database, Layout, Need};
-use cluster::{Ability, Lack};
+use remote::compose::Containers;
+use remote::kubernetes::StatefulSet;
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -111,7 +111,7 @@ impl Ground<'_> {
     /// Gives the nodes their names, and also their logs unless these have begun.
     pub(super) fn name_nodes(&self, mut layout: Layout, has_begun_logs: bool) -> Layout {
         layout.members = self.members;
-        layout.clocks = self.needs(Need::Hosts(Ability::TimeOfDay));
+        layout.clocks = self.needs(Need::TimeOfDay);
         for (node, id) in layout.nodes.iter_mut().zip(self.ids) {
             if !has_begun_logs {
                 node.log.set_file_name(format!("{id}.log"));

@@ -8,7 +8,7 @@ use crate::{Program, RunError};
 use async_trait::async_trait;
 use cluster::task::erased;
 use cluster::testbed::Need;
-use cluster::{Ability, Kind, Lack, netns, virtual_time};
+use cluster::{Kind, Lack, netns, virtual_time};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -36,22 +36,25 @@ impl Form for Program {
             | Need::Messages
             | Need::DataFiles
             | Need::LogFiles
-            | Need::Hosts(Ability::ClientLinks | Ability::Payload) => None,
+            | Need::ClientLinks
+            | Need::Payload => None,
             Need::ClientPackets => Need::lack_of_client_packets(None),
-            Need::Hosts(Ability::Packets) => {
+            Need::Packets => {
                 Lack::always("programs send no packets; use `message`, --latency, --loss and --duplication")
             }
-            Need::Hosts(ability) if virtual_time::is_chosen() => ability.lack_of_hosts(Kind::Netns),
+            Need::Syscalls | Need::Disks | Need::SlowDisks | Need::TimeOfDay | Need::Uptime
+                if virtual_time::is_chosen() =>
+            {
+                need.lack_of_hosts(Kind::Netns)
+            }
             // The mounts must disappear with the run's namespaces.
-            Need::Hosts(ability @ (Ability::Disks | Ability::SlowDisks)) => {
-                ability.lack_of_hosts(Kind::Netns).or_else(|| {
-                    netns::available().err().map(|why| Lack { text: why.to_string(), of_machine: true })
-                })
+            Need::Disks | Need::SlowDisks => need.lack_of_hosts(Kind::Netns).or_else(|| {
+                netns::available().err().map(|why| Lack { text: why.to_string(), of_machine: true })
+            }),
+            Need::Syscalls | Need::Uptime => need.lack_of_hosts(Kind::Local),
+            Need::TimeOfDay | Need::Members | Need::Upgrade | Need::Custom(_) => {
+                Lack::always("the protocol has no request for that; describe the store in a system file")
             }
-            Need::Hosts(ability @ (Ability::Syscalls | Ability::Uptime)) => {
-                ability.lack_of_hosts(Kind::Local)
-            }
-            _ => Lack::always("the protocol has no request for that; describe the store in a system file"),
         }
     }
 

@@ -7,10 +7,10 @@ use crate::nodes::scripts::Scripts;
 use crate::system_file::named_files;
 use crate::{Placement, RunError, SystemFile};
 use async_trait::async_trait;
-use cluster::compose::Containers;
-use cluster::remote::{self, Order, Site};
 use cluster::testbed::{Layout, Need};
 use cluster::{Kind, Lack};
+use remote::compose::Containers;
+use remote::{Order, Site};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,9 +45,7 @@ impl Form for System {
             (Need::Links, Placement::ThisMachine(Kind::Local)) => {
                 Lack::of_namespaces("a partition needs network namespaces")
             }
-            (Need::ClientPackets, Placement::ThisMachine(kind)) => Need::lack_of_client_packets(Some(*kind)),
-            (Need::Hosts(ability), Placement::ThisMachine(kind)) => ability.lack_of_hosts(*kind),
-            _ => None,
+            (_, Placement::ThisMachine(kind)) => need.lack_of_hosts(*kind),
         })
     }
 

@@ -1,7 +1,7 @@
 //! The hosts of servers that a run starts.
 
 use cluster::Kind;
-use cluster::remote::Site;
+use remote::Site;
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]

@@ -5,11 +5,12 @@ use crate::SystemFile;
 use crate::system_file::OwnScripts;
 use crate::transport::sdk_files::SdkFiles;
 use async_trait::async_trait;
-use cluster::compose::Containers;
 use cluster::faults::CustomName;
+use cluster::linux::proc;
 use cluster::testbed::{Custom, Database, Launch, Limits, Members, Port, Script, View, last_lines};
 use cluster::{ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;
+use remote::compose::Containers;
 use serde_json::{Map, Value, json};
 use std::fs;
 use std::path::Path;
@@ -177,11 +178,8 @@ impl Database for Scripted {
         }
         if let Some(pid) = pids.first() {
             shown.insert("program".to_owned(), json!(fs::read_link(format!("/proc/{pid}/exe")).ok()));
-            let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-            let environment = String::from_utf8_lossy(&environment);
-            let variables = environment.split('\0').filter_map(|entry| entry.split_once('='));
-            let changed = variables.filter(|(name, _)| upgrade.environment.contains_key(*name));
-            shown.extend(changed.map(|(name, value)| (name.to_owned(), value.into())));
+            let value = |name: &String| Some((name.clone(), proc::variable(pid, name)?.into()));
+            shown.extend(upgrade.environment.keys().filter_map(value));
         }
         shown.into()
     }

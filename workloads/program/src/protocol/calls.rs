@@ -2,10 +2,11 @@
 
 use super::complaint::ComplaintKind;
 use super::message::{Body, Message, body, line, parse};
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::{io, mem};
 use tokio::sync::oneshot;
 
@@ -94,8 +95,8 @@ impl OpenCalls {
 }
 
 impl Calls {
-    fn lock(&self) -> std::sync::MutexGuard<'_, OpenCalls> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, OpenCalls> {
+        self.0.lock()
     }
 
     /// Makes every second answer a violation, also an equal one. An adapter that repeats an answer may have repeated

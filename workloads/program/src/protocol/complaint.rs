@@ -1,9 +1,9 @@
 //! Violations of the protocol by a node. They are no anomalies, but no run with them is valid.
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
 
 /// Maximum length of a quoted line, in characters.
 const QUOTE_CHARS: usize = 240;
@@ -104,7 +104,7 @@ pub(crate) struct Complaints(Mutex<BTreeMap<(String, ComplaintKind), Complaint>>
 
 impl Complaints {
     pub(crate) fn add(&self, node: &str, kind: ComplaintKind, line: Option<u64>, text: &str) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let complaint = all.entry((node.to_owned(), kind)).or_insert_with(|| Complaint {
             node: node.to_owned(),
             kind,
@@ -116,7 +116,7 @@ impl Complaints {
     }
 
     pub(crate) fn take(&self) -> Vec<Complaint> {
-        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner)).into_values().collect()
+        std::mem::take(&mut *self.0.lock()).into_values().collect()
     }
 }
 

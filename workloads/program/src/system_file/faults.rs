@@ -2,9 +2,9 @@
 
 use super::SystemFile;
 use super::system_keys::{OwnFault, OwnTarget};
+use cluster::Lack;
 use cluster::faults::{CustomName, Fault, Target};
 use cluster::testbed::Need;
-use cluster::{Ability, Lack};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -79,9 +79,7 @@ impl SystemFile {
             Need::Leader => add(self.leader.is_some(), "`leader`"),
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
             Need::Upgrade => add(self.upgrade.is_some(), "[upgrade]"),
-            Need::Hosts(Ability::TimeOfDay) => {
-                add(self.clock.is_some() || cluster::virtual_time::is_chosen(), "`clock`")
-            }
+            Need::TimeOfDay => add(self.clock.is_some() || cluster::virtual_time::is_chosen(), "`clock`"),
             Need::Custom(name) => {
                 match CustomName::new(name).and_then(|own| self.custom_faults.get(&OwnFault(own))) {
                     Some(own) if matches!(own.target(), Target::Leader | Target::Follower) => {

@@ -19,7 +19,6 @@ mod variables;
 
 pub(crate) use faults::OwnScripts;
 pub(crate) use roles::Role;
-pub(crate) use variables::set;
 
 use crate::toml_file::SystemError;
 use crate::workload::{Tables, WorkloadName, Workloads};

@@ -2,7 +2,7 @@
 
 use crate::SystemFile;
 use cluster::faults::{Family, FaultSet};
-use cluster::kubernetes::Rights;
+use remote::kubernetes::Rights;
 
 impl SystemFile {
     /// The least rights for the store's pods under a value of `--faults`.

@@ -9,6 +9,7 @@ use crate::protocol::calls::{HARNESS, Response};
 use crate::protocol::message::{Body, body};
 use cluster::NodeIndex;
 use cluster::testbed::Launch;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::future::pending;
@@ -17,7 +18,7 @@ use std::os::fd::AsFd;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Variable with the folder in which a node may keep data. It survives a kill of the node, and is empty at the start of
@@ -73,7 +74,7 @@ impl Connections {
     }
 
     fn greetings(&self) -> MutexGuard<'_, Vec<Option<Result<(), String>>>> {
-        self.greetings.lock().unwrap_or_else(PoisonError::into_inner)
+        self.greetings.lock()
     }
 
     /// Whether the latest process of a node has answered its first requests; `None` while it still may.
@@ -122,12 +123,12 @@ impl Connections {
         let input = Arc::new(Input::new(File::from(input.as_fd().try_clone_to_owned()?)));
         self.network.connect(&self.ids[at], Arc::clone(&input));
         let pipes = Arc::new(Pipes { input, output });
-        self.pipes.lock().unwrap_or_else(PoisonError::into_inner)[at] = Arc::downgrade(&pipes);
+        self.pipes.lock()[at] = Arc::downgrade(&pipes);
         Ok(pipes)
     }
 
     pub(crate) fn lend(&self, at: usize) -> Option<Loan> {
-        let pipes = self.pipes.lock().unwrap_or_else(PoisonError::into_inner).get(at)?.upgrade()?;
+        let pipes = self.pipes.lock().get(at)?.upgrade()?;
         Loan::begin(Arc::clone(&pipes.input), Arc::clone(&pipes.output))
     }
 

@@ -2,13 +2,13 @@
 
 use cluster::virtual_time::Untrapped;
 use nix::libc::{FIONREAD, c_int};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::os::fd::AsRawFd;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::net::unix::pipe::Sender;
 use tokio::sync::Notify;
 
@@ -53,7 +53,7 @@ impl Input {
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     pub(crate) fn set_ready(&self) {

@@ -22,7 +22,6 @@ const CHUNKS_KEPT: usize = 16;
 /// The outcome of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Fate {
     Delivered,
     /// A partition dropped it.
@@ -37,7 +36,6 @@ pub enum Fate {
 
 /// A line of the journal.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
-#[non_exhaustive]
 pub struct Journaled {
     /// When it was sent and when it met its fate, in µs after 1970.
     pub sent: u64,

@@ -10,7 +10,8 @@ use crate::protocol::complaint::{ComplaintKind, Complaints};
 use crate::protocol::message::{Body, Message, is_client};
 use crate::protocol::schema;
 use cluster::testbed::Traffic;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use tokio::sync::oneshot::Receiver;
@@ -42,7 +43,7 @@ impl Network {
     }
 
     fn lock(&self) -> MutexGuard<'_, Router> {
-        self.router.lock().unwrap_or_else(PoisonError::into_inner)
+        self.router.lock()
     }
 
     /// See [`Router::connect`].

@@ -5,12 +5,13 @@ use crate::protocol::complaint::ComplaintKind;
 use cluster::virtual_time::{self, Untrapped};
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc::PIPE_BUF;
+use parking_lot::{Mutex, MutexGuard};
 use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, Read};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::net::unix::pipe::Receiver;
 use tokio::sync::Notify;
 use tokio::task::coop::consume_budget;
@@ -59,7 +60,7 @@ impl Output {
     }
 
     fn lock(&self) -> MutexGuard<'_, LineReader> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn fd(&self) -> BorrowedFd<'_> {

@@ -2,12 +2,13 @@
 
 use cluster::{Node, NodeIndex};
 use nix::unistd::{User, chown};
+use parking_lot::{Mutex, MutexGuard};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 /// Maximum size of all files of one node, in bytes.
@@ -56,7 +57,7 @@ impl SdkFiles {
     }
 
     fn nodes(&self) -> MutexGuard<'_, Vec<NodeFiles>> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.nodes.lock()
     }
 
     /// Gives the next process of a node its file. The previous process must have ended.

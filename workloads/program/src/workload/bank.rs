@@ -5,9 +5,9 @@ use super::{ProtocolWorkload, Request, Sender};
 use crate::protocol::error_code::{PRECONDITION_FAILED, name};
 use crate::protocol::message::Body;
 use checker::history::event::OpError;
+use generator::Source;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
-use workload::generator::Source;
 
 pub(super) const BANK: ProtocolWorkload = ProtocolWorkload {
     name: "bank",

@@ -3,9 +3,9 @@
 use super::repeats::Repeats;
 use super::{Mix, ProtocolWorkload, Request, Sender, Topology, field_or};
 use crate::protocol::message::{Body, body};
+use generator::Source;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use workload::generator::Source;
 
 pub(super) const G_SET: ProtocolWorkload = ProtocolWorkload {
     name: "g-set",

@@ -3,11 +3,11 @@
 
 use super::{ProtocolWorkload, Request, Sender, as_written};
 use crate::protocol::message::{Body, body};
+use generator::{KeyPool, Weights};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
-use workload::generator::{KeyPool, Weights};
 
 pub(super) const KAFKA: ProtocolWorkload = ProtocolWorkload {
     name: "kafka",

@@ -1,12 +1,12 @@
 //! `lin-kv`: a linearizable key-value store.
 
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
+use generator::{Act, Source};
 use harness::{Impossible, Wanted};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use workload::generator::{Act, Source};
 
 pub(super) const LIN_KV: ProtocolWorkload = ProtocolWorkload {
     name: "lin-kv",

@@ -3,11 +3,11 @@
 use super::{ProtocolWorkload, Request, Sender};
 use crate::protocol::error_code::refuses_release;
 use checker::history::event::OpError;
+use generator::{KeyPool, Weights};
 use harness::NOT_SENT;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use workload::generator::{KeyPool, Weights};
 
 pub(super) const LOCK: ProtocolWorkload = ProtocolWorkload {
     name: "lock",

@@ -2,11 +2,11 @@
 
 use super::topology::Topology;
 use crate::toml_file::unknown;
+use generator::{Shape, Weights};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
-use workload::generator::{Shape, Weights};
 
 const RATE_MAX: u32 = 1_000_000;
 /// The numbers that a workload may have besides its rate, each with its maximum.

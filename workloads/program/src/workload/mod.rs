@@ -18,8 +18,6 @@ mod overrides;
 mod queue;
 mod repeats;
 #[cfg(test)]
-mod seeds;
-#[cfg(test)]
 mod tests;
 mod topology;
 mod txn;

@@ -9,11 +9,11 @@ use checker::Options;
 use checker::isolation::levels::STRONGEST;
 use checker::online::{Check, Lists, Registers};
 use checker::workloads::BANK_WITH_DEBT;
+use generator::Shape;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use std::fmt;
 use std::str::FromStr;
-use workload::generator::Shape;
 
 macro_rules! workloads {
     ($($name:ident = $definition:path,)*) => {
@@ -138,7 +138,7 @@ impl FromStr for WorkloadName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<WorkloadName, String> {
-        let text = text.parse().ok().and_then(workload::WorkloadName::protocol_name).unwrap_or(text);
+        let text = generator::protocol_name(text).unwrap_or(text);
         let found = WorkloadName::ALL.into_iter().find(|workload| workload.name() == text);
         found.or((text == BANK_WITH_DEBT).then_some(WorkloadName::Bank)).ok_or_else(|| {
             let names = WorkloadName::ALL.map(WorkloadName::name).join(", ");

@@ -6,7 +6,6 @@ use crate::toml_file::{suggestion, unknown};
 
 /// Settings that flags make for all workloads. As in Maelstrom, those of keys apply only to transactions and `kafka`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Overrides {
     /// Number of keys in use at a time.
     pub keys: Option<u32>,

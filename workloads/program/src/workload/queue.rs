@@ -1,11 +1,11 @@
 //! `queue` and `total-queue`: every acknowledged element comes out, in any order.
 
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
+use generator::Source;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use workload::generator::Source;
 
 pub(super) const QUEUE: ProtocolWorkload = ProtocolWorkload {
     name: "queue",

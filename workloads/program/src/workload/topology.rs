@@ -6,7 +6,6 @@ use std::str::FromStr;
 
 /// How the nodes are arranged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Topology {
     /// Rows and columns, as square as possible.
     #[default]

@@ -2,9 +2,9 @@
 
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
 use crate::protocol::message::{Body, body};
+use generator::{Source, Step};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
-use workload::generator::{Source, Step};
 
 pub(super) const LIST_APPEND: ProtocolWorkload = ProtocolWorkload {
     name: "txn-list-append",

@@ -1,7 +1,8 @@
 //! Runs small programs as nodes: the examples of the manual, and programs that break the protocol.
 
-use checker::{History, Options, Verdict};
-use program::{Complaint, ComplaintKind, Conditions, Config, Fault, Mix, Outcome, WorkloadName};
+use crate::run::Run;
+use checker::Verdict;
+use program::{Complaint, ComplaintKind, Conditions, Subject, WorkloadName};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -21,36 +22,8 @@ fn example(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/program").join(name)
 }
 
-pub(crate) fn config(folder: &Path, program: PathBuf, workload: WorkloadName) -> Config {
-    Config {
-        program,
-        system: None,
-        compose: None,
-        targets: Vec::new(),
-        mix: Mix::default(),
-        workload,
-        nodes: 3,
-        conditions: Conditions::default(),
-        faults: Vec::new(),
-        fault_time: None,
-        time_limit: Duration::from_secs(2),
-        rate_per_s: 100,
-        concurrency: 6,
-        deadline: Duration::from_millis(500),
-        seed: 1,
-        folder: folder.to_owned(),
-        history: folder.join("history.jsonl"),
-    }
-}
-
-#[tokio::main]
-async fn run(config: &Config) -> Outcome {
-    program::run(config, |_| {}, std::future::pending()).await.expect("a run")
-}
-
-fn verdict(config: &Config) -> Verdict {
-    let history = History::load(&config.history).expect("a history");
-    checker::check(&history, &Options::default()).verdict
+fn nodes(program: &Path, count: usize) -> Subject {
+    Subject::program(program, count, Conditions::default()).expect("a program")
 }
 
 #[test]
@@ -66,17 +39,16 @@ fn correct_examples_are_valid_under_faults() {
         let folder = tempfile::tempdir().unwrap();
         let conditions =
             Conditions { latency: "exponential:2ms".parse().unwrap(), loss: 0.02, duplication: 0.02 };
-        let config = Config {
-            faults: vec![Fault::Kill, Fault::Pause, Fault::Partition],
+        let subject = Subject::program(&example(name), 3, conditions).unwrap();
+        let run = Run {
+            faults: "kill,pause,partition",
             time_limit: Duration::from_secs(6),
-            conditions,
-            ..config(folder.path(), example(name), workload)
+            ..Run::new(folder.path(), subject, workload)
         };
-        let outcome = run(&config);
-        let problems = (outcome.complaints, outcome.fault_errors, outcome.unread);
-        assert_eq!(problems, (vec![], vec![], vec![]), "{name}");
-        assert!(verdict(&config).is_valid(), "{name}: {:?}", verdict(&config));
-        let history = History::load(&config.history).unwrap();
+        let outcome = run.execute().unwrap();
+        assert_eq!((outcome.complaints, outcome.gaps), (vec![], vec![]), "{name}");
+        assert!(run.verdict().is_valid(), "{name}: {:?}", run.verdict());
+        let history = run.history();
         assert_eq!(history.faults().len(), 3, "{name}");
         assert!(history.faults().iter().all(|fault| fault.end.is_some() && !fault.proof.is_null()), "{name}");
     }
@@ -89,13 +61,15 @@ fn nodes_without_files_lose_everything_when_all_are_killed() {
     }
     for (name, keeps) in [("lin_kv.py", true), ("single_node.py", false)] {
         let folder = tempfile::tempdir().unwrap();
-        let faults = vec![Fault::KillAll];
-        let time_limit = Duration::from_secs(4);
-        let config =
-            Config { faults, time_limit, ..config(folder.path(), example(name), WorkloadName::LinKv) };
-        let outcome = run(&Config { nodes: if keeps { 3 } else { 1 }, ..config.clone() });
-        assert_eq!((outcome.complaints, outcome.fault_errors), (vec![], vec![]), "{name}");
-        assert_eq!(verdict(&config).is_valid(), keeps, "{name}: {:?}", verdict(&config));
+        let subject = nodes(&example(name), if keeps { 3 } else { 1 });
+        let run = Run {
+            faults: "kill-all",
+            time_limit: Duration::from_secs(4),
+            ..Run::new(folder.path(), subject, WorkloadName::LinKv)
+        };
+        let outcome = run.execute().unwrap();
+        assert_eq!((outcome.complaints, outcome.gaps), (vec![], vec![]), "{name}");
+        assert_eq!(run.verdict().is_valid(), keeps, "{name}: {:?}", run.verdict());
     }
 }
 
@@ -113,10 +87,10 @@ fn a_store_with_values_of_an_earlier_run_is_left_alone() {
     );
     fs::write(&file, program).unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
-    let config = Config { nodes: 1, ..config(folder.path(), file, WorkloadName::LinKv) };
-    let complaints = run(&config).complaints;
+    let run = Run::new(folder.path(), nodes(&file, 1), WorkloadName::LinKv);
+    let complaints = run.execute().unwrap().complaints;
     assert_eq!(complaints.iter().map(|one| one.kind).collect::<Vec<_>>(), [ComplaintKind::HasData]);
-    assert_eq!(History::load(&config.history).unwrap().operations().len(), 0);
+    assert_eq!(run.history().operations().len(), 0);
 }
 
 #[test]
@@ -130,13 +104,13 @@ fn bugs_of_the_examples_are_found() {
         ("lin_kv_stale.py", WorkloadName::LinKv),
     ] {
         let folder = tempfile::tempdir().unwrap();
-        let config = Config {
-            faults: vec![Fault::Partition],
+        let run = Run {
+            faults: "partition",
             time_limit: Duration::from_secs(4),
-            ..config(folder.path(), example(name), workload)
+            ..Run::new(folder.path(), nodes(&example(name), 3), workload)
         };
-        run(&config);
-        assert!(matches!(verdict(&config), Verdict::Anomaly(_)), "{name}: {:?}", verdict(&config));
+        run.execute().unwrap();
+        assert!(matches!(run.verdict(), Verdict::Anomaly(_)), "{name}: {:?}", run.verdict());
     }
 }
 
@@ -156,12 +130,11 @@ fn complaints(on: &str) -> Vec<Complaint> {
     );
     fs::write(&program, text).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    let config = Config {
-        nodes: 1,
+    let run = Run {
         time_limit: Duration::from_secs(1),
-        ..config(folder.path(), program, WorkloadName::Echo)
+        ..Run::new(folder.path(), nodes(&program, 1), WorkloadName::Echo)
     };
-    let outcome = run(&config);
+    let outcome = run.execute().unwrap();
     assert!(!left_behind(folder.path()), "no process is left: {on}");
     outcome.complaints
 }
@@ -224,22 +197,13 @@ fn a_file_that_is_no_program_is_refused_with_a_remedy() {
     let folder = tempfile::tempdir().unwrap();
     let program = folder.path().join("node");
     fs::write(&program, "no program").unwrap();
-    let refused = |path: &Path| {
-        let config = config(folder.path(), path.to_owned(), WorkloadName::Echo);
-        config.check().expect_err("refused").to_string()
-    };
+    let refused =
+        |path: &Path| Subject::program(path, 3, Conditions::default()).expect_err("refused").to_string();
     assert!(refused(&program).contains("chmod +x"), "{}", refused(&program));
     assert!(refused(folder.path()).contains("no file"));
     assert!(refused(&folder.path().join("other")).contains("name an existing program"));
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     assert!(refused(&program).contains("#!"), "{}", refused(&program));
-}
-
-/// Waits until the history has a successful operation.
-async fn first_answer(history: &Path) {
-    while !fs::read_to_string(history).is_ok_and(|text| text.contains(r#""type":"ok""#)) {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
 }
 
 #[test]
@@ -248,15 +212,13 @@ fn a_stopped_run_leaves_no_process() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let config = Config {
-        faults: vec![Fault::Pause],
+    let run = Run {
+        faults: "pause",
         time_limit: Duration::from_secs(600),
-        ..config(folder.path(), example("echo.py"), WorkloadName::Echo)
+        is_cut_short: true,
+        ..Run::new(folder.path(), nodes(&example("echo.py"), 3), WorkloadName::Echo)
     };
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let run = async { program::run(&config, |_| {}, first_answer(&config.history)).await };
-    let outcome = runtime.block_on(run).unwrap();
-    assert!(outcome.interrupted);
+    assert!(run.execute().unwrap().interrupted);
     assert!(!left_behind(folder.path()));
 }
 

@@ -53,17 +53,11 @@ impl World {
         };
         let process = &mut self.processes[at];
         let p = process.number;
-        let f = process.f.to_string();
-        let key = process.key.clone();
-        let what = match completion {
-            Completion::Ok { value, rev } => What::Ok { p, f, key, value: value.into(), rev },
-            Completion::Fail(error) => What::Fail { p, f, key, error },
-            Completion::Info(error) => {
-                process.number = self.next_process;
-                self.next_process += 1;
-                What::Info { p, f, key, error }
-            }
-        };
+        if matches!(completion, Completion::Info(_)) {
+            process.number = self.next_process;
+            self.next_process += 1;
+        }
+        let what = completion.into_event(p, process.f, process.key.clone());
         self.log(|| format!("client {p}: {what:?}"));
         self.hash_event(9, p as usize);
         self.record(what);

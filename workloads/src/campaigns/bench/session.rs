@@ -129,7 +129,7 @@ impl<'a> Session<'a> {
         let is_guest = !urls.is_empty();
         if let Some(cluster) = cluster {
             generator.bench.watched = self.runtime.wait_for(bench::members(cluster, is_local));
-            urls.extend(cluster.nodes().iter().map(|node| node.client_url.clone()));
+            urls.extend(cluster.testbed().nodes().iter().map(|node| node.client_url.clone()));
             if is_distant {
                 urls = cluster.listen_urls().to_vec();
             } else if !is_local && urls != cluster.listen_urls() {

@@ -1,9 +1,8 @@
 //! Turns the flags of `assay bench` into the stores of runs.
 
 use crate::cluster::faults::Fault;
-use crate::cluster::remote::Site;
 use crate::cluster::testbed::Need;
-use crate::cluster::{Ability, Kind, System, etcd_dir};
+use crate::cluster::{Kind, System, etcd_dir};
 use crate::failure::Failure;
 use crate::load::{self, Endpoint};
 use crate::request::bench::{BenchArgs, has_containers};
@@ -13,6 +12,7 @@ use crate::run::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, S
 use crate::run::setup::{self, EtcdApi, Run, Setting, StoreUnderTest, greet, open_here};
 use cluster::task::WaitFor;
 use program::{Placement, WorkloadName};
+use remote::Site;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -120,7 +120,7 @@ impl BenchArgs {
         tested.enter(&request, &spec.faults)?;
         spec.notes.extend_from_slice(&self.notes);
         spec.recorded = if self.check.is_some() { Recorded::Sample } else { Recorded::Nothing };
-        let cuts_clients = |fault: Fault| fault.needs().contains(&Need::Hosts(Ability::ClientLinks));
+        let cuts_clients = |fault: Fault| fault.needs().contains(&Need::ClientLinks);
         if self.has_distant_workers() && spec.faults.iter().any(cuts_clients) {
             let why = "the family `client` cuts off only the clients on this machine";
             if spec.faults.iter().all(cuts_clients) {

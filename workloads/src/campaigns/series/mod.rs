@@ -373,9 +373,7 @@ impl Done {
 }
 
 fn resident_kib() -> Option<u64> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find(|line| line.starts_with("VmRSS:"))?;
-    line.split_whitespace().nth(1)?.parse().ok()
+    cluster::linux::proc::status_kib("self", "VmRSS")
 }
 
 fn leave_only(dir: &Path, names: &[&str]) -> io::Result<()> {

@@ -80,12 +80,12 @@ pub(super) fn footprint(
     let (memory_mib, data_mib) = usage(runtime, cluster);
     let unknown = |error: crate::cluster::ClusterError| Failure::Unknown(error.to_string());
     let restart_s = runtime.wait_for(async {
-        for index in cluster.indexes() {
-            cluster.kill(index).await.map_err(unknown)?;
+        for index in cluster.testbed().indexes() {
+            cluster.testbed().kill(index).await.map_err(unknown)?;
         }
         let start = Instant::now();
-        for index in cluster.indexes() {
-            cluster.start_node(index).await.map_err(unknown)?;
+        for index in cluster.testbed().indexes() {
+            cluster.testbed().start_node(index).await.map_err(unknown)?;
         }
         cluster.wait_ready(RESTART_LIMIT).await.map_err(unknown)?;
         Ok::<f64, Failure>(start.elapsed().as_secs_f64())

@@ -1,8 +1,8 @@
 //! The coordinator's end of the stream to one worker.
 
 use super::protocol::{GREETING_START, HEARTBEAT, Report, SILENCE_MAX, greeting};
-use cluster::remote::Login;
 use cluster::task::erased;
+use remote::Login;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

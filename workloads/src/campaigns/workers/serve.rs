@@ -5,7 +5,7 @@ use super::protocol::{HEARTBEAT, Order, Report, SILENCE_MAX, greeting, send_line
 use super::{clock, command, files};
 use crate::failure::Failure;
 use crate::load::End;
-use cluster::remote::Folder;
+use remote::Folder;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

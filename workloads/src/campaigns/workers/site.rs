@@ -1,10 +1,10 @@
 //! Where workers run, and the commands that reach them.
 
-use crate::cluster::kubernetes::{Kubectl, Namespace};
-use crate::cluster::remote::{RemoteError, Shell};
 use crate::failure::Failure;
 use crate::request::{On, Remote, Request};
 use futures_util::future::try_join_all;
+use remote::kubernetes::{Kubectl, Namespace};
+use remote::{RemoteError, Shell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use tokio::process::Command;

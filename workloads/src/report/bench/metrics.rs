@@ -1,12 +1,13 @@
 //! Live metrics of a benchmark in Prometheus' text format.
 
 use crate::load::Row;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -65,7 +66,7 @@ impl BenchMetrics {
 
     /// Adds an interval.
     pub fn add(&self, row: &Row) {
-        let mut sums = self.shared.sums.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sums = self.shared.sums.lock();
         for (name, op) in &row.ops {
             *sums.ok.entry(name.clone()).or_default() += op.ok;
             for (kind, count) in &op.errors {
@@ -102,7 +103,7 @@ fn answer(mut stream: TcpStream, shared: &Shared) -> io::Result<()> {
     }
     let mut page = String::new();
     // Writing to a string cannot fail.
-    let _ = write_page(&mut page, &shared.sums.lock().unwrap_or_else(PoisonError::into_inner));
+    let _ = write_page(&mut page, &shared.sums.lock());
     write!(
         stream,
         "HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{page}",

@@ -6,14 +6,19 @@ use crate::failure::Failure;
 use crate::load::{ADAPTER_SUFFIX, Endpoint, MonitoredServer};
 
 pub(crate) fn endpoints(cluster: &Cluster) -> Result<Vec<Endpoint>, Failure> {
-    cluster.nodes().iter().map(|node| Endpoint::parse(&node.client_url).map_err(Failure::Unknown)).collect()
+    cluster
+        .testbed()
+        .nodes()
+        .iter()
+        .map(|node| Endpoint::parse(&node.client_url).map_err(Failure::Unknown))
+        .collect()
 }
 
 /// The members of a cluster. Their processes and files are visible only if it `is_local`.
 pub(crate) async fn members(cluster: &Cluster, is_local: bool) -> Vec<MonitoredServer> {
     let mut members = Vec::new();
-    for node in cluster.nodes() {
-        let pid = match cluster.state(node.index).await {
+    for node in cluster.testbed().nodes() {
+        let pid = match cluster.testbed().state(node.index).await {
             ProcessState::Running { pid } | ProcessState::Paused { pid } => Some(pid),
             ProcessState::Killed | ProcessState::Exited { .. } => None,
         };

@@ -2,11 +2,12 @@
 
 use super::steps::resolve_steps;
 use super::workloads::resolve_scenario;
-use crate::cluster::{Spec, compose};
+use crate::cluster::Spec;
 use crate::failure::Failure;
 use crate::generator::Rate;
 use crate::request::{Cluster, Nodes, Request};
 use program::Mix;
+use remote::compose;
 use std::time::Duration;
 
 /// Replaces a scenario by its meaning, and checks the settings of the workloads.

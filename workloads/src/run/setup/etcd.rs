@@ -5,13 +5,14 @@ use super::system::txn_revisions_of;
 use super::workloads::{mixes_of, rate_of, workloads_of};
 use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
 use crate::cluster::testbed::Need;
-use crate::cluster::{Ability, Delays, Kind, Lack, System, Tuning, compose, etcd};
+use crate::cluster::{Delays, Kind, Lack, System, Tuning, etcd};
 use crate::failure::Failure;
 use crate::request::{self, Cluster, Nodes, Request, Rewrites, StoreName};
 use crate::run::runner::{Deployment, EtcdStore, Store};
 use crate::run::setup::rounds::{Choice, Space, Workload};
 use crate::scenario::{WorkloadName, phases};
 use crate::workload::TxnRevisions;
+use remote::compose;
 use std::sync::Arc;
 
 /// The cheapest cost that etcd accepts. Otherwise each change of a password would hold up all writes for tens of
@@ -104,9 +105,10 @@ impl StoreUnderTest for EtcdApi {
     }
 
     fn delays(&self, request: &Request) -> Result<Delays, Failure> {
-        request.network.latency().of_members(self.members(), self.deployment.placement(), || {
-            self.lack(Need::Hosts(Ability::Packets))
-        })
+        request
+            .network
+            .latency()
+            .of_members(self.members(), self.deployment.placement(), || self.lack(Need::Packets))
     }
 
     fn parse_faults(&self, names: &str) -> Result<FaultSet, UnknownFault> {
@@ -117,8 +119,8 @@ impl StoreUnderTest for EtcdApi {
         let Deployment::Start { placement, system, .. } = &self.deployment else {
             return Lack::always("a store that was not started here gets no faults");
         };
-        match (placement.site(), need) {
-            (Some(site), Need::Hosts(_) | Need::Links | Need::DataFiles) => site.lack(need),
+        match placement.site() {
+            Some(site) if need.is_of_hosts() => site.lack(need),
             _ => etcd::lack(need, placement.kind_on_host(), system, self.upgrade_from.is_some()),
         }
     }

@@ -2,9 +2,9 @@
 
 use super::power_loss::explain;
 use super::store::StoreUnderTest;
+use crate::cluster::Lack;
 use crate::cluster::faults::{Fault, FaultSet, Trigger};
 use crate::cluster::testbed::Need;
-use crate::cluster::{Ability, Lack};
 use crate::failure::Failure;
 use crate::report::{LEFT_OUT, UNTESTED};
 use crate::request::{Cluster, Request};
@@ -149,11 +149,8 @@ pub(super) fn gaps_of(request: &Request, tested: &dyn StoreUnderTest) -> Gaps {
 fn is_of_hosts(tested: &dyn StoreUnderTest, fault: Fault, lack: &Lack) -> bool {
     let is_up_to_hosts = |need: Need| match need {
         // It also needs a key of the system file.
-        Need::Hosts(Ability::TimeOfDay) => lack.of_machine,
-        Need::Hosts(_) | Need::Links | Need::DataFiles | Need::ClientPackets => {
-            lack.of_machine || !tested.properties().is_routed
-        }
-        _ => false,
+        Need::TimeOfDay => lack.of_machine,
+        _ => need.is_of_hosts() && (lack.of_machine || !tested.properties().is_routed),
     };
     fault.needs().into_iter().all(|need| is_up_to_hosts(need) || tested.lack(need).is_none())
 }

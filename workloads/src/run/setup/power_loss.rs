@@ -6,7 +6,7 @@ use super::rounds::{Workload, calm};
 use super::store::StoreUnderTest;
 use crate::cluster::faults::Fault;
 use crate::cluster::testbed::Need;
-use crate::cluster::{Ability, Lack, netns, virtual_time};
+use crate::cluster::{Lack, netns, virtual_time};
 use crate::failure::Failure;
 use crate::generator::Rate;
 use crate::report::{Conclusion, cut, inert_line};
@@ -75,7 +75,7 @@ fn would_help(request: &Request, tested: &dyn StoreUnderTest, fault: Fault, lack
         !request.series.is_of_bench && check_command(&changed, &Given::of(&changed)).is_ok()
     };
     lack.of_machine
-        && fault.needs().contains(&Need::Hosts(Ability::Disks))
+        && fault.needs().contains(&Need::Disks)
         && tested.properties().runs_side_by_side
         && !request.clock.virtual_time
         && netns::allows_virtual_time()

@@ -3,13 +3,13 @@
 use crate::cluster::ClusterError;
 use crate::cluster::etcd::fault_names;
 use crate::cluster::faults::FaultSet;
-use crate::cluster::kubernetes::{Kubectl, Pods, Rights};
-use crate::cluster::remote::{Site, SshHosts};
 use crate::failure::Failure;
 use crate::request::{Cluster, Remote};
 use checker::render::visible;
 use cluster::task::WaitFor;
 use program::SystemFile;
+use remote::kubernetes::{Kubectl, Pods, Rights};
+use remote::{Site, SshHosts};
 use std::fmt::Display;
 use std::io::Write;
 use std::sync::Arc;

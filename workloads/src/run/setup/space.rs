@@ -3,7 +3,6 @@
 use super::faults::{Gaps, faults_of, gaps_of, has_similar, named_faults_of, trigger_of};
 use super::power_loss::explain;
 use super::store::{Properties, StoreUnderTest};
-use crate::cluster::Ability;
 use crate::cluster::faults::{DiskTrouble, Effect, Family, Fault, FaultSet};
 use crate::cluster::testbed::Need;
 use crate::failure::Failure;
@@ -51,7 +50,7 @@ pub(crate) fn space(
         // Steps wait for calls with the supervisor's tracer.
         shows_calls: cfg!(target_arch = "x86_64")
             && runs_side_by_side
-            && tested.lack(Need::Hosts(Ability::Syscalls)).is_none(),
+            && tested.lack(Need::Syscalls).is_none(),
         has_failover: file.is_none_or(SystemFile::has_failover),
         shows_messages: is_routed,
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),

@@ -3,11 +3,11 @@
 use super::store::Instead;
 use crate::cluster::ClusterError;
 use crate::cluster::faults::{Fault, FaultSet};
-use crate::cluster::kubernetes::{Choice, StatefulSet};
 use crate::failure::Failure;
 use crate::request::Pods;
 use cluster::task::WaitFor;
 use program::{Chosen, Subject};
+use remote::kubernetes::{Choice, StatefulSet};
 use std::path::Path;
 
 impl Pods {

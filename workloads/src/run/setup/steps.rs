@@ -5,7 +5,6 @@ use super::power_loss::explain;
 use super::scenario_file::{ScenarioFile, mistake_at};
 use super::store::StoreUnderTest;
 use crate::catalogue::Entry;
-use crate::cluster::Ability;
 use crate::cluster::faults::{DiskTrouble, Fault, FaultSet, Shape};
 use crate::cluster::testbed::Need;
 use crate::failure::Failure;
@@ -124,7 +123,7 @@ pub(crate) fn steps_of(
         return Ok(None);
     }
     let store = Arc::clone(tested);
-    let disks = Need::Hosts(Ability::Disks);
+    let disks = Need::Disks;
     let power_loss = Fault::Disk(DiskTrouble::PowerLoss);
     let lack_of_disks = tested.lack(disks).map(|lack| explain(request, &**tested, power_loss, &lack));
     let vocabulary = Vocabulary {

@@ -11,6 +11,7 @@ use crate::run::folder::RunFolder;
 use crate::run::runner::{self, RunSpec, Stop, Store};
 use crate::words::quote;
 use checker::render::visible;
+use cluster::linux::proc;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write};
@@ -109,15 +110,13 @@ pub(crate) async fn stop_replay(
 
 fn commands(record: &Record, results: &Results, out: &Path) -> io::Result<String> {
     // `NSpid` has the id of a process in each of its namespaces, the innermost one last. Source: proc(5).
-    let ids = |folder: fs::DirEntry| -> Option<(i32, u32)> {
-        fs::read_link(folder.path().join("ns/pid"))
+    let ids = |pid: u32| -> Option<(i32, u32)> {
+        fs::read_link(format!("/proc/{pid}/ns/pid"))
             .ok()
             .filter(|namespace| *namespace == record.pid_namespace)?;
-        let status = fs::read_to_string(folder.path().join("status")).ok()?;
-        let inner = status.lines().find(|line| line.starts_with("NSpid:"))?.rsplit('\t').next()?;
-        Some((inner.parse().ok()?, folder.file_name().to_str()?.parse().ok()?))
+        Some((proc::status(pid, "NSpid")?.rsplit('\t').next()?.parse().ok()?, pid))
     };
-    let outer: BTreeMap<i32, u32> = fs::read_dir("/proc")?.flatten().filter_map(ids).collect();
+    let outer: BTreeMap<i32, u32> = proc::pids().into_iter().filter_map(ids).collect();
     let core = quote(&out.join("core").to_string_lossy());
     let describe = |process: &supervisor::Stopped| {
         let node = visible(&results.nodes.get(node_at(process.host)?.0)?.name);

@@ -1,9 +1,9 @@
 //! Draws the steps of a session. They do not depend on the store's answers.
 
 use crate::Space;
-use crate::generator::{Purpose, rng};
 use checker::session::{Put, Range, Request, Txn, ValueOrder, Watch};
 use checker::spec::kv_types::{Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange};
+use generator::{Purpose, rng};
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;

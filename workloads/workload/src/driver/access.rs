@@ -1,8 +1,9 @@
 //! Access settings of a client: TLS and user.
 
 use super::error::DriverError;
+use parking_lot::RwLock;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -40,7 +41,7 @@ impl Token {
     /// # Errors
     /// As for [`Token::new`].
     pub fn renew(&self, text: &str) -> Result<(), String> {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = value(text)?;
+        *self.0.write() = value(text)?;
         Ok(())
     }
 }
@@ -94,7 +95,7 @@ impl Access {
 
 fn insert(token: Option<&Token>, metadata: &mut MetadataMap) {
     if let Some(Token(token)) = token {
-        metadata.insert("token", token.read().unwrap_or_else(PoisonError::into_inner).clone());
+        metadata.insert("token", token.read().clone());
     }
 }
 

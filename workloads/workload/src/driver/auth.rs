@@ -97,11 +97,6 @@ impl Client {
         self.unary("/etcdserverpb.Auth/RoleAdd", request).await
     }
 
-    /// Permits a role to read `key`.
-    pub async fn role_grant_read(&mut self, name: String, key: String) -> Result<(), DriverError> {
-        self.role_grant_range(name, key, String::new()).await
-    }
-
     /// Permits a role to read a range; an empty `end` stands for the key alone.
     pub async fn role_grant_range(
         &mut self,

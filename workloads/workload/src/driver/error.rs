@@ -3,6 +3,7 @@
 //! `status.rs` maps gRPC codes and etcd's error texts to [`DriverError`].
 
 use checker::history::event::OpError;
+use generator::Completion;
 use std::error::Error;
 use std::fmt;
 use tonic::{Code, Status};
@@ -211,6 +212,19 @@ impl DriverError {
     /// The error in the format of histories.
     pub fn op_error(&self) -> OpError {
         OpError { kind: self.kind().to_string(), text: self.text() }
+    }
+
+    /// The outcome of a read that has this error. A read never has an effect.
+    pub fn of_read(&self) -> Completion {
+        Completion::Fail(self.op_error())
+    }
+
+    /// The outcome of a write that has this error.
+    pub fn of_write(&self) -> Completion {
+        match self.certainty() {
+            Certainty::Definite => Completion::Fail(self.op_error()),
+            Certainty::Indeterminate => Completion::Info(self.op_error()),
+        }
     }
 
     fn text(&self) -> String {

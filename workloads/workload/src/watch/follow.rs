@@ -1,7 +1,6 @@
 //! Follows a watch from its creation to its end.
 
 use super::Watch;
-use super::generator::lock;
 use crate::driver::{Client, DriverError, revision};
 use crate::number;
 use checker::watch::{Event, EventKind, PreviousState, Response, StopReason, WatchOutcome, WatchRequest};
@@ -33,7 +32,7 @@ impl Watch {
     pub(super) fn ended(&self, asked: &WatchRequest, seen: &WatchOutcome) {
         let last = seen.responses.iter().rev().find_map(|response| response.events.last());
         let Some(last) = last.filter(|_| !matches!(seen.stopped, StopReason::Compacted(_))) else { return };
-        lock(&self.known).resume(WatchRequest { from: last.mod_revision + 1, ..asked.clone() });
+        self.known.lock().resume(WatchRequest { from: last.mod_revision + 1, ..asked.clone() });
     }
 
     /// Watches until all events that existed at the start have arrived.
@@ -226,6 +225,6 @@ mod tests {
             stopped: StopReason::Broke("gone".into()),
         };
         workload.ended(&WatchRequest { from: 7, ..everything() }, &seen);
-        assert_eq!(lock(&workload.known).ended, [WatchRequest { from: 42, ..everything() }]);
+        assert_eq!(workload.known.lock().ended, [WatchRequest { from: 42, ..everything() }]);
     }
 }

@@ -3,11 +3,12 @@
 use super::{WatchOp, everything};
 use crate::{Generator, WatchPace};
 use checker::watch::{Change, WatchRequest};
+use parking_lot::Mutex;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 const KEYS: u64 = 8;
@@ -77,11 +78,6 @@ impl Known {
     }
 }
 
-pub(super) fn lock(known: &Mutex<Known>) -> std::sync::MutexGuard<'_, Known> {
-    // After a panic, the data may be incomplete, but is still good enough for estimates.
-    known.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 #[derive(Clone, Debug)]
 pub struct WatchGenerator {
     rng: ChaCha8Rng,
@@ -115,12 +111,12 @@ impl Generator for WatchGenerator {
     fn next(&mut self) -> WatchOp {
         match self.planned.pop_front() {
             Some(Planned::Compact) => {
-                let known = lock(&self.known);
+                let known = self.known.lock();
                 let at_deletion = self.rng.random_ratio(3, 4) && known.deleted > known.compacted;
                 return WatchOp::Compact(if at_deletion { known.deleted } else { known.newest.max(1) });
             }
             Some(Planned::Watch(above)) if self.has_room_for_planned() => {
-                let from = (lock(&self.known).compacted + above).max(0);
+                let from = (self.known.lock().compacted + above).max(0);
                 return self.watch_from(Some(from));
             }
             Some(Planned::Watch(_)) | None => {}
@@ -163,14 +159,14 @@ impl Generator for WatchGenerator {
 
     fn final_reads(&self) -> Vec<WatchOp> {
         // The compacted revision itself is still available.
-        let from = lock(&self.known).compacted.max(self.base + 1);
+        let from = self.known.lock().compacted.max(self.base + 1);
         vec![WatchOp::Final(WatchRequest { from, ..everything() })]
     }
 }
 
 impl WatchGenerator {
     pub(super) fn new(rng: ChaCha8Rng, known: Arc<Mutex<Known>>, pace: WatchPace) -> WatchGenerator {
-        let base = lock(&known).newest;
+        let base = known.lock().newest;
         let draws_invalid = rng.clone().random();
         let mut generator = WatchGenerator {
             rng,
@@ -197,12 +193,12 @@ impl WatchGenerator {
     }
 
     fn has_room(&self) -> bool {
-        lock(&self.known).under_way < self.watches_max()
+        self.known.lock().under_way < self.watches_max()
     }
 
     fn has_room_for_planned(&self) -> bool {
         let spare = self.pace.processes.saturating_sub(self.watches_max()) / 2;
-        lock(&self.known).under_way < self.watches_max() + spare.min(PLANNED_MAX)
+        self.known.lock().under_way < self.watches_max() + spare.min(PLANNED_MAX)
     }
 
     fn until_compaction(&mut self) -> u64 {
@@ -217,7 +213,7 @@ impl WatchGenerator {
         } else {
             self.rng.random_range(200..20_000)
         };
-        WatchOp::Compact((lock(&self.known).newest - left).max(1))
+        WatchOp::Compact((self.known.lock().newest - left).max(1))
     }
 
     fn act(&mut self, key: u64) -> Change {
@@ -232,7 +228,7 @@ impl WatchGenerator {
     fn watch_from(&mut self, from: Option<i64>) -> WatchOp {
         let long_max = self.watches_max() / 2;
         let rng = &mut self.rng;
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         // Long watches usually cover few keys, because all their events are kept in memory.
         // Usually from later than the end of the watch, so that it must get nothing.
         let far = from.is_none() && rng.random_ratio(1, FAR_ONE_IN);
@@ -294,7 +290,7 @@ mod tests {
     #[test]
     fn watches_start_at_past_current_and_future_revisions() {
         let workload = Watch::new(Space::new("", "watch"), 1, WatchPace { per_s: 300, processes: 9 });
-        lock(&workload.known).newest = 500;
+        workload.known.lock().newest = 500;
         let mut generator = WatchGenerator { draws_invalid: true, ..workload.generator(7) };
         let mut values = BTreeSet::new();
         let mut old = 0;
@@ -305,7 +301,7 @@ mod tests {
         for _ in 0..20_000 {
             let op = generator.next();
             if let WatchOp::Watch { window, .. } = &op {
-                lock(&workload.known).count(*window, false);
+                workload.known.lock().count(*window, false);
             }
             match op {
                 WatchOp::Write(acts) => {
@@ -339,7 +335,7 @@ mod tests {
     #[test]
     fn planned_watches_may_exceed_the_watch_limit() {
         let workload = Watch::new(Space::new("", "watch"), 1, WatchPace { per_s: 300, processes: 30 });
-        *lock(&workload.known) = Known { under_way: WATCHES_MAX, ..Known::at(500) };
+        *workload.known.lock() = Known { under_way: WATCHES_MAX, ..Known::at(500) };
         let mut generator = workload.generator(7);
         let ops: Vec<WatchOp> = (0..100_000).map(|_| generator.next()).collect();
         let first = ops.iter().position(|op| matches!(op, WatchOp::Watch { .. })).expect("a watch, seed 7");
@@ -386,7 +382,7 @@ mod tests {
             let ops: Vec<WatchOp> = (0..per_s * 600).map(|_| generator.next()).collect();
             let watches: Vec<_> = ops.iter().filter(|op| matches!(op, WatchOp::Watch { .. })).collect();
             assert_eq!(watches.len(), 8, "six random and two planned ones never ended, at {per_s} per s");
-            assert!(lock(&workload.known).long <= 3, "{watches:?}");
+            assert!(workload.known.lock().long <= 3, "{watches:?}");
             let compactions = ops.iter().filter(|op| matches!(op, WatchOp::Compact(_))).count();
             // Expected for 600 s with 1 to 32 s between compactions.
             assert!((19..300).contains(&compactions), "{compactions} at {per_s} per s");

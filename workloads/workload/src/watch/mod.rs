@@ -13,19 +13,21 @@ mod follow;
 mod generator;
 
 pub use generator::WatchGenerator;
+use parking_lot::Mutex;
 
 use super::{Completion, Definition, Invocation, Phase, Space, WatchPace, Workload, operations, request};
 use crate::driver::{Client, DriverError, WatchStream, revision};
-use crate::generator::{Purpose, rng};
+use crate::read_completion;
+use ::generator::{Purpose, rng};
 use checker::watch::{Change, WatchRequest};
 use follow::Until;
-use generator::{Known, lock};
+use generator::Known;
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::response_op::Response as Answer;
 use proto::etcdserverpb::watch_create_request::FilterType;
 use proto::etcdserverpb::{CompactionRequest, WatchCreateRequest};
 use serde_json::{Value, json};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -120,26 +122,24 @@ impl Workload for Watch {
             WatchOp::Write(acts) => self.write(acts, client).await,
             WatchOp::Compact(revision) => {
                 {
-                    let mut known = lock(&self.known);
+                    let mut known = self.known.lock();
                     known.compacted = known.compacted.max(*revision);
                 }
                 let request = CompactionRequest { revision: *revision, physical: revision % 2 == 0 };
                 match client.compact(request).await {
-                    Ok(_) => Completion::Ok { value: Value::Null, rev: None },
-                    Err(error) => Completion::of_write_error(&error),
+                    Ok(_) => Completion::Ok(Value::Null, None),
+                    Err(error) => error.of_write(),
                 }
             }
             WatchOp::Watch { asked, window, progress } => {
                 let seen = self.watch(asked, Until::Time(*window), *progress, client).await;
-                lock(&self.known).count(*window, false);
+                self.known.lock().count(*window, false);
                 if let Ok(seen) = &seen {
                     self.ended(asked, seen);
                 }
-                Completion::of_read(seen.map(|seen| json!(seen)))
+                read_completion(seen.map(|seen| json!(seen)))
             }
-            WatchOp::Final(asked) => {
-                Completion::of_read(self.last(asked, client).await.map(|seen| json!(seen)))
-            }
+            WatchOp::Final(asked) => read_completion(self.last(asked, client).await.map(|seen| json!(seen))),
         }
     }
 }
@@ -168,16 +168,16 @@ impl Watch {
         };
         match answer {
             Ok((changed, rev)) => {
-                let mut known = lock(&self.known);
+                let mut known = self.known.lock();
                 known.newest = known.newest.max(rev);
                 let deletes =
                     |(act, changed): (&Change, &bool)| *changed && matches!(act, Change::Delete { .. });
                 if acts.iter().zip(&changed).any(deletes) {
                     known.deleted = known.deleted.max(rev);
                 }
-                Completion::Ok { value: json!(changed), rev: Some(rev) }
+                Completion::Ok(json!(changed), Some(rev))
             }
-            Err(error) => Completion::of_write_error(&error),
+            Err(error) => error.of_write(),
         }
     }
 

@@ -12,7 +12,7 @@ use super::partition;
 use crate::faults::Family;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing};
 use crate::testbed::{Need, Port};
-use crate::{Ability, Hindrance, Link, NodeIndex};
+use crate::{Hindrance, Link, NodeIndex};
 use serde_json::{Map, Value, json};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -63,7 +63,7 @@ impl NodeFault for Client {
     const FAMILY: Family = Family::Client;
 
     fn needs() -> Vec<Need> {
-        vec![Need::Links, Need::Hosts(Ability::ClientLinks)]
+        vec![Need::Links, Need::ClientLinks]
     }
 
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {

@@ -16,7 +16,7 @@ use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene,
 use crate::faults::repeat::Repeating;
 use crate::faults::words::words;
 use crate::testbed::{Need, Testbed};
-use crate::{Ability, ClusterError, NodeIndex};
+use crate::{ClusterError, NodeIndex};
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -101,10 +101,10 @@ impl Definition for ClockChange {
     }
 
     fn needs(trouble: ClockTrouble) -> Vec<Need> {
-        vec![Need::Hosts(match trouble {
-            ClockTrouble::Monotonic => Ability::Uptime,
-            ClockTrouble::Forward | ClockTrouble::Back | ClockTrouble::Strobe => Ability::TimeOfDay,
-        })]
+        vec![match trouble {
+            ClockTrouble::Monotonic => Need::Uptime,
+            ClockTrouble::Forward | ClockTrouble::Back | ClockTrouble::Strobe => Need::TimeOfDay,
+        }]
     }
 
     async fn inject(scene: &mut Scene, trouble: ClockTrouble) -> Result<Option<Injection>, FaultError> {

@@ -12,7 +12,7 @@ use crate::faults::words::words;
 use crate::testbed::{
     CREATIONS, Need, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES, last_lines,
 };
-use crate::{Ability, Armed, Ended, Failpoint, NodeIndex, Tampering};
+use crate::{Armed, Ended, Failpoint, NodeIndex, Tampering};
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -21,7 +21,6 @@ use tokio::time::sleep;
 
 words! {
     /// The system call at which a server ends.
-    #[non_exhaustive]
     CrashPoint {
         /// A write to a file.
         Write = "power-loss-at-write",
@@ -40,21 +39,6 @@ words! {
     }
 }
 
-words! {
-    /// The points of a kill that the released enum `Call` lacks.
-    #[non_exhaustive]
-    KillPoint {
-        /// The process is killed instead of sending a message.
-        Send = "kill-at-send",
-        /// The process is killed instead of removing a file.
-        Unlink = "kill-at-unlink",
-        /// The process is killed instead of setting the length of a file.
-        Truncate = "kill-at-truncate",
-        /// The process is killed instead of creating or emptying a file.
-        Create = "kill-at-create",
-    }
-}
-
 pub(crate) struct PowerLossAt;
 
 impl Definition for PowerLossAt {
@@ -67,36 +51,10 @@ impl Definition for PowerLossAt {
     }
 
     fn needs(_: CrashPoint) -> Vec<Need> {
-        vec![Need::Hosts(Ability::Disks), Need::Hosts(Ability::Syscalls)]
+        vec![Need::Disks, Need::Syscalls]
     }
 
     async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Option<Injection>, FaultError> {
-        inject(scene, point).await
-    }
-}
-
-pub(crate) struct KillAtCall;
-
-impl Definition for KillAtCall {
-    type Detail = KillPoint;
-    const DETAILS: &[KillPoint] = KillPoint::ALL;
-    const FAMILY: Family = Family::Syscall;
-
-    fn nodes_min(_: KillPoint) -> usize {
-        1
-    }
-
-    fn needs(_: KillPoint) -> Vec<Need> {
-        vec![Need::Hosts(Ability::Syscalls)]
-    }
-
-    async fn inject(scene: &mut Scene, point: KillPoint) -> Result<Option<Injection>, FaultError> {
-        let point = match point {
-            KillPoint::Send => CrashPoint::Send,
-            KillPoint::Unlink => CrashPoint::Unlink,
-            KillPoint::Truncate => CrashPoint::Truncate,
-            KillPoint::Create => CrashPoint::Create,
-        };
         inject(scene, point).await
     }
 }

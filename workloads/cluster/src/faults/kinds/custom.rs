@@ -9,9 +9,9 @@ use crate::faults::words::Word;
 use crate::faults::{Family, Target};
 use crate::testbed::{Custom, Need, last_lines};
 use crate::{Node, NodeIndex};
+use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -31,7 +31,7 @@ impl CustomName {
         if name.is_empty() || !name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-')) {
             return None;
         }
-        let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = NAMES.lock();
         let name = names.get(name).copied().unwrap_or_else(|| name.to_owned().leak());
         names.insert(name);
         Some(CustomName(name))

@@ -15,7 +15,7 @@ use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene,
 use crate::faults::words::words;
 use crate::linux::disk::work::OnDisk;
 use crate::testbed::{Need, Testbed};
-use crate::{Ability, NodeIndex, ProcessState};
+use crate::{NodeIndex, ProcessState};
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::time::Instant;
@@ -89,9 +89,9 @@ impl Definition for Disk {
     fn needs(trouble: DiskTrouble) -> Vec<Need> {
         match trouble {
             DiskTrouble::Lost => vec![Need::Admin],
-            DiskTrouble::Slow => vec![Need::Hosts(Ability::SlowDisks)],
+            DiskTrouble::Slow => vec![Need::SlowDisks],
             DiskTrouble::PowerLoss | DiskTrouble::Full | DiskTrouble::ReadOnly => {
-                vec![Need::Hosts(Ability::Disks)]
+                vec![Need::Disks]
             }
         }
     }

@@ -34,7 +34,6 @@ const CHANGES_SHOWN: usize = 5;
 
 words! {
     /// The damage to the files of a node.
-    #[non_exhaustive]
     Damage {
         /// A few bits of a file are flipped.
         Flip = "flip",

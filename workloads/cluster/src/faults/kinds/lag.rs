@@ -13,7 +13,7 @@ use crate::faults::repeat::{Repeating, Until};
 use crate::faults::words::words;
 use crate::faults::{Effect, Family};
 use crate::testbed::{Need, Testbed};
-use crate::{Ability, Block, ClusterError, Disturbance, Hindrance, Link, NodeIndex};
+use crate::{Block, ClusterError, Disturbance, Hindrance, Link, NodeIndex};
 use rand::RngExt;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -48,7 +48,7 @@ impl Definition for Lag {
 
     fn needs(laggard: Laggard) -> Vec<Need> {
         let leader = (laggard == Laggard::Leader).then_some(Need::Leader);
-        [Need::Links, Need::Hosts(Ability::Packets)].into_iter().chain(leader).collect()
+        [Need::Links, Need::Packets].into_iter().chain(leader).collect()
     }
 
     async fn inject(scene: &mut Scene, laggard: Laggard) -> Result<Option<Injection>, FaultError> {

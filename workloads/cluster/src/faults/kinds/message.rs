@@ -20,7 +20,6 @@ const HIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 words! {
     /// The effect on single messages.
-    #[non_exhaustive]
     MessageTrouble {
         /// Messages arrive up to seconds late.
         Hold = "hold",

@@ -14,7 +14,7 @@ use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene,
 use crate::faults::words::words;
 use crate::faults::{Family, Reach};
 use crate::testbed::{Need, Testbed};
-use crate::{Ability, Disturbance, Disturbed, Hindrance, Link, NodeIndex};
+use crate::{Disturbance, Disturbed, Hindrance, Link, NodeIndex};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -122,7 +122,7 @@ impl Definition for Packet {
     }
 
     fn needs(_: Effect) -> Vec<Need> {
-        vec![Need::Links, Need::Hosts(Ability::Packets)]
+        vec![Need::Links, Need::Packets]
     }
 
     async fn inject(scene: &mut Scene, effect: Effect) -> Result<Option<Injection>, FaultError> {

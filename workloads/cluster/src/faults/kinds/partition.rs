@@ -15,7 +15,7 @@ use crate::faults::shape::{self, Cut, Shape};
 use crate::faults::{Family, Reach, rename};
 use crate::task::erased;
 use crate::testbed::{Need, Testbed};
-use crate::{Ability, Block, ClusterError, Link, Probe};
+use crate::{Block, ClusterError, Link, Probe};
 use rand::RngExt;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,7 +80,7 @@ impl Definition for Partition {
     }
 
     fn needs(shape: Shape) -> Vec<Need> {
-        let payload = (shape == Shape::OneWay).then_some(Need::Hosts(Ability::Payload));
+        let payload = (shape == Shape::OneWay).then_some(Need::Payload);
         let leader = (shape == Shape::Leader).then_some(Need::Leader);
         [Need::Links].into_iter().chain(payload).chain(leader).collect()
     }

@@ -16,7 +16,7 @@ use crate::faults::words::words;
 use crate::faults::{Family, Target};
 use crate::linux::disk::work::{OnDisk, OnFiles};
 use crate::testbed::{Need, SYNCS, Testbed};
-use crate::{Ability, Failpoint, NodeIndex, Tampering};
+use crate::{Failpoint, NodeIndex, Tampering};
 use futures_util::future::join_all;
 use rand::RngExt;
 use serde_json::{Map, Value, json};
@@ -28,7 +28,6 @@ const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
 
 words! {
     /// The extent of a power loss.
-    #[non_exhaustive]
     PowerLoss {
         /// All nodes lose power at once.
         All = "power-loss-all",
@@ -147,7 +146,7 @@ impl Definition for Power {
     }
 
     fn needs(_: PowerLoss) -> Vec<Need> {
-        vec![Need::Hosts(Ability::Disks)]
+        vec![Need::Disks]
     }
 
     async fn inject(scene: &mut Scene, loss: PowerLoss) -> Result<Option<Injection>, FaultError> {

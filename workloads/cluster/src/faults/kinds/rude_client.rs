@@ -11,7 +11,7 @@ use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene,
 use crate::faults::words::words;
 use crate::faults::{Family, Reach};
 use crate::testbed::{Need, Tap};
-use crate::{Ability, Disturbance, Disturbed, NodeIndex};
+use crate::{Disturbance, Disturbed, NodeIndex};
 use rand::RngExt;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -76,7 +76,7 @@ impl Definition for RudeClient {
     }
 
     fn needs(_: Rudeness) -> Vec<Need> {
-        vec![Need::ClientPackets, Need::Hosts(Ability::ClientLinks), Need::Hosts(Ability::Packets)]
+        vec![Need::ClientPackets, Need::ClientLinks, Need::Packets]
     }
 
     async fn inject(scene: &mut Scene, rudeness: Rudeness) -> Result<Option<Injection>, FaultError> {

@@ -16,11 +16,11 @@ use super::kill;
 use crate::faults::Family;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
 use crate::faults::words::words;
+use crate::linux::proc;
 use crate::testbed::{Need, RENAMES, SYNCS, WRITES};
-use crate::{Ability, Armed, Failpoint, NodeIndex, Tampering};
+use crate::{Armed, Failpoint, NodeIndex, Tampering};
 use rand::RngExt;
 use serde_json::{Value, json};
-use std::fs;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -71,6 +71,14 @@ words! {
         FailedRename = "failed-rename",
         /// The process is killed instead of renaming a file.
         KillAtRename = "kill-at-rename",
+        /// The process is killed instead of sending a message.
+        KillAtSend = "kill-at-send",
+        /// The process is killed instead of removing a file.
+        KillAtUnlink = "kill-at-unlink",
+        /// The process is killed instead of setting the length of a file.
+        KillAtTruncate = "kill-at-truncate",
+        /// The process is killed instead of creating or emptying a file.
+        KillAtCreate = "kill-at-create",
     }
 }
 
@@ -87,7 +95,7 @@ impl Definition for Syscall {
     }
 
     fn needs(_: Call) -> Vec<Need> {
-        vec![Need::Hosts(Ability::Syscalls)]
+        vec![Need::Syscalls]
     }
 
     async fn inject(scene: &mut Scene, call: Call) -> Result<Option<Injection>, FaultError> {
@@ -95,6 +103,10 @@ impl Definition for Syscall {
             Call::KillAtWrite => return crash_point::inject(scene, CrashPoint::Write).await,
             Call::KillAtSync => return crash_point::inject(scene, CrashPoint::Sync).await,
             Call::KillAtRename => return crash_point::inject(scene, CrashPoint::Rename).await,
+            Call::KillAtSend => return crash_point::inject(scene, CrashPoint::Send).await,
+            Call::KillAtUnlink => return crash_point::inject(scene, CrashPoint::Unlink).await,
+            Call::KillAtTruncate => return crash_point::inject(scene, CrashPoint::Truncate).await,
+            Call::KillAtCreate => return crash_point::inject(scene, CrashPoint::Create).await,
             Call::SlowSync | Call::StuckSync => (SYNCS, None),
             Call::FailedSync => (SYNCS, Some(1)),
             Call::SlowWriteKill => (WRITES, None),
@@ -133,7 +145,13 @@ fn draw(scene: &mut Scene, call: Call) -> Tampering {
         Call::StuckSync => Tampering::Delay(scene.lasts),
         Call::SlowWriteKill => Tampering::Delay(Duration::from_millis(100)),
         Call::FailedSync | Call::FailedRename => Tampering::Error("EIO"),
-        Call::KillAtWrite | Call::KillAtSync | Call::KillAtRename => Tampering::Kill,
+        Call::KillAtWrite
+        | Call::KillAtSync
+        | Call::KillAtRename
+        | Call::KillAtSend
+        | Call::KillAtUnlink
+        | Call::KillAtTruncate
+        | Call::KillAtCreate => Tampering::Kill,
     }
 }
 
@@ -166,15 +184,9 @@ async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Res
 /// the thread must be stopped in several consecutive checks.
 async fn stuck_thread(pids: &[u32]) -> Option<u32> {
     let held = || -> Vec<u32> {
-        let threads =
-            pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task"))).flatten().flatten();
-        let ids = threads.filter_map(|entry| entry.file_name().to_string_lossy().parse::<u32>().ok());
-        ids.filter(|thread| {
-            let stat = fs::read_to_string(format!("/proc/{thread}/task/{thread}/stat")).unwrap_or_default();
-            // `t`: stopped by its tracer. Source: proc(5).
-            stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('t'))
-        })
-        .collect()
+        // `t`: stopped by its tracer. Source: proc(5).
+        let is_held = |thread: &u32| proc::stat(thread).is_some_and(|stat| stat.state == 't');
+        pids.iter().flat_map(proc::threads).filter(is_held).collect()
     };
     let mut candidates = held();
     for _ in 0..8 {

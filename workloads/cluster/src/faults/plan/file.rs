@@ -25,7 +25,6 @@ pub struct PlanHeader {
 
 /// A fault in the file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PlanLine {
     /// The phase in which it is injected, from 1.
     pub phase: usize,
@@ -39,7 +38,6 @@ pub struct PlanLine {
 
 /// The content of the file.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct PlanFile {
     /// How the run was started.
     pub header: PlanHeader,

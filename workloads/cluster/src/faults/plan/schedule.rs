@@ -73,7 +73,6 @@ impl Options {
 
 /// A planned fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Planned {
     /// Number of the fault, from 0. Events in the history refer to it.
     pub number: u64,

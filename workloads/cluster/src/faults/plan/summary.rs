@@ -30,7 +30,6 @@ pub enum Result {
 
 /// A fault of the plan with its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct FaultRecord {
     /// The fault.
     #[serde(flatten)]
@@ -50,7 +49,6 @@ impl FaultRecord {
 
 /// The results of a plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Summary {
     /// Every fault, ordered by number.
     pub outcomes: Vec<FaultRecord>,

@@ -25,7 +25,6 @@ const RECOVERY: f64 = 0.15;
 
 /// Parameters of a plan in turns.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Turns {
     pub seed: u64,
     pub time_limit: Duration,

@@ -9,5 +9,5 @@ mod owner;
 mod plain;
 mod proxy;
 
-pub(crate) use plain::{Plain, loopback_address};
+pub use plain::{Plain, loopback_address};
 pub(crate) use proxy::Loopback;

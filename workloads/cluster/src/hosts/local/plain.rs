@@ -13,20 +13,20 @@ use std::process::Command;
 use tokio::process::Child;
 
 #[derive(Debug)]
-pub(crate) struct Plain {
+pub struct Plain {
     place: Place,
     /// One per node, or empty.
     disks: Vec<Disk>,
 }
 
 impl Plain {
-    pub(crate) fn new(disks: Vec<Disk>) -> Result<Plain, ClusterError> {
+    pub fn new(disks: Vec<Disk>) -> Result<Plain, ClusterError> {
         Ok(Plain { place: Place::here("hosts").map_err(ClusterError::io("starting a thread"))?, disks })
     }
 }
 
 /// It depends on the process id, so that two runs may use the same ports.
-pub(crate) fn loopback_address(node: NodeIndex) -> IpAddr {
+pub fn loopback_address(node: NodeIndex) -> IpAddr {
     let [low, high, ..] = std::process::id().to_le_bytes();
     Ipv4Addr::new(127, high, low, netns::address(node).octets()[3]).into()
 }

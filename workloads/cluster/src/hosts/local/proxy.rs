@@ -9,11 +9,12 @@ use crate::testbed::Hosts;
 use crate::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe};
 use async_trait::async_trait;
 use held_port::HeldPort;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -47,10 +48,6 @@ struct Shared {
     held: Mutex<BTreeMap<Link, u64>>,
     /// Destination of probes.
     responder: SocketAddr,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Loopback {
@@ -104,7 +101,7 @@ impl Hosts for Loopback {
     async fn spawn(&self, node: NodeIndex, command: Command) -> io::Result<Child> {
         let child = self.place.spawn(command).await?;
         if let Some(pid) = child.id() {
-            lock(&self.shared.processes).insert(node, pid);
+            self.shared.processes.lock().insert(node, pid);
         }
         Ok(child)
     }
@@ -121,7 +118,7 @@ impl Hosts for Loopback {
 
     /// Bytes held back on each link since the start. A connection that could not be established counts as one byte.
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
-        Ok(lock(&self.shared.held).clone())
+        Ok(self.shared.held.lock().clone())
     }
 
     /// Sends a few bytes through the proxy of one node, on behalf of another.
@@ -130,9 +127,9 @@ impl Hosts for Loopback {
             let socket = TcpSocket::new_v4()?;
             socket.bind(SocketAddr::V4(ANY_PORT))?;
             let port = socket.local_addr()?.port();
-            lock(&self.shared.probes).insert(port, link.from);
+            self.shared.probes.lock().insert(port, link.from);
             let outcome = self.responder.probe(socket, SocketAddr::V4(self.proxies[link.to.0])).await;
-            lock(&self.shared.probes).remove(&port);
+            self.shared.probes.lock().remove(&port);
             outcome
         };
         probe.await.map_err(ClusterError::io(format!("probing {link}")))
@@ -155,7 +152,7 @@ async fn serve(
             continue;
         };
         let SocketAddr::V4(from) = from else { continue };
-        let probing = lock(&shared.probes).remove(&from.port());
+        let probing = shared.probes.lock().remove(&from.port());
         let shared = Arc::clone(&shared);
         connections.spawn(erased(async move {
             let (source, target) = match probing {
@@ -163,7 +160,7 @@ async fn serve(
                 None => {
                     // The search takes tens of milliseconds if the machine has many sockets, and the peers of a dead
                     // node connect all the time. A probe that waited for their searches would time out.
-                    let processes = lock(&shared.processes).clone();
+                    let processes = shared.processes.lock().clone();
                     let found = spawn_blocking(move || owner(from, proxy, &processes)).await;
                     // Connections from other processes belong to no link, and are dropped.
                     let Ok(Some(source)) = found else { return };
@@ -230,7 +227,7 @@ impl Shared {
         if open(&self.blocked.borrow()) {
             return Ok(());
         }
-        *lock(&self.held).entry(link).or_insert(0) += length as u64;
+        *self.held.lock().entry(link).or_insert(0) += length as u64;
         let mut blocked = self.blocked.subscribe();
         blocked.wait_for(|blocked| open(blocked)).await.map_err(io::Error::other)?;
         Ok(())

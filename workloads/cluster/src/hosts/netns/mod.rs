@@ -27,4 +27,5 @@ pub use enter::{available, enter};
 pub use forward::Forwarding;
 pub(crate) use lab::{Clients, Lab, raise_loopback};
 pub(crate) use payload::available as payload_available;
-pub(crate) use shaper::{Shaper, available as packets_available};
+pub use shaper::Shaper;
+pub(crate) use shaper::available as packets_available;

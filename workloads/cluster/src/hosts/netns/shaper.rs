@@ -13,6 +13,7 @@ use nfq::{Message, Queue, Verdict};
 use nix::sys::socket::{
     AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn, sendto, socket,
 };
+use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
@@ -20,8 +21,8 @@ use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -34,7 +35,7 @@ const QUEUE_LENGTH: u32 = 8192;
 
 /// The thread that delays packets. It ends when this is dropped, and releases all waiting packets.
 #[derive(Debug)]
-pub(crate) struct Shaper<K = Link> {
+pub struct Shaper<K = Link> {
     shared: Arc<Lanes<K>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -56,10 +57,6 @@ struct Lanes<K> {
     ended: AtomicBool,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Checks whether the kernel provides packet queues here.
 pub(crate) fn available() -> io::Result<()> {
     let mut queue = Queue::open()?;
@@ -69,7 +66,7 @@ pub(crate) fn available() -> io::Result<()> {
 
 impl Shaper {
     /// Starts to process a queue of the hub.
-    pub(super) fn start(number: u16) -> Result<Shaper, ClusterError> {
+    pub fn start(number: u16) -> Result<Shaper, ClusterError> {
         Shaper::with_lanes(number, link_of)
     }
 }
@@ -91,7 +88,7 @@ impl Tap for Shaper<()> {
 
 impl<K: Copy + Ord + Send + 'static> Shaper<K> {
     /// Starts to process a queue of this process's network namespace.
-    pub(crate) fn with_lanes(number: u16, lane_of: LaneOf<K>) -> Result<Shaper<K>, ClusterError> {
+    pub fn with_lanes(number: u16, lane_of: LaneOf<K>) -> Result<Shaper<K>, ClusterError> {
         Shaper::spawn(number, lane_of, Loss::OfPacket)
     }
 
@@ -124,13 +121,13 @@ impl<K: Copy + Ord + Send + 'static> Shaper<K> {
     }
 
     /// Sets the disturbances of all links, from the next packet on.
-    pub(crate) fn shape(&self, disturbed: &BTreeMap<K, Disturbance>) {
-        lock(&self.shared.disturbed).clone_from(disturbed);
+    pub fn shape(&self, disturbed: &BTreeMap<K, Disturbance>) {
+        self.shared.disturbed.lock().clone_from(disturbed);
     }
 
     /// Counters of all packets so far.
-    pub(crate) fn counts(&self) -> BTreeMap<K, Disturbed> {
-        lock(&self.shared.counts).clone()
+    pub fn counts(&self) -> BTreeMap<K, Disturbed> {
+        self.shared.counts.lock().clone()
     }
 }
 
@@ -166,7 +163,7 @@ impl<K: Copy + Ord> Worker<K> {
                 self.take_in(message, &mut rng);
             }
             self.release(Instant::now());
-            let idle = self.waiting.is_empty() && lock(&self.shared.disturbed).is_empty();
+            let idle = self.waiting.is_empty() && self.shared.disturbed.lock().is_empty();
             thread::sleep(if idle { IDLE } else { TICK });
         }
         self.release(Instant::now() + Duration::from_secs(3600));
@@ -180,7 +177,7 @@ impl<K: Copy + Ord> Worker<K> {
         self.arrivals += 1;
         let now = Instant::now();
         let link = addresses(message.get_payload()).and_then(|(from, to)| (self.lane_of)(from, to));
-        let disturbance = link.and_then(|link| lock(&self.shared.disturbed).get(&link).copied());
+        let disturbance = link.and_then(|link| self.shared.disturbed.lock().get(&link).copied());
         let (Some(link), Some(disturbance)) = (link, disturbance) else {
             // Its rule has just been removed.
             self.waiting.insert((now, self.arrivals), (message, false));
@@ -188,7 +185,7 @@ impl<K: Copy + Ord> Worker<K> {
         };
         let lane = self.lanes.entry(link).or_default();
         let fate = lane.fate(&disturbance, now, message.get_payload().len(), rng);
-        let mut counts = lock(&self.shared.counts);
+        let mut counts = self.shared.counts.lock();
         let count = counts.entry(link).or_default();
         count.packets += 1;
         match fate {

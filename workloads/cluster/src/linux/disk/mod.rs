@@ -4,12 +4,13 @@
 //! is removed by a [`Cleanup`] if the run has none. The kernel frees a loop device with its last mount.
 
 pub(crate) mod damage;
-pub(crate) mod files;
+pub mod files;
 mod throttle;
 mod torn;
-pub(crate) mod work;
+pub mod work;
 
-pub(crate) use throttle::Throttle;
+use parking_lot::{Mutex, MutexGuard};
+pub use throttle::Throttle;
 use torn::Cached;
 
 use crate::linux::process::Cleanup;
@@ -23,7 +24,6 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{self, Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -36,7 +36,7 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Name of the file that fills a full disk.
 const FILLER: &str = "filler";
 
-pub(crate) fn mount_point(folder: &Path, node: NodeIndex) -> PathBuf {
+pub fn mount_point(folder: &Path, node: NodeIndex) -> PathBuf {
     folder.join(format!("{node}.disk"))
 }
 
@@ -53,7 +53,7 @@ pub struct Disk {
 
 impl Disk {
     /// Creates a disk with an empty file system in `nI.disk.img`, and mounts it at `nI.disk`.
-    pub(crate) async fn make(folder: &Path, node: NodeIndex) -> Result<Disk, ClusterError> {
+    pub async fn make(folder: &Path, node: NodeIndex) -> Result<Disk, ClusterError> {
         let mount = mount_point(folder, node);
         let disk = Disk {
             node,
@@ -76,7 +76,7 @@ impl Disk {
         Ok(disk)
     }
 
-    pub(crate) fn data(&self) -> PathBuf {
+    pub fn data(&self) -> PathBuf {
         self.mount.join("data")
     }
 
@@ -168,7 +168,7 @@ impl Disk {
     }
 
     /// Duration of this many synced writes.
-    pub(crate) async fn time(&self, writes: u32) -> Result<Duration, ClusterError> {
+    pub async fn time(&self, writes: u32) -> Result<Duration, ClusterError> {
         let (file, throttle) = (self.mount.join("timed"), self.throttle().clone());
         let time =
             move || throttle.ok_or_else(|| std::io::Error::other("it is not slow"))?.time(&file, writes);
@@ -182,7 +182,7 @@ impl Disk {
     }
 
     fn throttle(&self) -> MutexGuard<'_, Option<Throttle>> {
-        self.throttle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.throttle.lock()
     }
 
     pub(crate) fn trial(&self) -> std::io::Result<()> {

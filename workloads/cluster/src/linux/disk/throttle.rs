@@ -7,6 +7,7 @@
 use crate::linux::process::{Cleanup, has_ended, mark_prefix};
 use checker::render::shell_word;
 use nix::unistd::Pid;
+use procfs_core::{FromRead, ProcessCGroups};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -27,7 +28,7 @@ done"#;
 
 /// A control group that limits the write rate of its processes.
 #[derive(Clone, Debug)]
-pub(crate) struct Throttle {
+pub struct Throttle {
     group: PathBuf,
     /// The harness's own group, to which the processes move at the end.
     home: PathBuf,
@@ -38,7 +39,7 @@ impl Throttle {
     pub(crate) const VARIABLE: &str = "ASSAY_GROUPS";
 
     /// The start of the names of this run's groups. The first call must come from outside the run's pid namespace.
-    pub(crate) fn prefix() -> &'static str {
+    pub fn prefix() -> &'static str {
         static OWNER: OnceLock<(String, Option<Cleanup>)> = OnceLock::new();
         let own = || {
             let prefix = format!("{PREFIX}{}", mark_prefix());
@@ -50,7 +51,7 @@ impl Throttle {
     }
 
     /// The groups of the process with this prefix of marks, each with a command that removes it.
-    pub(crate) fn removals(mark: &str) -> impl Iterator<Item = (String, String)> {
+    pub fn removals(mark: &str) -> impl Iterator<Item = (String, String)> {
         let start = format!("{PREFIX}{mark}");
         let entries = root().into_iter().flat_map(fs::read_dir).flatten().flatten();
         entries.filter(move |entry| entry.file_name().to_string_lossy().starts_with(&start)).map(|entry| {
@@ -61,7 +62,7 @@ impl Throttle {
     }
 
     /// The removals of the groups whose harness has ended, if they hold no other processes than these.
-    pub(crate) fn abandoned(orphans: &[Pid]) -> impl Iterator<Item = (String, String)> {
+    pub fn abandoned(orphans: &[Pid]) -> impl Iterator<Item = (String, String)> {
         let is_orphan = |pid: &str| orphans.iter().any(|orphan| orphan.to_string() == pid);
         Throttle::removals("").filter(move |(group, _)| {
             group.split_once(PREFIX).is_some_and(|(_, mark)| has_ended(mark, u64::MAX))
@@ -71,7 +72,7 @@ impl Throttle {
     }
 
     /// Why control groups cannot be used here; `None` if they can.
-    pub(crate) fn lack() -> Option<String> {
+    pub fn lack() -> Option<String> {
         match root() {
             None => {
                 Some("the kernel throttles no disks here (neither blkio of cgroup v1 nor io of v2)".into())
@@ -178,16 +179,15 @@ fn root() -> Option<PathBuf> {
 
 /// The group of this process.
 fn home(root: &Path) -> io::Result<PathBuf> {
-    let groups = fs::read_to_string("/proc/self/cgroup")?;
-    let of = |line: &str| {
-        let (_, rest) = line.split_once(':')?;
-        let (controllers, path) = rest.split_once(':')?;
-        let ours = controllers.split(',').any(|name| name == "blkio")
-            || (root == Path::new(UNIFIED) && controllers.is_empty());
-        ours.then(|| root.join(path.trim_start_matches('/')))
+    let groups = ProcessCGroups::from_file("/proc/self/cgroup").map_err(io::Error::other)?;
+    let is_ours = |controllers: &[String]| {
+        controllers.iter().any(|name| name == "blkio")
+            || (root == Path::new(UNIFIED) && controllers.is_empty())
     };
     groups
-        .lines()
-        .find_map(of)
+        .0
+        .iter()
+        .find(|group| is_ours(&group.controllers))
+        .map(|group| root.join(group.pathname.trim_start_matches('/')))
         .ok_or_else(|| io::Error::other("/proc/self/cgroup does not tell this process's group"))
 }

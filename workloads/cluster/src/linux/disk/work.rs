@@ -5,13 +5,14 @@ use super::damage::{self, Flips};
 use super::{Cached, Disk, blocking, files};
 use crate::linux::process::written_files;
 use crate::{ClusterError, Node, NodeIndex};
+use parking_lot::{Mutex, MutexGuard};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fs, io};
 
@@ -76,15 +77,15 @@ pub enum Harm {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stamp {
     /// Below the data folder.
-    pub(crate) path: PathBuf,
-    pub(crate) bytes: u64,
+    pub path: PathBuf,
+    pub bytes: u64,
     /// Since 1970 on the host's clock, so only of use for comparing stamps.
     modified: Duration,
 }
 
 /// The data folder of a node, with what faults remember of it.
 #[derive(Debug)]
-pub(crate) struct Storage {
+pub struct Storage {
     node: NodeIndex,
     data: PathBuf,
     /// A copy of the data folder, beside the node's log.
@@ -101,21 +102,21 @@ struct Memory {
 }
 
 impl Storage {
-    pub(crate) fn of(node: &Node) -> Arc<Storage> {
+    pub fn of(node: &Node) -> Arc<Storage> {
         let (data, older) = (node.data.clone(), node.log.with_extension("older"));
         Arc::new(Storage { node: node.index, data, older, memory: Mutex::default() })
     }
 
-    pub(crate) fn note_start(&self) {
+    pub fn note_start(&self) {
         self.memory().first_start.get_or_insert_with(SystemTime::now);
     }
 
-    pub(crate) fn note_wipe(&self) {
+    pub fn note_wipe(&self) {
         self.memory().first_start = None;
     }
 
     /// `pids` are the server's processes.
-    pub(crate) async fn execute(
+    pub async fn execute(
         self: &Arc<Self>,
         work: Work,
         disk: Option<&Disk>,
@@ -228,7 +229,7 @@ impl Storage {
     }
 
     fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+        self.memory.lock()
     }
 }
 
@@ -238,6 +239,6 @@ impl Drop for Storage {
     }
 }
 
-pub(crate) fn no_disk() -> ClusterError {
+pub fn no_disk() -> ClusterError {
     ClusterError::Spec("nodes of this cluster have no disks of their own".to_owned())
 }

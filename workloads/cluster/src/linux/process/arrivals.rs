@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 const RESOLUTION: Duration = Duration::from_millis(1);
 
 #[derive(Debug)]
-pub(crate) struct TimedLog {
+pub struct TimedLog {
     log: File,
     times: File,
     noted: Duration,
@@ -25,16 +25,16 @@ fn times_path(log: &Path) -> PathBuf {
 
 impl TimedLog {
     /// Opens a log to append to it. Several writers may do that at once.
-    pub(crate) fn open(path: &Path) -> io::Result<TimedLog> {
+    pub fn open(path: &Path) -> io::Result<TimedLog> {
         let open = |path: &Path| File::options().create(true).append(true).open(path);
         Ok(TimedLog { log: open(path)?, times: open(&times_path(path))?, noted: Duration::ZERO })
     }
 
-    pub(crate) fn size(&self) -> io::Result<u64> {
+    pub fn size(&self) -> io::Result<u64> {
         Ok(self.log.metadata()?.len())
     }
 
-    pub(crate) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         self.log.write_all(bytes)?;
         if now.abs_diff(self.noted) < RESOLUTION {

@@ -7,11 +7,11 @@ use std::process::{Child, Command, Stdio};
 /// A shell that runs a script when this process ends, unless this value was dropped before. It must be started outside the
 /// run's pid namespace, whose processes all die with the harness.
 #[derive(Debug)]
-pub(crate) struct Cleanup(Option<Child>);
+pub struct Cleanup(Option<Child>);
 
 impl Cleanup {
     /// The script gets `argument` as `$0`.
-    pub(crate) fn new(script: &str, argument: impl AsRef<OsStr>) -> Cleanup {
+    pub fn new(script: &str, argument: impl AsRef<OsStr>) -> Cleanup {
         let mut command = Command::new("sh");
         let script = format!("trap '' HUP INT TERM; read -r _; {script}");
         command.arg("-c").arg(script).arg(argument).current_dir("/");

@@ -1,15 +1,11 @@
 //! The files and sockets that processes have open. Source: proc(5).
 
+use crate::linux::proc::{self, Listener};
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::PathBuf;
 use std::{fs, io};
-
-/// The state of a listening socket in `/proc/net/tcp`.
-const LISTEN: &str = "0A";
-/// The state of a socket in `/proc/net/udp` that takes datagrams from any sender.
-const UNCONNECTED: &str = "07";
 
 /// The links in `/proc/PID/fd`; `None` if those of a living process cannot be read.
 fn descriptors(pids: &[u32]) -> Option<Vec<PathBuf>> {
@@ -38,11 +34,11 @@ pub(crate) fn written_files(pids: &[u32]) -> Vec<(PathBuf, fs::Metadata)> {
 }
 
 /// Whether one of these processes listens on an address. `None` if no process does, or the kernel does not tell which.
-pub(crate) fn owns_listener(pids: &[u32], address: SocketAddr) -> Option<bool> {
+pub fn owns_listener(pids: &[u32], address: SocketAddr) -> Option<bool> {
     let accepts = |bound: &SocketAddr| {
         bound.port() == address.port() && (bound.ip().is_unspecified() || bound.ip() == address.ip())
     };
-    let mut sockets = sockets(*pids.first()?, "tcp", LISTEN);
+    let mut sockets = by_link(proc::tcp_listeners(*pids.first()?)?);
     sockets.retain(|_, bound| accepts(bound));
     for link in descriptors(pids)? {
         match fs::read_link(link) {
@@ -55,13 +51,13 @@ pub(crate) fn owns_listener(pids: &[u32], address: SocketAddr) -> Option<bool> {
 }
 
 /// The addresses at which these processes take datagrams from any sender.
-pub(crate) fn udp_listeners(pids: &[u32]) -> impl Iterator<Item = SocketAddr> {
-    own(pids, sockets(std::process::id(), "udp", UNCONNECTED))
+pub fn udp_listeners(pids: &[u32]) -> impl Iterator<Item = SocketAddr> {
+    own(pids, by_link(proc::udp_listeners(std::process::id())))
 }
 
 /// The addresses at which these processes accept connections.
-pub(crate) fn tcp_listeners(pids: &[u32]) -> impl Iterator<Item = SocketAddr> {
-    own(pids, pids.first().map(|pid| sockets(*pid, "tcp", LISTEN)).unwrap_or_default())
+pub fn tcp_listeners(pids: &[u32]) -> impl Iterator<Item = SocketAddr> {
+    own(pids, pids.first().and_then(|pid| proc::tcp_listeners(*pid)).map(by_link).unwrap_or_default())
 }
 
 fn own(pids: &[u32], sockets: BTreeMap<PathBuf, SocketAddr>) -> impl Iterator<Item = SocketAddr> {
@@ -69,21 +65,9 @@ fn own(pids: &[u32], sockets: BTreeMap<PathBuf, SocketAddr>) -> impl Iterator<It
     links.filter_map(move |link| sockets.get(&fs::read_link(link).ok()?).copied())
 }
 
-/// The local addresses of the sockets in a process's network, by their names in `/proc/PID/fd`.
-fn sockets(pid: u32, protocol: &str, state: &str) -> BTreeMap<PathBuf, SocketAddr> {
-    let tables = ["", "6"].map(|family| fs::read_to_string(format!("/proc/{pid}/net/{protocol}{family}")));
-    tables.iter().flatten().flat_map(|table| table.lines()).filter_map(|line| socket(line, state)).collect()
-}
-
-fn socket(line: &str, state: &str) -> Option<(PathBuf, SocketAddr)> {
-    let columns: Vec<&str> = line.split_whitespace().collect();
-    let (words, port) = columns.get(1)?.split_once(':')?;
-    let port = u16::from_str_radix(port, 16).ok().filter(|_| columns.get(3) == Some(&state))?;
-    // Words of 32 bits, in the machine's byte order.
-    let word = |at: usize| Some(u32::from_str_radix(words.get(at * 8..at * 8 + 8)?, 16).ok()?.to_ne_bytes());
-    let bytes: Vec<u8> = (0..4).filter_map(word).flatten().collect();
-    let ip = <[u8; 16]>::try_from(bytes).map_or(IpAddr::from(word(0)?), IpAddr::from).to_canonical();
-    Some((format!("socket:[{}]", columns.get(9)?).into(), SocketAddr::new(ip, port)))
+/// The addresses of sockets, by their names in `/proc/PID/fd`.
+fn by_link(sockets: Vec<Listener>) -> BTreeMap<PathBuf, SocketAddr> {
+    sockets.iter().map(|socket| (format!("socket:[{}]", socket.inode).into(), socket.address)).collect()
 }
 
 #[cfg(test)]

@@ -21,11 +21,11 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A thread that reads a pipe to its end. It does not depend on the runtime, so a busy harness never blocks a server.
 #[derive(Debug)]
-pub(crate) struct Output(oneshot::Receiver<String>);
+pub struct Output(oneshot::Receiver<String>);
 
 impl Output {
     /// Returns the pipe for a process's output, which is appended to `log`.
-    pub(crate) fn begin(mut log: Option<TimedLog>) -> io::Result<(Output, PipeWriter)> {
+    pub fn begin(mut log: Option<TimedLog>) -> io::Result<(Output, PipeWriter)> {
         let ((mut reader, writer), (sender, receiver)) = (io::pipe()?, oneshot::channel());
         let mut size = log.as_ref().map_or(Ok(0), TimedLog::size)?;
         let copy = move || {
@@ -58,12 +58,12 @@ impl Output {
     }
 
     /// Waits until the output of an ended process is read, and returns its end.
-    pub(crate) async fn drain(self) -> String {
+    pub async fn drain(self) -> String {
         timeout(DRAIN_TIMEOUT, self.0).await.ok().and_then(Result::ok).unwrap_or_default()
     }
 }
 
-pub(crate) fn log_tail(log: &Path) -> String {
+pub fn log_tail(log: &Path) -> String {
     let read = || -> io::Result<String> {
         let mut file = File::open(log)?;
         let length = file.metadata()?.len();

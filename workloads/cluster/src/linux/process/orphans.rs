@@ -1,32 +1,38 @@
 //! Finds what a harness has left on this machine, if it was killed together with the shells that clean up after it.
 
-use super::tree::{ids_in, stat};
+use super::tree::to_pid;
 use super::watchdog::MARK;
+use crate::linux::proc;
 use nix::errno::Errno;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use std::fs;
 
 /// Whether the harness with this mark has ended. A process that is younger than `ticks` has only got the same id.
-pub(crate) fn has_ended(mark: &str, ticks: u64) -> bool {
+pub fn has_ended(mark: &str, ticks: u64) -> bool {
     let [pid, time, _] = mark.splitn(3, '-').collect::<Vec<_>>()[..] else { return false };
     let (Ok(pid @ 1..), Ok(_)) = (pid.parse(), u128::from_str_radix(time, 16)) else { return false };
     let pid = Pid::from_raw(pid);
     // `/proc` may hide the processes of other users.
     kill(pid, None) == Err(Errno::ESRCH)
-        || stat(pid).is_some_and(|stat| stat.state == 'Z' || stat.started > ticks)
+        || proc::stat(pid).is_some_and(|stat| stat.state == 'Z' || stat.starttime > ticks)
 }
 
 /// The servers, adapters and scripts whose harness has ended. In another pid namespace, a mark names another process.
-pub(crate) fn orphans() -> Vec<Pid> {
+pub fn orphans() -> Vec<Pid> {
     let own = fs::read_link("/proc/self/ns/pid").ok();
     let is_orphan = |pid: Pid| {
-        let variables = fs::read(format!("/proc/{pid}/environ")).ok()?;
-        let variables = String::from_utf8_lossy(&variables);
-        let mark = variables.split('\0').find_map(|entry| entry.strip_prefix(MARK)?.strip_prefix('='))?;
-        Some(fs::read_link(format!("/proc/{pid}/ns/pid")).ok() == own && has_ended(mark, stat(pid)?.started))
+        let mark = proc::variable(pid, MARK)?;
+        Some(
+            fs::read_link(format!("/proc/{pid}/ns/pid")).ok() == own
+                && has_ended(&mark, proc::stat(pid)?.starttime),
+        )
     };
-    ids_in("/proc").filter(|pid| *pid != Pid::this() && is_orphan(*pid) == Some(true)).collect()
+    proc::pids()
+        .into_iter()
+        .map(to_pid)
+        .filter(|pid| *pid != Pid::this() && is_orphan(*pid) == Some(true))
+        .collect()
 }
 
 #[cfg(test)]

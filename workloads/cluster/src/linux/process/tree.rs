@@ -2,16 +2,18 @@
 //! such as PostgreSQL give each connection a process with a group of its own.
 
 use super::watchdog;
+use crate::linux::proc;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
+use procfs_core::process::Stat;
 use std::collections::BTreeSet;
+use std::io;
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
-use std::{fs, io};
 use tokio::process::Child;
 use tokio::time::sleep;
 
@@ -26,7 +28,7 @@ pub(crate) struct Tree {
     pub(crate) child: Child,
     /// Its id, which is also that of its process group.
     pid: Pid,
-    /// An entry of its environment. It identifies descendants that have left the group and lost their parent.
+    /// The value of a variable in its environment. It identifies descendants that have left the group and lost their parent.
     mark: String,
     /// Start time in clock ticks. No descendant is older.
     started: u64,
@@ -47,8 +49,8 @@ impl Tree {
         let id = child.id().and_then(|pid| i32::try_from(pid).ok()).expect("a new child has a process id");
         let pid = Pid::from_raw(id);
         watchdog::watch(pid);
-        let started = stat(pid).map_or(0, |stat| stat.started);
-        Ok(Tree { child, pid, mark: format!("{}={value}", watchdog::MARK), started, status: None })
+        let started = proc::stat(pid).map_or(0, |stat| stat.starttime);
+        Ok(Tree { child, pid, mark: value, started, status: None })
     }
 
     pub(crate) fn id(&self) -> u32 {
@@ -97,13 +99,16 @@ impl Tree {
         // A parent of `vfork` waits in the state `D` for its child, which is stopped too.
         let fits_thread = |pid: Pid, thread: Pid| match state(thread) {
             None | Some('Z' | 'X') => true,
-            Some('D') if pause => all.iter().any(|child| stat(*child).is_some_and(|stat| stat.parent == pid)),
+            Some('D') if pause => {
+                all.iter().any(|child| proc::stat(*child).is_some_and(|stat| stat.ppid == pid.as_raw()))
+            }
             // A tracer holds the thread. It stops as soon as it is released.
             Some('t') => true,
             Some(state) => (state == 'T') == pause,
         };
         // A thread stops only after its system call, such as a sync.
-        let fits = |pid: Pid| ids_in(&format!("/proc/{pid}/task")).all(|thread| fits_thread(pid, thread));
+        let fits =
+            |pid: Pid| proc::threads(pid).into_iter().map(to_pid).all(|thread| fits_thread(pid, thread));
         while let Some(other) = all.iter().find(|pid| !fits(**pid)) {
             if begun.elapsed() > SIGNAL_TIMEOUT {
                 let text = format!("process {other} stays in the state {}", state(*other).unwrap_or('?'));
@@ -125,13 +130,14 @@ impl Tree {
         if self.status.is_some() {
             return BTreeSet::new();
         }
-        let all = ids_in("/proc").filter_map(|pid| Some((pid, stat(pid)?)));
-        let all: Vec<(Pid, Stat)> = all.filter(|(_, stat)| stat.started >= self.started).collect();
-        let own =
-            all.iter().filter(|(pid, stat)| *pid == self.pid || stat.group == self.pid || self.marks(*pid));
+        let all = proc::pids().into_iter().map(to_pid).filter_map(|pid| Some((pid, proc::stat(pid)?)));
+        let all: Vec<(Pid, Stat)> = all.filter(|(_, stat)| stat.starttime >= self.started).collect();
+        let own = all
+            .iter()
+            .filter(|(pid, stat)| *pid == self.pid || stat.pgrp == self.pid.as_raw() || self.marks(*pid));
         let mut found: BTreeSet<Pid> = own.map(|(pid, _)| *pid).collect();
         while let Some((child, _)) =
-            all.iter().find(|(pid, stat)| found.contains(&stat.parent) && !found.contains(pid))
+            all.iter().find(|(pid, stat)| found.contains(&Pid::from_raw(stat.ppid)) && !found.contains(pid))
         {
             found.insert(*child);
         }
@@ -139,8 +145,7 @@ impl Tree {
     }
 
     fn marks(&self, pid: Pid) -> bool {
-        let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-        environment.split(|byte| *byte == 0).any(|entry| entry == self.mark.as_bytes())
+        proc::variable(pid, watchdog::MARK).is_some_and(|mark| mark == self.mark)
     }
 
     fn signal_all(&self, signal: Signal) -> BTreeSet<Pid> {
@@ -183,10 +188,8 @@ impl Drop for Tree {
     }
 }
 
-/// The processes or threads that a folder of `/proc` lists.
-pub(super) fn ids_in(folder: &str) -> impl Iterator<Item = Pid> + use<> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
+pub(super) fn to_pid(id: u32) -> Pid {
+    Pid::from_raw(id.cast_signed())
 }
 
 /// Sends a signal. It fails only if the process has ended.
@@ -196,26 +199,7 @@ fn send(pid: Pid, signal: Signal) {
 
 /// The state of a process: `T` if it is stopped, `Z` if it has ended; `None` if it does not exist.
 pub(crate) fn state(pid: Pid) -> Option<char> {
-    stat(pid).map(|stat| stat.state)
-}
-
-pub(super) struct Stat {
-    pub(super) state: char,
-    parent: Pid,
-    group: Pid,
-    pub(super) started: u64,
-}
-
-/// Reads the fields 3, 4, 5 and 22 of `/proc/PID/stat`. Source: proc(5).
-pub(super) fn stat(pid: Pid) -> Option<Stat> {
-    let text = fs::read(format!("/proc/{pid}/stat")).ok()?;
-    let text = String::from_utf8_lossy(&text);
-    // The name of the program comes before, in parentheses, and may contain any character.
-    let mut fields = text.rsplit_once(") ")?.1.split(' ');
-    let state = fields.next()?.chars().next()?;
-    let mut pid = || fields.next()?.parse().ok().map(Pid::from_raw);
-    let (parent, group) = (pid()?, pid()?);
-    Some(Stat { state, parent, group, started: fields.nth(16)?.parse().ok()? })
+    proc::stat(pid).map(|stat| stat.state)
 }
 
 #[cfg(test)]

@@ -4,11 +4,12 @@
 //! end of a pipe from the harness, and then kills the process groups that it was told of, and every marked process.
 
 use nix::unistd::Pid;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Variable that marks a process and everything that it starts.
@@ -38,7 +39,7 @@ static WATCHDOG: LazyLock<Mutex<Watchdog>> = LazyLock::new(|| {
 });
 
 /// The start of all marks of this harness. The process id alone is the same in every pid namespace.
-pub(crate) fn mark_prefix() -> &'static str {
+pub fn mark_prefix() -> &'static str {
     static PREFIX: LazyLock<String> = LazyLock::new(|| {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         format!("{}-{:x}-", std::process::id(), now.as_nanos())
@@ -56,7 +57,7 @@ pub(super) fn forget(group: Pid) {
 }
 
 fn change(changes: impl FnOnce(&mut BTreeSet<Pid>) -> bool) {
-    let Watchdog { shell, groups } = &mut *WATCHDOG.lock().unwrap_or_else(PoisonError::into_inner);
+    let Watchdog { shell, groups } = &mut *WATCHDOG.lock();
     if changes(groups)
         && let Some(input) = shell.as_mut().and_then(|shell| shell.stdin.as_mut())
     {

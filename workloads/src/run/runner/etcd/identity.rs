@@ -1,11 +1,12 @@
 //! Observes which versions, image and settings the members of a store with etcd's API have.
 
 use super::Member;
-use crate::cluster::{Cluster, Kind, compose};
+use crate::cluster::{Cluster, Kind};
 use crate::run::runner::collected::SharedCollected;
 use crate::run::runner::identity;
 use futures_util::future::join_all;
 use program::{Identity, Model};
+use remote::compose;
 use std::time::Duration;
 
 const STATUS_LIMIT: Duration = Duration::from_secs(2);
@@ -26,7 +27,7 @@ pub(super) async fn state(
         return identity::state(found, None, collected).await;
     };
     let spec = cluster.spec();
-    let first = &cluster.nodes()[0];
+    let first = &cluster.testbed().nodes()[0];
     found.versions.push((first.name.clone(), cluster.version().to_owned()));
     if spec.kind == Kind::Compose {
         match compose::server_image(&spec.system).await {
@@ -34,7 +35,8 @@ pub(super) async fn state(
             Err(error) => found.failures.push(error.to_string()),
         }
     }
-    let command = spec.system.node_command(first, cluster.nodes(), &spec.token, &spec.tuning, false);
+    let command =
+        spec.system.node_command(first, cluster.testbed().nodes(), &spec.token, &spec.tuning, false);
     let flags = command.get_args().filter_map(|word| word.to_str()?.strip_prefix("--")?.split_once('='));
     let settings = flags.filter(|(name, _)| !OF_PLACE.iter().any(|part| name.contains(part)));
     found.settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();

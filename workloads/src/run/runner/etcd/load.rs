@@ -2,7 +2,7 @@
 
 use super::member::Member;
 use crate::driver::Client;
-use crate::workload::{self, Operation, Operations};
+use crate::workload::{Operation, Operations};
 use checker::history::event::ProcessId;
 use futures_util::future::join_all;
 use harness::{Clients, Completion, Invocation, Load};
@@ -41,16 +41,11 @@ impl Load for EtcdLoad {
     }
 
     fn invocation(op: &Operation) -> Invocation {
-        let workload::Invocation { f, key, value } = op.invocation();
-        Invocation { f, key, value }
+        op.invocation()
     }
 
     async fn execute(&self, op: &Operation, client: &mut Client) -> Completion {
-        match op.execute(client.start_operation()).await {
-            workload::Completion::Ok { value, rev } => Completion::Ok(value, rev),
-            workload::Completion::Fail(error) => Completion::Fail(error),
-            workload::Completion::Info(error) => Completion::Info(error),
-        }
+        op.execute(client.start_operation()).await
     }
 
     fn is_turned_away(client: &Client, completion: &Completion) -> bool {

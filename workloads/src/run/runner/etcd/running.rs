@@ -236,7 +236,7 @@ impl Running for RunningEtcd {
         }
         let mut crashes = Vec::new();
         if let Some(cluster) = self.cluster.take() {
-            crashes = cluster.crashes().await;
+            crashes = cluster.testbed().crashes().await;
             if lock(collected).wants_cluster() {
                 let testbed = Arc::clone(cluster.testbed());
                 let clients = testbed.nodes().iter().map(|node| self.client(&node.client_url)).collect();

@@ -169,12 +169,17 @@ impl EtcdStore {
         etcd::prepare(&mut spec, run.faults_to_prepare());
         lock(collected).system = Some(system.to_string());
         let first = self.upgrade_from.as_ref().unwrap_or(system).clone();
-        let started = progress.follow_start(&doing, Cluster::start_on(placement.site(), spec, first)).await;
+        let started =
+            progress.follow_start(&doing, remote::start_cluster(placement.site(), spec, first)).await;
         let mut collected = lock(collected);
         match started {
             Ok(cluster) => {
-                let members: Vec<Member> =
-                    cluster.nodes().iter().map(|node| Member::new(&node.name, &node.client_url)).collect();
+                let members: Vec<Member> = cluster
+                    .testbed()
+                    .nodes()
+                    .iter()
+                    .map(|node| Member::new(&node.name, &node.client_url))
+                    .collect();
                 collected.system = Some(format!("{system} {}", cluster.version()));
                 let log = |member: &Member| Path::new("nodes").join(format!("{}.log", member.name));
                 collected.set_nodes(members.iter().map(|member| node(member, Some(log(member)))).collect());

@@ -2,9 +2,9 @@
 
 use super::draw::{Draw, KEYS, Names, ROLES, Theme, USERS};
 use super::knowledge::Knowledge;
-use crate::generator::{Purpose, rng};
 use crate::{Scope, Space};
 use checker::calls::Call;
+use generator::{Purpose, rng};
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;

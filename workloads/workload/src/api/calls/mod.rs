@@ -42,7 +42,7 @@ impl Calls {
         match client.range(RangeRequest { key: self.absent.clone().into(), ..RangeRequest::default() }).await
         {
             Ok(_) | Err(DriverError::Denied { .. }) => {}
-            Err(error) => return Completion::of_read_error(&error),
+            Err(error) => return error.of_read(),
         }
         let (clock, until) = (client.clock(), client.clock().now() + WAIT_MAX);
         let mut sequence = loop {
@@ -54,13 +54,13 @@ impl Calls {
                     return Completion::Fail(OpError { kind: "contention".into(), text });
                 }
                 // The member has served the read, so this is no outage.
-                Err(_) => return Completion::Ok { value: json!([]), rev: None },
+                Err(_) => return Completion::Ok(json!([]), None),
             }
         };
         match sequence.take_turn(client, is_final).await {
-            Ok(turns) => Completion::Ok { value: json!(turns), rev: None },
+            Ok(turns) => Completion::Ok(json!(turns), None),
             Err(error) if is_final => Completion::Info(error.op_error()),
-            Err(error) => Completion::of_read_error(&error),
+            Err(error) => error.of_read(),
         }
     }
 }

@@ -1,0 +1,66 @@
+//! What containers cannot do.
+
+use super::super::images::Image;
+use cluster::Lack;
+use cluster::hosts::preflight::{no_loop_devices, on_path};
+use cluster::linux::disk::Throttle;
+use cluster::testbed::Need;
+use nix::unistd::geteuid;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+pub(super) fn lack(need: Need) -> Option<Lack> {
+    let never = |text: &str| Some(Lack { text: text.to_owned(), of_machine: false });
+    let not_here = |text: String| Lack { text, of_machine: true };
+    match need {
+        Need::Links | Need::ClientLinks => no_iptables().map(not_here),
+        Need::Payload => {
+            if geteuid().is_root() {
+                no_iptables().or_else(no_payload).map(not_here)
+            } else {
+                Some(not_here("a probe with payload between containers needs root".to_owned()))
+            }
+        }
+        Need::DataFiles | Need::Disks => no_loop_devices().map(not_here),
+        Need::SlowDisks if !Path::new("/sys/fs/cgroup/blkio").exists() => Some(not_here(
+            "with cgroup v2, a process cannot be throttled without leaving its container".to_owned(),
+        )),
+        Need::SlowDisks => no_loop_devices().or_else(Throttle::lack).map(not_here),
+        Need::Packets => {
+            Lack::of_namespaces("packet faults need a system file, and its nodes in network namespaces")
+        }
+        Need::Syscalls => {
+            never("strace does not reach into containers; use a system file with --cluster netns or local")
+        }
+        Need::TimeOfDay | Need::Uptime => never(
+            "containers share the clocks of this machine; use a system file with --cluster netns or local",
+        ),
+        Need::ClientPackets => Need::lack_of_client_packets(None),
+        Need::Messages => never("only a --program has single messages"),
+        Need::Pods => never("only the pods of a --statefulset can be deleted"),
+        // These are up to the store.
+        Need::Leader | Need::LogFiles | Need::Members | Need::Admin | Need::Upgrade | Need::Custom(_) => None,
+    }
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    let status = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();
+    status.is_ok_and(|status| status.success())
+}
+
+fn no_iptables() -> Option<String> {
+    if geteuid().is_root() {
+        return (!on_path("iptables-restore"))
+            .then(|| "there is no program `iptables`; install it".to_owned());
+    }
+    let image = Image::harness();
+    (!succeeds(Command::new("docker").args(["image", "inspect", &image.name])))
+        .then(|| format!("a partition needs root, or an image with iptables; {}", image.missing()))
+}
+
+/// Tries a rule in a new network namespace, which ends with the command.
+fn no_payload() -> Option<String> {
+    let rule = ["iptables", "-w", "-A", "INPUT", "-m", "bpf", "--bytecode", "1,6 0 0 0"];
+    (!succeeds(Command::new("unshare").arg("--net").args(rule)))
+        .then(|| "iptables cannot match payload; it needs the kernel module xt_bpf".to_owned())
+}

@@ -1,0 +1,164 @@
+//! Runs the docker and compose programs of the host.
+
+use cluster::{ClusterError, Tool};
+use std::ffi::OsStr;
+use std::path::PathBuf;
+use std::process::Stdio;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, Command};
+
+/// The compose file with machines, network and harness. In this crate it is a link to the file in the repository's
+/// root.
+const FILE: &str = include_str!("../../../docker-compose.yml");
+
+/// Compose's environment variables that could make it use another file.
+const STRAY: [&str; 4] = ["COMPOSE_FILE", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES", "COMPOSE_PATH_SEPARATOR"];
+
+/// Runs docker with these arguments, and returns its output.
+///
+/// # Errors
+/// If docker cannot be run, or fails.
+pub(in super::super) async fn docker<S: AsRef<OsStr>>(
+    arguments: impl IntoIterator<Item = S>,
+) -> Result<String, ClusterError> {
+    let mut command = Command::new("docker");
+    command.args(arguments);
+    converse(command, "").await
+}
+
+/// Starts docker with these arguments. It shares this program's output.
+pub(super) fn docker_beside(arguments: &[&str]) -> Result<Child, ClusterError> {
+    let mut command = Command::new("docker");
+    // In its own process group, because this program forwards Ctrl-C itself.
+    command.args(arguments).stdin(Stdio::null()).process_group(0).kill_on_drop(true);
+    command.spawn().map_err(|error| missing("docker", &error))
+}
+
+/// Runs a command with `input`, and returns its standard output.
+async fn converse(mut command: Command, input: &str) -> Result<String, ClusterError> {
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .process_group(0)
+        .kill_on_drop(true);
+    let program = command.as_std().get_program().to_string_lossy().into_owned();
+    // The message omits the environment variables. There are many, and compose names a wrong one itself.
+    let words = command.as_std().get_args().map(OsStr::to_string_lossy);
+    let line = words.fold(program.clone(), |line, word| line + " " + &word);
+    tracing::debug!(command = ?command.as_std(), "running");
+    let mut child = command.spawn().map_err(|error| missing(&program, &error))?;
+    let mut stdin = child.stdin.take().expect("its input is a pipe");
+    // A program that ends without reading its input explains the reason in its output.
+    let _ = stdin.write_all(input.as_bytes()).await;
+    drop(stdin);
+    let failed = |message: String| ClusterError::Tool(Tool { command: line.clone(), message });
+    let output = child.wait_with_output().await.map_err(|e| failed(e.to_string()))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let said = String::from_utf8_lossy(&output.stderr);
+    Err(failed(format!("{}: {}", output.status, said.trim())))
+}
+
+fn missing(program: &str, error: &std::io::Error) -> ClusterError {
+    ClusterError::Docker {
+        doing: format!("running {program}"),
+        message: error.to_string(),
+        remedy: "install docker and compose (Debian: docker.io, docker-compose), or use another --cluster \
+                 if you have no --compose-file"
+            .to_owned(),
+    }
+}
+
+/// The installed variant of compose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in super::super) enum Compose {
+    /// `docker compose`.
+    Plugin,
+    /// `docker-compose`.
+    Program,
+}
+
+impl Compose {
+    /// Finds compose. The docker daemon must answer.
+    ///
+    /// # Errors
+    /// The missing part, and how to install or start it.
+    pub(in super::super) async fn find() -> Result<Compose, ClusterError> {
+        if let Err(error) = docker(["version", "--format", "{{.Server.Version}}"]).await {
+            return Err(match error {
+                ClusterError::Tool(Tool { message, .. }) => ClusterError::Docker {
+                    doing: "asking docker for its version".to_owned(),
+                    message,
+                    remedy:
+                        "start the docker daemon (systemctl start docker), see that this user may use it \
+                             (group docker), or use another --cluster if you have no --compose-file; \
+                             podman: systemctl --user start podman.socket"
+                            .to_owned(),
+                },
+                other => other,
+            });
+        }
+        for compose in [Compose::Plugin, Compose::Program] {
+            if converse(compose.command(["version"]), "").await.is_ok() {
+                return Ok(compose);
+            }
+        }
+        Err(ClusterError::Docker {
+            doing: "looking for compose".to_owned(),
+            message: "neither `docker compose` nor `docker-compose` is there".to_owned(),
+            remedy: "install one of them (Debian: docker-compose), or use another --cluster if you have no \
+                     --compose-file"
+                .to_owned(),
+        })
+    }
+
+    fn command<S: AsRef<OsStr>>(self, arguments: impl IntoIterator<Item = S>) -> Command {
+        let mut command = match self {
+            Compose::Plugin => {
+                let mut command = Command::new("docker");
+                command.arg("compose");
+                command
+            }
+            Compose::Program => Command::new("docker-compose"),
+        };
+        command.args(arguments);
+        command
+    }
+
+    /// Runs compose on files of the user, with the project's name.
+    ///
+    /// # Errors
+    /// Compose's error message.
+    pub(super) async fn run_files(
+        self,
+        files: &[PathBuf],
+        project: &str,
+        arguments: &[&str],
+    ) -> Result<String, ClusterError> {
+        let mut command = self.command(["--project-name", project]);
+        for file in files {
+            command.arg("--file").arg(file);
+        }
+        command.args(arguments);
+        converse(command, "").await
+    }
+
+    /// Runs compose on our compose file, with these environment variables.
+    ///
+    /// # Errors
+    /// Compose's error message.
+    pub(super) async fn run(
+        self,
+        variables: &[(&str, String)],
+        arguments: &[&str],
+    ) -> Result<String, ClusterError> {
+        let mut command = self.command(["-f", "-"]);
+        for name in STRAY {
+            command.env_remove(name);
+        }
+        command.args(arguments).envs(variables.iter().map(|(name, value)| (name, value)));
+        converse(command, FILE).await
+    }
+}

@@ -1,0 +1,222 @@
+//! The compose project of one run on this host's docker.
+
+use super::super::labels::{COMPOSE_PROJECT, PROJECT};
+use super::docker::{Compose, docker};
+use super::owner::Owner;
+use cluster::ClusterError;
+use cluster::linux::proc;
+use nix::mount::{MntFlags, umount2};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, geteuid};
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+const FOLDERS: &str = "/var/tmp";
+/// The file in a project's folder that names its [`Owner`]. The containers of a user's file have no label for that.
+const OWNER_FILE: &str = "owner";
+/// The file beside it that names the watchdog's process, in the same form.
+const WATCHDOG_FILE: &str = "watchdog";
+
+/// A compose project.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in super::super) struct Project {
+    compose: Compose,
+    name: String,
+}
+
+impl Project {
+    /// Creates a project with a unique name, made from the process id and the time.
+    pub(in super::super) fn new(compose: Compose) -> Project {
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let name = format!("assay-{}-{:05x}", std::process::id(), since.subsec_micros());
+        Project { compose, name }
+    }
+
+    pub(in super::super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Name of the harness's container.
+    pub(super) fn harness(&self) -> String {
+        format!("{}-harness", self.name)
+    }
+
+    /// Runs compose in this project, with these environment variables.
+    pub(super) async fn compose(
+        &self,
+        variables: &[(&str, String)],
+        arguments: &[&str],
+    ) -> Result<String, ClusterError> {
+        let mut all = vec![("COMPOSE_PROJECT_NAME", self.name.clone())];
+        all.extend_from_slice(variables);
+        self.compose.run(&all, arguments).await
+    }
+
+    /// Runs compose in this project on files of the user.
+    pub(in super::super) async fn compose_files(
+        &self,
+        files: &[PathBuf],
+        arguments: &[&str],
+    ) -> Result<String, ClusterError> {
+        self.compose.run_files(files, &self.name, arguments).await
+    }
+
+    /// The folder for files that end with the project, such as disks. It is not below the run's folder: containers often mount a folder
+    /// above that one, and would keep each other's disks in use.
+    pub(super) fn folder(&self) -> PathBuf {
+        Path::new(FOLDERS).join(&self.name)
+    }
+
+    /// Records this process as the owner.
+    pub(super) fn claim(&self) -> Result<(), ClusterError> {
+        self.record(OWNER_FILE, &Owner::own()?)
+    }
+
+    pub(super) fn record_watchdog(&self, pid: u32) -> Result<(), ClusterError> {
+        self.record(WATCHDOG_FILE, &Owner::of(pid)?)
+    }
+
+    pub(super) fn watchdog(&self) -> Option<Owner> {
+        Owner::parse(&fs::read_to_string(self.folder().join(WATCHDOG_FILE)).ok()?)
+    }
+
+    fn record(&self, file: &str, process: &Owner) -> Result<(), ClusterError> {
+        let file = self.make_folder()?.join(file);
+        fs::write(&file, process.label()).map_err(ClusterError::io(format!("writing {}", file.display())))
+    }
+
+    /// The projects of this user, each with the label of its owner.
+    pub(super) fn claimed() -> impl Iterator<Item = (Project, String)> {
+        let entries = fs::read_dir(FOLDERS).into_iter().flatten().flatten();
+        entries.filter(|entry| is_own(&entry.path())).filter_map(|entry| {
+            let project = Project::from_words("plugin", entry.file_name().to_str()?)?;
+            Some((project, fs::read_to_string(entry.path().join(OWNER_FILE)).ok()?))
+        })
+    }
+
+    /// Creates that folder, unless this user has done so.
+    pub(in super::super) fn make_folder(&self) -> Result<PathBuf, ClusterError> {
+        let folder = self.folder();
+        if !is_own(&folder) {
+            let making = ClusterError::io(format!("making {}", folder.display()));
+            DirBuilder::new().mode(0o700).create(&folder).map_err(making)?;
+        }
+        Ok(folder)
+    }
+
+    /// Unmounts and removes the disks. The kernel frees a loop device with its last mount.
+    fn remove_disks(&self) -> Result<(), ClusterError> {
+        let folder = self.folder();
+        if !is_own(&folder) {
+            return Ok(());
+        }
+        for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
+            // An error means that it is no mount point.
+            let _ = umount2(&entry.path(), MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW);
+        }
+        fs::remove_dir_all(&folder).map_err(ClusterError::io(format!("removing {}", folder.display())))
+    }
+
+    /// Kills the compose programs that still work on this project, because they would create more of it.
+    pub(super) fn stop_compose(&self) {
+        let words = format!("\0--project-name\0{}\0", self.name);
+        for pid in proc::pids().into_iter().filter(|pid| proc::text(pid, "cmdline").contains(&words)) {
+            // An error means that it has just ended.
+            let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
+        }
+    }
+
+    /// Removes the images that compose built for the services of a file. They have the project's name.
+    pub(super) async fn remove_images(&self) -> Result<(), ClusterError> {
+        let images = docker(["images", "--format", "{{.Repository}}:{{.Tag}}"]).await?;
+        let built: Vec<&str> = images.lines().filter(|image| image.starts_with(&self.name)).collect();
+        if built.is_empty() {
+            return Ok(());
+        }
+        docker(["rmi", "--force"].into_iter().chain(built)).await.map(drop)
+    }
+
+    /// Removes all parts of the project: servers, harness, machines, disks and network, and everything that another
+    /// compose file created.
+    ///
+    /// # Errors
+    /// The first error. The remaining steps are still attempted.
+    pub(in super::super) async fn remove(&self) -> Result<(), ClusterError> {
+        let servers = self.remove_servers().await;
+        let labelled = self.remove_labelled().await;
+        let images = self.remove_images().await;
+        // Without the claim, which ends with the folder, `assay clean` would not find the remaining parts.
+        servers.and(labelled).and(images).and(self.remove_disks()).inspect_err(|_| drop(self.claim()))
+    }
+
+    /// Removes what has compose's label of this project. Volumes and networks that existed before have another one.
+    async fn remove_labelled(&self) -> Result<(), ClusterError> {
+        let filter = format!("label={COMPOSE_PROJECT}={}", self.name);
+        for (list, remove) in [
+            (&["ps", "--all"][..], &["rm", "--force", "--volumes"][..]),
+            (&["network", "ls"], &["network", "rm"]),
+            (&["volume", "ls"], &["volume", "rm"]),
+        ] {
+            let found = docker(list.iter().chain(&["--quiet", "--filter", &filter])).await?;
+            if !found.is_empty() {
+                docker(remove.iter().copied().chain(found.split_whitespace())).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn remove_servers(&self) -> Result<(), ClusterError> {
+        let filter = format!("label={PROJECT}={}", self.name);
+        let servers = docker(["ps", "--all", "--quiet", "--filter", &filter]).await?;
+        if servers.is_empty() {
+            return Ok(());
+        }
+        docker(["rm", "--force", "--volumes"].into_iter().chain(servers.split_whitespace())).await.map(drop)
+    }
+
+    /// The project as command-line arguments, for [`Project::from_words`].
+    pub(super) fn words(&self) -> [OsString; 2] {
+        let compose = match self.compose {
+            Compose::Plugin => "plugin",
+            Compose::Program => "program",
+        };
+        [compose.into(), self.name.clone().into()]
+    }
+
+    /// The project for the arguments from [`Project::words`].
+    pub(super) fn from_words(compose: &str, name: &str) -> Option<Project> {
+        let compose = match compose {
+            "plugin" => Compose::Plugin,
+            "program" => Compose::Program,
+            _ => return None,
+        };
+        // The name is also that of a folder, and the start of the names of images.
+        let (pid, time) = name.strip_prefix("assay-")?.split_once('-')?;
+        (pid.parse::<u32>().is_ok() && u32::from_str_radix(time, 16).is_ok())
+            .then(|| Project { compose, name: name.to_owned() })
+    }
+}
+
+/// Whether this is a folder of this user, and no link.
+fn is_own(folder: &Path) -> bool {
+    fs::symlink_metadata(folder).is_ok_and(|found| found.is_dir() && found.uid() == geteuid().as_raw())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_project_survives_being_said_in_words() {
+        for compose in [Compose::Plugin, Compose::Program] {
+            let project = Project::new(compose);
+            let words = project.words().map(|word| word.into_string().unwrap());
+            assert_eq!(Project::from_words(&words[0], &words[1]), Some(project));
+        }
+        assert_eq!(Project::from_words("podman", "assay-1-2"), None);
+        assert_eq!(Project::from_words("plugin", "assay-1-2/.."), None);
+    }
+}
