@@ -144,6 +144,7 @@ mod tests {
                 decided_by: "nothing",
                 elapsed: Default::default(),
                 counts: Default::default(),
+                lacking: Default::default(),
                 levels: None,
             };
             gap.add_to(&mut result, count);

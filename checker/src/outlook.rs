@@ -63,7 +63,7 @@ pub fn of_recorded(recorder: &Recorder, workload: Option<&str>, more: Vec<What>,
         proved: first(false),
         pending: first(true),
         doubt: doubt.map(Why::to_string),
-        lacks_writes: results.iter().any(|result| result.counts.get("lost") > Some(&0)),
+        lacks_writes: results.iter().any(CheckResult::lacks_writes),
     }
 }
 

@@ -248,6 +248,11 @@ pub struct Witness {
     pub faults: Vec<Fault>,
 }
 
+/// The count of acknowledged writes that no node has any more.
+pub const LOST: &str = "lost";
+/// The count of acknowledged writes that the final reads lack, but that a later read might have shown.
+pub const PERHAPS_LATE: &str = "lost or not yet visible";
+
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct CheckResult {
@@ -263,9 +268,19 @@ pub struct CheckResult {
     pub elapsed: Duration,
     /// The number of items examined, by kind.
     pub counts: BTreeMap<&'static str, u64>,
+    /// By node, the number of acknowledged writes that it lacks at the end, but that another node has or may have.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub lacking: BTreeMap<String, u64>,
     /// The violated and the possible consistency levels, if the check determines them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub levels: Option<Levels>,
+}
+
+impl CheckResult {
+    /// Whether a final read lacks an acknowledged write.
+    pub(crate) fn lacks_writes(&self) -> bool {
+        !self.lacking.is_empty() || [LOST, PERHAPS_LATE].iter().any(|name| self.counts.get(name) > Some(&0))
+    }
 }
 
 /// The results of all checks of a history.

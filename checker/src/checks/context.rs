@@ -93,8 +93,15 @@ impl ResultBuilder {
     /// `verdict` is that of the answers that the check has compared.
     pub(crate) fn end(self, decided_by: &'static str, verdict: Verdict) -> CheckResult {
         let ResultBuilder { check, started, counts, gaps, levels } = self;
-        let mut result =
-            CheckResult { check, verdict, decided_by, elapsed: started.elapsed(), counts, levels };
+        let mut result = CheckResult {
+            check,
+            verdict,
+            decided_by,
+            elapsed: started.elapsed(),
+            counts,
+            lacking: BTreeMap::new(),
+            levels,
+        };
         gaps.into_iter().for_each(|(gap, count)| gap.add_to(&mut result, count));
         result
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
-use super::losses::{Losses, doubt};
+use super::losses::{Holders, Losses, calm_from, doubt, is_recent};
 use crate::budget::Stop;
 use crate::decode::Decoded;
 use crate::gap::Gap;
@@ -104,9 +104,10 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
     if bounded.iter().any(|read| is_last(read) && !has_dense_sums(read)) {
         verdict = verdict.merge(out_of_budget(Stop::Ambiguous));
     }
-    let losses = losses(&decoded.calls, last.into_values(), first);
+    let losses = losses(context, &decoded.calls, &reads, last.into_values(), first);
+    let is_excused = losses.excused > 0;
     let mut result = losses.add_to(context, builder.end("sums", verdict));
-    if losses.excused > 0 {
+    if is_excused {
         let largest = decoded.calls.iter().map(|call| call.op.amount.unsigned_abs()).max();
         result.counts.insert("largest addition", largest.unwrap_or(0));
     }
@@ -114,18 +115,55 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
     Ok(result)
 }
 
-/// Compares the last read of each counter with its possible range. The width of that range is excused.
-fn losses<'a>(calls: &[Call<Addition>], last: impl Iterator<Item = &'a Read<'a>>, first: i128) -> Losses {
+/// Compares the `last` read of each counter with its possible range, and so the final reads of the other nodes. The width of that
+/// range is excused.
+fn losses<'a>(
+    context: Context<'_>,
+    calls: &[Call<Addition>],
+    reads: &[Read<'_>],
+    last: impl Iterator<Item = &'a Read<'a>>,
+    first: i128,
+) -> Losses {
     let sum = |sum: u64, amount: i128| sum.saturating_add(u64::try_from(amount.max(0)).unwrap_or(u64::MAX));
-    let acknowledged =
-        calls.iter().filter(|call| call.returned.is_some()).map(|call| i128::from(call.op.amount));
+    let acknowledged = || calls.iter().filter(|call| call.returned.is_some());
+    let size = |call: &Call<Addition>| i128::from(call.op.amount).abs();
     let decreases = calls.iter().any(|call| call.op.amount < 0);
-    let mut losses = Losses { acknowledged: acknowledged.map(i128::abs).fold(0, sum), ..Losses::default() };
-    for read in last {
+    let distance = |read: &Read<'_>| {
         let (least, most) = read.bounds(first);
-        let above = if decreases { read.found - most } else { 0 };
-        losses.lost = sum(losses.lost, (least - read.found).max(above));
+        sum(0, (least - read.found).max(if decreases { read.found - most } else { 0 }))
+    };
+    let mut losses = Losses { acknowledged: acknowledged().map(size).fold(0, sum), ..Losses::default() };
+    let mut finals: BTreeMap<&str, BTreeMap<Option<&str>, &Read<'_>>> = BTreeMap::new();
+    for read in reads {
+        let operation = context.operation(read.call.id);
+        if context.history.is_final(operation) {
+            finals.entry(&read.call.op.key).or_default().insert(operation.node.as_deref(), read);
+        }
+    }
+    let holders = Holders::of(context);
+    let calm_from = calm_from(context);
+    for last in last {
+        let (least, most) = last.bounds(first);
         losses.excused = sum(losses.excused, most - least);
+        let ending = context.operation(last.call.id);
+        let mut of_nodes = finals.remove(&*last.call.op.key).unwrap_or_default();
+        of_nodes.insert(ending.node.as_deref(), last);
+        let operations: Vec<_> = of_nodes.values().map(|read| context.operation(read.call.id)).collect();
+        let mut common = of_nodes.values().map(|read| distance(read)).min().unwrap_or(0);
+        let may_be_late = |call: &&Call<Addition>| {
+            let addition = context.operation(call.id);
+            call.op.key == last.call.op.key && addition.invoked.i >= calm_from && is_recent(addition, ending)
+        };
+        if common > 0 && common <= acknowledged().filter(may_be_late).map(size).fold(0, sum) {
+            losses.perhaps_late = losses.perhaps_late.saturating_add(common);
+        } else if holders.are_asked_by(&operations) {
+            losses.lost = losses.lost.saturating_add(common);
+        } else {
+            common = 0;
+        }
+        for (read, operation) in of_nodes.values().zip(operations) {
+            losses.add_lacking(operation, distance(read) - common);
+        }
     }
     losses
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use checker::history::event::What;
 use checker::history::import::file::read_plain;
 use checker::history::recorder::Recorder;
-use checker::verdict::AnomalyKind;
+use checker::verdict::{AnomalyKind, PERHAPS_LATE};
 use checker::{CheckReport, History, Options, check};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -30,6 +30,20 @@ fn ten(scenario: &str, f: &str) -> Script {
     script
 }
 
+/// A fault that may have erased all writes so far.
+fn restart(script: &mut Script) -> &mut Script {
+    script.push(What::NemesisStart { f: "kill".into(), fault: 0, value: Value::Null, proof: json!({}) });
+    script.push(What::NemesisEnd { f: "kill".into(), fault: 0, proof: json!({}) });
+    script
+}
+
+/// The numbers of lost and of perhaps late writes, and those that single nodes lack.
+fn missing(script: &Script) -> (u64, u64, Value) {
+    let report = script.report();
+    let result = report.results.iter().find(|result| result.counts.contains_key("lost")).expect("counts");
+    (result.counts["lost"], result.counts.get(PERHAPS_LATE).copied().unwrap_or(0), json!(result.lacking))
+}
+
 fn unanswered(script: &mut Script, times: u64, f: &str, value: &Value) {
     (1..=times).for_each(|p| _ = script.invoke(p, f, "k", value.clone()).info(p));
 }
@@ -42,8 +56,41 @@ fn writes_that_no_final_read_shows_are_lost() {
         ("set", "add", json!([1, 2, 3, 5]), 6),
     ] {
         let mut script = ten(scenario, f);
-        script.phase("final").did(0, "read", "k", Value::Null, found, 0);
+        restart(&mut script).phase("final").did(0, "read", "k", Value::Null, found, 0);
         assert_eq!(counts(&script.report()), [10, lost, 0], "{scenario}");
+    }
+}
+
+#[test]
+fn recent_writes_that_no_fault_has_met_may_only_be_late() {
+    for (scenario, f, found, lost, late) in [
+        ("register", "write", json!(7), 0, 3),
+        ("set", "add", json!([1, 2, 3, 5]), 1, 5),
+        ("g-set", "add", json!([1, 2, 3, 5]), 1, 5),
+        ("counter", "add", json!(45), 0, 10),
+    ] {
+        let mut script = ten(scenario, f);
+        script.phase("final").did(0, "read", "k", Value::Null, found, 0);
+        assert_eq!(missing(&script), (lost, late, json!({})), "{scenario}");
+    }
+}
+
+#[test]
+fn write_is_not_lost_while_a_node_has_it_or_was_not_asked() {
+    let all = json!(Vec::from_iter(1..=10));
+    for (scenario, f, whole, part, lacking) in [
+        ("register", "write", json!(10), json!(7), 3),
+        ("set", "add", all.clone(), json!([1, 2, 3, 5]), 6),
+        ("g-set", "add", all, json!([1, 2, 3, 5]), 6),
+        ("g-counter", "add", json!(55), json!(45), 10),
+    ] {
+        for of_n1 in [Some(whole), None] {
+            let mut script = ten(scenario, f);
+            restart(&mut script).phase("final");
+            of_n1.into_iter().for_each(|found| _ = script.did(0, "read", "k", Value::Null, found, 0));
+            script.did(1, "read", "k", Value::Null, part.clone(), 0);
+            assert_eq!(missing(&script), (0, 0, json!({ "n2": lacking })), "{scenario}");
+        }
     }
 }
 
@@ -61,7 +108,7 @@ fn loss_is_dated_by_its_acknowledgements() {
 fn log_must_keep_messages_that_were_polled() {
     let mut script = ten("kafka", "send");
     script.did(0, "poll", "k", json!(0), (1..=10).map(|n| json!([n, n])).collect(), 0);
-    script.phase("final").did(0, "poll_to_end", "k", json!(0), json!([]), 0);
+    restart(&mut script).phase("final").did(0, "poll_to_end", "k", json!(0), json!([]), 0);
     script.assert_finds(AnomalyKind::LostElement);
     assert_eq!(counts(&script.report()), [10, 10, 0]);
 }
@@ -105,7 +152,7 @@ fn unanswered_additions_widen_a_counter_but_not_without_bound() {
     ] {
         let mut script = ten("counter", "add");
         unanswered(&mut script, open, "add", &json!(amount));
-        let report = script.did(0, "read", "k", Value::Null, json!(found), 0).report();
+        let report = restart(&mut script).did(0, "read", "k", Value::Null, json!(found), 0).report();
         assert_eq!((report.results[0].verdict.name(), counts(&report)), (verdict, want));
     }
 }

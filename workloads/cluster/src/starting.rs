@@ -1,6 +1,6 @@
 //! Explains the start of a store: what it waits for, and what the logs say if it fails.
 
-use crate::linux::process::last_lines;
+use crate::linux::process::{is_fatal, last_lines};
 use std::fmt;
 use std::pin::pin;
 use std::time::Duration;
@@ -90,6 +90,9 @@ impl fmt::Display for Excerpt {
 
 /// A word may also end a name, as in `IOException`.
 fn error_rank(line: &str) -> Option<usize> {
+    if is_fatal(line) {
+        return Some(0);
+    }
     let line = line.to_lowercase();
     let words: Vec<&str> = line.split(|letter: char| !letter.is_alphanumeric() && letter != '_').collect();
     let is_among = |mark: &&str| words.iter().any(|word| word.ends_with(mark) && !word.contains('_'));

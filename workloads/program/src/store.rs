@@ -292,6 +292,11 @@ impl Store {
             let _ = process.kill(node).await;
         }
         if let Some((file, _)) = self.subject.system_file() {
+            for crash in &mut remarks.crashes {
+                let node = self.testbed.nodes().iter().find(|node| node.name == crash.node);
+                crash.cause = node
+                    .and_then(|node| crash_patterns::cause(&file.crash_patterns, &node.log, &crash.log_tail));
+            }
             let uncrashed = |node: &&Node| remarks.crashes.iter().all(|crash| crash.node != node.name);
             let find = |node: &Node| {
                 crash_patterns::find(&file.crash_patterns, node, &self.testbed.excused(node.index))
@@ -381,5 +386,10 @@ impl Driver for Store {
 }
 
 pub(crate) fn crash_text(crash: &Crash) -> String {
-    format!("{}; {}", crash.status, Excerpt::of(&crash.log_tail))
+    match crash.cause {
+        Some(_) => {
+            format!("{}; its log has: {}", crash.status, cluster::testbed::last_lines(&crash.reason()))
+        }
+        None => format!("{}; {}", crash.status, Excerpt::of(&crash.log_tail)),
+    }
 }

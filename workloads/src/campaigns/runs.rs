@@ -21,6 +21,7 @@ pub(crate) fn supervised(request: &Request, setting: &Setting) -> Result<u8, Fai
         request.output.out.clone().unwrap_or_default(),
     )?;
     run.spec.notes.clear();
+    run.spec.facts.clear();
     log();
     with_runtime(async |stop| carry_out(run, stop, None).await.map(|_| 0))
 }

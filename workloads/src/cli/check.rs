@@ -10,6 +10,7 @@ use super::{Failure, colour, interrupt, levels, print, print_json};
 use crate::judge::{Part, Terms};
 use crate::report::{self, Conclusion, Results, WorkloadResult};
 use crate::request::model;
+use crate::run::folder::RunFolder;
 use crate::run::runner;
 use checker::budget::Budget;
 use checker::history::file::{ReadError, ReadErrorKind};
@@ -209,8 +210,13 @@ fn judge_files(
 ) -> Result<Vec<WorkloadResult>, Failure> {
     let mapping = map::mapping(&args.map).map_err(Failure::Usage)?;
     let mapping = if args.model.is_some() { mapping.verbatim() } else { mapping };
-    let mut files = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
-    let mut results = Vec::new();
+    let found = files::histories(&args.files, &mapping).map_err(Failure::Usage)?;
+    let has_lines = found.count() > 1 && matches!(args.format, CheckFormat::Text);
+    let mut files = found.files;
+    let mut results: Vec<_> = found.empty_runs.iter().map(|folder| without_history(folder)).collect();
+    if has_lines {
+        results.iter().try_for_each(|result| print(&one_line(result, Duration::ZERO)))?;
+    }
     let budget = || {
         let memory_max = Some(memory(args));
         Budget::new(&Options { time_limit: Duration::MAX, memory_max, ..Options::default() })
@@ -259,7 +265,7 @@ fn judge_files(
             Err(error) if files.len() > 1 => unreadable(file, with_forms(&error)),
             Err(error) => return Err(Failure::Usage(with_forms(&error))),
         };
-        if files.len() > 1 && matches!(args.format, CheckFormat::Text) {
+        if has_lines {
             print(&one_line(&result, begun.elapsed()))?;
         }
         results.push(result);
@@ -294,6 +300,15 @@ fn with_forms(error: &ReadError) -> String {
         "{error}\nWhat can be read: history.jsonl of a run, histories of Jepsen or Porcupine, events as JSON, as a table or \
          as name=value pairs, text of AWDIT or Plume"
     )
+}
+
+fn without_history(run: &Path) -> WorkloadResult {
+    let cause = RunFolder::at(run).results().ok().and_then(|results| results.reasons.into_iter().next());
+    let cause = cause.as_deref().unwrap_or("see its logs");
+    WorkloadResult {
+        name: "run".to_owned(),
+        ..unreadable(run, format!("the run recorded no history: {cause}"))
+    }
 }
 
 fn unreadable(path: &Path, why: String) -> WorkloadResult {

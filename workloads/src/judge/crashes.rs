@@ -25,7 +25,7 @@ fn members_stay_up(
 ) -> Check {
     let fills_disks = faults.families().contains(&Family::Disk);
     let mut check = Check { name: CHECK.into(), ..Check::default() };
-    for crash @ Crash { node, status, log_tail } in crashes {
+    for crash @ Crash { node, status, log_tail, .. } in crashes {
         if crash.is_kill() {
             check.verdict = check.verdict.max(Conclusion::Unknown);
             check.reasons.push(format!("{node} was killed, and not by this run: {status}"));
@@ -45,10 +45,10 @@ fn members_stay_up(
         check.verdict = Conclusion::Anomaly;
         check.anomalies.push(Anomaly {
             kind: kind.into(),
-            sentence: format!("{opening} ({status}): {}", last_words(log_tail))
+            sentence: format!("{opening} ({status}): {}", cut(&crash.reason(), REASON_CHARS))
                 .trim_end_matches([':', ' '])
                 .to_owned(),
-            text: log_tail.clone(),
+            text: crash.excerpt(),
             ..Anomaly::default()
         });
     }
@@ -82,8 +82,8 @@ pub(super) fn nodes_stayed_up(Case { observed, .. }: &Case<'_>, findings: &mut F
     let in_faults: Vec<Crash> =
         observed.phases.iter().flat_map(|phase| phase.crashes_in_faults.clone()).collect();
     if observed.has_lost_host() || !terms.store.is_crash_an_anomaly && !observed.must_recover() {
-        for Crash { node, status, log_tail } in &in_faults {
-            let sentence = format!("{node} crashed ({status}): {}", last_words(log_tail));
+        for crash @ Crash { node, status, .. } in &in_faults {
+            let sentence = format!("{node} crashed ({status}): {}", cut(&crash.reason(), REASON_CHARS));
             findings.doubt(Rank::Process, DoubtKind::NoStore, sentence);
         }
         return;
@@ -118,7 +118,7 @@ fn no_recovery(gaps: &[Gap]) -> Option<Anomaly> {
     let is_excuse =
         |gap: &Gap| matches!(gap.kind, GapKind::NotServed | GapKind::NotHealed | GapKind::Harness);
     let gap = gaps.iter().find(|gap| gap.is_outage).filter(|_| !gaps.iter().any(is_excuse))?;
-    let log = match last_words(&gap.log_tail) {
+    let log = match cut(&crate::cluster::last_words(&gap.log_tail), REASON_CHARS) {
         words if words.is_empty() => words,
         words => format!("; its log ends: {words}"),
     };
@@ -128,10 +128,6 @@ fn no_recovery(gaps: &[Gap]) -> Option<Anomaly> {
         text: gap.log_tail.clone(),
         ..Anomaly::default()
     })
-}
-
-fn last_words(log_tail: &str) -> String {
-    cut(&crate::cluster::last_words(log_tail), REASON_CHARS)
 }
 
 #[cfg(test)]
@@ -145,11 +141,26 @@ mod tests {
     #[test]
     fn long_reason_is_cut_in_the_sentence_only() {
         let log_tail = format!("fatal: {}", "frame ".repeat(500));
-        let crash = Crash { node: "n1".into(), status: "exit status: 1".into(), log_tail: log_tail.clone() };
+        let crash = Crash {
+            node: "n1".into(),
+            status: "exit status: 1".into(),
+            log_tail: log_tail.clone(),
+            cause: None,
+        };
         let Anomaly { sentence, text, .. } =
             members_stay_up(&[crash], &FaultSet::default()).anomalies.remove(0);
         assert!(sentence.contains("fatal: frame") && sentence.len() < 2 * REASON_CHARS, "{sentence}");
         assert_eq!(text, log_tail);
+    }
+
+    #[test]
+    fn cause_is_quoted_in_place_of_the_farewell() {
+        let cause = Some("E42 no slot".to_owned());
+        let crash =
+            Crash { node: "n1".into(), status: "exit status: 1".into(), log_tail: "Goodbye".into(), cause };
+        let Anomaly { sentence, text, .. } =
+            members_stay_up(&[crash], &FaultSet::default()).anomalies.remove(0);
+        assert!(sentence.ends_with(": E42 no slot") && text == "E42 no slot\nGoodbye", "{sentence}: {text}");
     }
 
     #[test]
@@ -159,6 +170,7 @@ mod tests {
             node: "n2".into(),
             status: "signal: 6".into(),
             log_tail: "x\nthread panicked at y\nsplit brain\nz".into(),
+            cause: None,
         };
         let full = Crash { log_tail: "write: no space left on device".into(), ..crash.clone() };
         let verdict = members_stay_up(std::slice::from_ref(&full), &FaultSet::default()).verdict;
@@ -172,8 +184,12 @@ mod tests {
             sentence.contains("n2") && sentence.ends_with("thread panicked at y: split brain"),
             "{sentence}"
         );
-        let killed =
-            Crash { node: "n2".into(), status: "signal: 9 (SIGKILL)".into(), log_tail: String::new() };
+        let killed = Crash {
+            node: "n2".into(),
+            status: "signal: 9 (SIGKILL)".into(),
+            log_tail: String::new(),
+            cause: None,
+        };
         let verdict = members_stay_up(&[killed], &FaultSet::default()).verdict;
         assert_eq!(verdict, Conclusion::Unknown, "nobody's fault");
     }

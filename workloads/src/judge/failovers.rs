@@ -1,7 +1,7 @@
 //! Says which faults have reached the leader, and which failovers followed. None of this changes the verdict.
 
 use super::findings::Findings;
-use super::{Case, Conclusion, Fact, FaultOutcome, NO_FAILOVER};
+use super::{Case, Conclusion, Fact, FaultOutcome};
 use crate::cluster::faults::{Family, Takeover};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -42,46 +42,77 @@ pub(super) fn was_seen(case: &Case<'_>) -> bool {
         && !tried.iter().any(|one| is_vain(one) && !one.takeover.is_leader_known)
 }
 
+/// The time from each fault until clients had their writes taken by another node. The line `failovers` and the words `no failover`
+/// both follow from this list.
+///
+/// If no leader is known, and a fault on some node has stopped all writes, that node led. Faults on the others then show nothing.
+fn failovers<'a>(tried: &'a [Tried<'_>], stalled: &[String]) -> Vec<(&'a Tried<'a>, Duration)> {
+    let may_depose = |Takeover { is_leader_known, nodes, .. }: &Takeover| {
+        *is_leader_known || stalled.is_empty() || nodes.iter().any(|node| stalled.contains(node))
+    };
+    let deposing = tried.iter().filter(|one| may_depose(one.takeover));
+    deposing.filter_map(|one| Some((one, one.takeover.after.or(one.takeover.late)?))).collect()
+}
+
+fn families<'a>(tried: impl IntoIterator<Item = &'a Tried<'a>>) -> Vec<String> {
+    let all: BTreeSet<Family> = tried.into_iter().map(|one| one.fault.fault.family()).collect();
+    all.iter().map(Family::to_string).collect()
+}
+
 pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
-    let tried = tried(case);
-    let spared: BTreeSet<Family> =
-        observed.phases.iter().flat_map(|phase| &phase.spared).map(|fault| fault.family()).collect();
+    let mut tried = tried(case);
     let is_leader_known = tried.iter().any(|one| one.takeover.is_leader_known);
-    let times_ms: Vec<u64> =
-        tried.iter().filter_map(|one| Some(one.takeover.after?.as_millis() as u64)).collect();
-    let families: BTreeSet<Family> = tried.iter().map(|one| one.fault.fault.family()).collect();
+    // The leader of a program shows only after a while. Earlier faults may have hit any node.
+    tried.retain(|one| one.takeover.is_leader_known == is_leader_known);
+    let unknown_leaders = tried.iter().filter(|one| !is_leader_known && one.is_vain());
+    let stalled = BTreeSet::from_iter(unknown_leaders.flat_map(|one| one.takeover.nodes.clone()));
+    let stalled = Vec::from_iter(stalled);
+    let failovers = failovers(&tried, &stalled);
     if !tried.is_empty() {
-        let faults = families.iter().map(Family::to_string).collect();
-        findings.facts.push(Fact::Failovers { faults, is_leader_known, times_ms: times_ms.clone() });
+        let faults = if is_leader_known || failovers.is_empty() {
+            families(tried.iter().filter(|one| stalled.is_empty() || one.is_vain()))
+        } else {
+            families(failovers.iter().map(|(one, _)| *one))
+        };
+        let times_ms = failovers.iter().map(|(_, time)| time.as_millis() as u64).collect();
+        findings.facts.push(Fact::Failovers { faults, is_leader_known, times_ms, stalled: stalled.clone() });
     }
     tell_rivals(case, &tried, findings);
     if observed.is_stopped() {
         return;
     }
+    let spared: BTreeSet<Family> =
+        observed.phases.iter().flat_map(|phase| &phase.spared).map(|fault| fault.family()).collect();
     findings.left_out.extend(spared.iter().map(|family| {
         format!("a {family} of the leader that lasts beyond its failover; the run could not add one")
     }));
-    let has_failover = |family: Family| {
+    let has_outlasted = |family: Family| {
         is_leader_known
             && tried.iter().any(|one| one.fault.fault.family() == family && one.takeover.after.is_some())
     };
-    let vain = || tried.iter().filter(|one| one.is_vain() && !has_failover(one.fault.fault.family()));
+    let vain = || tried.iter().filter(|one| one.is_vain() && !has_outlasted(one.fault.fault.family()));
     // An anomaly may have ended the run before any fault had the time for a failover.
     let has_anomaly = case.workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly);
     if let Some(longest) = vain().map(|one| one.lasted).max()
         && observed.terms.has_failover
         && (!has_anomaly || vain().any(|one| one.fault.is_added))
     {
-        let what = if is_leader_known && !times_ms.is_empty() { "some failovers" } else { NO_FAILOVER };
-        let families: BTreeSet<String> = vain().map(|one| one.fault.fault.family().to_string()).collect();
-        let of_file = if observed.terms.store.has_system_file {
+        let what = if failovers.is_empty() {
+            findings.facts.push(Fact::NoFailover);
+            "a failover"
+        } else if failovers.iter().all(|(one, _)| one.takeover.after.is_none()) {
+            "a failover before the end of its fault"
+        } else {
+            "some failovers"
+        };
+        let of_file = if observed.terms.store.has_system_file && failovers.is_empty() {
             "; if it has none, write `failover = false` in its system file"
         } else {
             ""
         };
         findings.left_out.push(format!(
             "{what}: no other node took over during {}, for up to {:.1} s; if the store needs longer, set --fault-time{of_file}",
-            families.into_iter().collect::<Vec<_>>().join(", "),
+            families(vain()).join(", "),
             longest.as_secs_f64()
         ));
     }

@@ -119,7 +119,10 @@ impl<'a> Judge<'a> {
                 examine_sample(self.observed, history, check, &mut workload)
             }
             Ok(history) => self.examine_load(part, history, check, &mut workload),
-            Err(error) => harness::history_is_unreadable(part, error, &mut self.findings),
+            Err(error) => {
+                harness::history_is_unreadable(part, error, &mut self.findings);
+                workload::keep_online_anomaly(part, &mut workload);
+            }
         }
         if self.observed.lacks_answers() && self.observed.bench.is_none() {
             workload.verdict = workload.verdict.max(Conclusion::Unknown);
@@ -163,6 +166,7 @@ impl<'a> Judge<'a> {
         if !check(history, workload) {
             harness::checker_has_failed(part, findings);
         }
+        reach::credit_losses(observed, &mut load.faults, seen.operations(), workload);
         let mut checked = Checked { observed, part, history, faults: &load.faults, workload };
         HISTORY_RULES.iter().for_each(|rule| rule(&mut checked, findings));
     }

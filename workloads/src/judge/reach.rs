@@ -1,12 +1,13 @@
 //! Whether a fault touched the store, as far as its clients can tell.
 
-use super::Observations;
 use super::cause::lack_of_service;
-use super::{FaultResult, recorded_faults};
+use super::{Check, ERASING, FaultResult, Observations, WorkloadResult, recorded_faults};
 use crate::cluster::faults::{DiskTrouble, Fault, PowerLoss, Reach};
 use checker::History;
 use checker::history::Operation;
+use checker::verdict::LOST;
 use std::ops::Range;
+use std::time::Duration;
 
 /// This number of undisturbed requests shows that a fault has missed.
 const UNDISTURBED_MIN: usize = 5;
@@ -31,6 +32,39 @@ pub(crate) fn faults(observed: &Observations, phase: usize, history: &History) -
         }
     }
     faults
+}
+
+/// Withdraws the miss of each fault after which the workload found earlier writes gone. A store that holds its writes in a buffer has
+/// changed no file, and still loses them. Only clients that were served without the fault's nodes show a miss despite a loss.
+pub(super) fn credit_losses(
+    observed: &Observations,
+    faults: &mut [FaultResult],
+    operations: &[Operation],
+    workload: &WorkloadResult,
+) {
+    let members: Vec<_> = observed.nodes.iter().map(String::as_str).collect();
+    for fault in faults.iter_mut().filter(|fault| fault.miss().is_some() && ERASING.contains(&&*fault.f)) {
+        let in_force =
+            observed.phases.get(fault.phase - 1).and_then(|phase| phase.in_force.get(&fault.number));
+        let undo_s = fault.start_s + in_force.map_or(0.0, Duration::as_secs_f64);
+        if workload.checks.iter().any(|check| has_lost_across(check, fault.start_s))
+            && missed_clients(fault, undo_s, operations, &members).is_none()
+        {
+            Reach::Touched("acknowledged writes from before it were gone afterwards".to_owned())
+                .add_to(&mut fault.proof);
+        }
+    }
+}
+
+/// Whether a write from before `at_s` is missing later: in the final reads, or in a witness, if a later write has replaced it.
+fn has_lost_across(check: &Check, at_s: f64) -> bool {
+    let is_at_end = match check.loss_span_s() {
+        Some([first_s, _]) => first_s <= at_s,
+        // The losses of a counter have no time.
+        None => check.counts.get(LOST) > Some(&0) || check.lacking().next().is_some(),
+    };
+    let mut spans = check.anomalies.iter().filter_map(|anomaly| anomaly.span_s);
+    is_at_end || spans.any(|[from_s, to_s]| (from_s..to_s).contains(&at_s))
 }
 
 /// A miss if clients were served as usual although the fault left them no way to a server until `undo_s`.

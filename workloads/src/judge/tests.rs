@@ -171,7 +171,7 @@ impl Run {
     }
 
     fn crash(&mut self, status: &str) {
-        let crash = Crash { node: "n1".into(), status: status.into(), log_tail: String::new() };
+        let crash = Crash { node: "n1".into(), status: status.into(), log_tail: String::new(), cause: None };
         self.observed.ended.push(Ended { crash, sentence: "n1 ended by itself".into() });
     }
 
@@ -189,8 +189,11 @@ impl Run {
 
     /// The fault hits the leader, and another node takes over after this time.
     fn depose(&mut self, after_s: Option<u64>) -> &mut Takeover {
-        let takeover =
-            Takeover { is_leader_known: true, after: after_s.map(Duration::from_secs), rivals: None };
+        let takeover = Takeover {
+            is_leader_known: true,
+            after: after_s.map(Duration::from_secs),
+            ..Takeover::default()
+        };
         self.phase().takeovers.entry(0).or_insert(takeover)
     }
 
@@ -446,6 +449,67 @@ fn result_tells_of_failovers() {
             "{words}: {results:?}"
         );
     }
+}
+
+#[test]
+fn fault_that_erased_writes_has_not_missed() {
+    let mut run = Run::sound();
+    run.phase().reaches.insert(0, Reach::Missed("no file has changed".into()));
+    let history = run.history();
+    for (lost_from_ms, is_proved) in [(FAULT_MS.start - 1000, true), (FAULT_MS.end, false)] {
+        let counts =
+            [("lost from ms".to_owned(), lost_from_ms), ("lost until ms".to_owned(), LOAD_MS)].into();
+        let mut judge = Judge::new(&run.observed);
+        judge.examine(&run.observed.parts[0], Ok(&history), |_, workload| {
+            workload.verdict = Conclusion::Anomaly;
+            workload.checks.push(Check { counts, ..check("set", Conclusion::Anomaly) });
+            true
+        });
+        let mut results = Results::default();
+        judge.conclude(&mut results);
+        assert_eq!(
+            (results.faults[0].is_proved(), results.doubts.is_empty()),
+            (is_proved, is_proved),
+            "{results:?}"
+        );
+    }
+}
+
+#[test]
+fn anomaly_of_the_load_outlasts_an_unreadable_history() {
+    let results = judged(|run| {
+        run.is_readable = false;
+        run.observed.parts[0].online = Some(check("online", Conclusion::Anomaly));
+    });
+    assert_eq!((results.verdict, results.anomalies().count()), (Conclusion::Anomaly, 1));
+}
+
+#[test]
+fn takeover_after_the_end_of_its_fault_is_a_failover() {
+    assert!(judged(|run| _ = run.depose(None)).lacks_failover());
+    let results = judged(|run| run.depose(None).late = Some(Duration::from_secs(4)));
+    assert!(!results.lacks_failover(), "{results:?}");
+    assert!(results.notes.iter().any(|note| note.ends_with("took over 1 time, after 4.0 s")), "{results:?}");
+    assert!(results.left_out[0].starts_with("a failover before the end of its fault"), "{results:?}");
+}
+
+#[test]
+fn writes_during_a_fault_on_a_follower_are_no_failover() {
+    let results = judged(|run| {
+        run.plan("kill-one", Fate::Proved);
+        let phase = run.phase();
+        for (fault, (node, after)) in
+            phase.faults.iter_mut().zip([("n1", None), ("n2", Some(Duration::ZERO))])
+        {
+            fault.is_added = true;
+            phase.in_force.insert(fault.number, Duration::from_secs(3));
+            phase
+                .takeovers
+                .insert(fault.number, Takeover { after, nodes: vec![node.into()], ..Takeover::default() });
+        }
+    });
+    let line = "failovers: no leader is known; during kill of n1, no other node took a write";
+    assert!(results.lacks_failover() && results.notes.iter().any(|note| note == line), "{results:?}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The rules that add to the checks of one history, or weaken them.
 
 use super::findings::Findings;
-use super::{Anomaly, Check, Checked, Conclusion, Counts};
+use super::{Anomaly, Check, Checked, Conclusion, Counts, Part, WorkloadResult};
 use crate::scenario::WorkloadName;
 
 /// The check during the load cannot improve the verdict of the complete check.
@@ -12,6 +12,14 @@ pub(super) fn online_check_counts(Checked { part, workload, .. }: &mut Checked<'
     }
     let note = |why| format!("{}: checked after the load and not beside it: {why}", part.name);
     findings.notes.extend(part.online_lack.as_ref().map(note));
+}
+
+/// The check during the load needs no file, so its anomaly stands even if a full disk has spoilt the history.
+pub(super) fn keep_online_anomaly(part: &Part, workload: &mut WorkloadResult) {
+    if let Some(check) = part.online.as_ref().filter(|check| check.verdict == Conclusion::Anomaly) {
+        workload.verdict = check.verdict;
+        workload.checks.push(check.clone());
+    }
 }
 
 /// `--availability`: the share of a workload's operations that succeeded.

@@ -2,6 +2,7 @@
 
 use super::progress;
 use crate::judge::{Check, ERASING, FaultResult, Results};
+use checker::verdict::{LOST, PERHAPS_LATE};
 
 /// A write that was acknowledged up to this long before a fault or after it, in s, may have been lost by that fault.
 const NEAR_S: f64 = 1.0;
@@ -12,17 +13,19 @@ const SMALL_ADDITION_MAX: u64 = 1000;
 pub(super) fn describe(check: &Check) -> Option<String> {
     let count = |name: &str| check.counts.get(name).copied();
     let acknowledged = count("acknowledged")?;
-    let lost = count("lost")?;
+    let lost = count(LOST)?;
     let excused = count("excused")?;
-    if lost == 0 && excused == 0 {
+    let perhaps_late = count(PERHAPS_LATE).unwrap_or(0);
+    let is_complete = lost == 0 && perhaps_late == 0 && check.lacking().next().is_none();
+    if is_complete && excused == 0 {
         return None;
     }
-    if lost == 0 && check.name == "queue" {
+    if is_complete && check.name == "queue" {
         return Some(format!(
             "{excused} of {acknowledged} acknowledged elements never came out; unanswered requests may have taken them"
         ));
     }
-    if lost == 0 {
+    if is_complete {
         let unit = match (check.name.as_str(), count("largest addition")) {
             ("counter", Some(..=SMALL_ADDITION_MAX)) => {
                 "in the acknowledged amount, or a doubled addition; larger additions would tell, as with --load amount=1000000"
@@ -34,23 +37,32 @@ pub(super) fn describe(check: &Check) -> Option<String> {
             "unanswered requests would hide a loss of up to {excused} of {acknowledged} {unit}"
         ));
     }
-    let lost = match check.name.as_str() {
-        "counter" => format!("lost {lost} of an acknowledged amount of {acknowledged}"),
-        _ if check.anomalies.is_empty() => {
-            format!("the final reads lack {lost} of {acknowledged} acknowledged writes")
-        }
-        _ => format!("lost {lost} of {acknowledged} acknowledged writes"),
+    let whole = match check.name.as_str() {
+        "counter" => format!("of an acknowledged amount of {acknowledged}"),
+        _ => format!("of {acknowledged} acknowledged writes"),
     };
-    let seconds = |ms: u64| format!("{:.2} s", ms as f64 / 1e3);
-    let lost = match count("lost from ms").map(seconds).zip(count("lost until ms").map(seconds)) {
-        Some((first, last)) if first == last => format!("{lost}, written at {first}"),
-        Some((first, last)) => format!("{lost}, written from {first} to {last}"),
-        None => lost,
+    let written = match check.loss_span_s().map(|span| span.map(|s| format!("{s:.2} s"))) {
+        Some([first, last]) if first == last => format!(", written at {first}"),
+        Some([first, last]) => format!(", written from {first} to {last}"),
+        None => String::new(),
     };
-    Some(match excused {
-        0 => lost,
-        _ => format!("{lost}; unanswered requests excuse up to {excused} more"),
-    })
+    let verb = if check.anomalies.is_empty() { "the final reads lack" } else { "lost" };
+    let of_all = (lost > 0).then(|| format!("{verb} {lost}"));
+    let of_nodes = check.lacking().map(|(node, count)| format!("{node} lacks {count}"));
+    let mut parts: Vec<String> = of_all.into_iter().chain(of_nodes).collect();
+    for (at, part) in parts.iter_mut().enumerate() {
+        *part += &match at {
+            0 => format!(" {whole}{written}"),
+            _ if lost > 0 => " more".to_owned(),
+            _ => String::new(),
+        };
+    }
+    if perhaps_late > 0 {
+        let share = if parts.is_empty() { &whole } else { "more" };
+        parts.push(format!("the final reads lack {perhaps_late} {share}: lost, or not yet visible"));
+    }
+    parts.extend((excused > 0).then(|| format!("unanswered requests excuse up to {excused} more")));
+    Some(parts.join("; "))
 }
 
 /// The losses of all workloads, each after the workload's name.
@@ -65,9 +77,7 @@ pub(super) fn all(results: &Results) -> impl Iterator<Item = String> {
 
 /// Names a fault if it is the only one that fits the times of all lost writes.
 fn suspect(check: &Check, faults: &[FaultResult]) -> Option<String> {
-    let seconds = |name: &str| check.counts.get(name).map(|ms| *ms as f64 / 1e3);
-    let first = seconds("lost from ms")?;
-    let last = seconds("lost until ms")?;
+    let [first, last] = check.loss_span_s()?;
     let mut suspects = faults.iter().filter(|fault| {
         let from = fault.act_s() - NEAR_S;
         let are_during = first >= from && fault.end_s.is_none_or(|end| last <= end + NEAR_S);
@@ -126,6 +136,23 @@ mod tests {
             let counts = [("lost from ms".to_owned(), first), ("lost until ms".to_owned(), last)].into();
             let named = suspect(&Check { counts, ..Check::default() }, &faults);
             assert_eq!(named.as_deref().and_then(|text| text.split(' ').nth(1)), wanted, "{first} to {last}");
+        }
+    }
+
+    #[test]
+    fn only_writes_that_no_node_has_are_called_lost() {
+        for (more, want) in [
+            (&[("lacking on n2", 32)][..], "n2 lacks 32 of 46 acknowledged writes"),
+            (&[("lost", 3), ("lacking on n2", 32)], "lost 3 of 46 acknowledged writes; n2 lacks 32 more"),
+            (
+                &[(PERHAPS_LATE, 12)],
+                "the final reads lack 12 of 46 acknowledged writes: lost, or not yet visible",
+            ),
+        ] {
+            let counts = [("acknowledged", 46), ("lost", 0), ("excused", 0)].iter().chain(more);
+            let counts = counts.map(|(name, count)| ((*name).to_owned(), *count)).collect();
+            let check = Check { counts, anomalies: vec![Default::default()], ..Check::default() };
+            assert_eq!(describe(&check).unwrap(), want);
         }
     }
 

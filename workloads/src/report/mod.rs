@@ -31,7 +31,7 @@ pub use crate::judge::{
     Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, Fact, FaultResult, Impact,
     NodeResult, Percentiles, RESULTS_VERSION as VERSION, Results, Run, WorkloadResult, measure,
 };
-pub(crate) use crate::judge::{CONTRAST, NO_FAILOVER, UNTESTED, set_impacts};
+pub(crate) use crate::judge::{UNTESTED, set_impacts};
 pub(crate) use crate::words::cut;
 pub use baseline::{
     CHECK as BASELINE, FaultService, Tolerance, compare, compare_all, differs, service_by_fault,
@@ -51,7 +51,7 @@ pub(crate) use progress::describe as describe_fault;
 pub use progress::{Progress, Tally, Watched};
 pub use results::{FILE as RESULTS, read, write};
 pub use schema::schema;
-pub(crate) use screen::{LEFT_OUT, Screen, impossible_faults, screen, untested_by_run};
+pub(crate) use screen::{Screen, screen, untested_by_run};
 pub(crate) use status_line::StatusLine;
 pub use summary::{FILE as SUMMARY, summary};
 pub(crate) use summary::{escape as escape_markdown, fenced, percent};

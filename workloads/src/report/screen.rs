@@ -99,7 +99,7 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     let results = &inert(results);
     let mut screen = Screen::default();
     screen.always("");
-    let impossible = impossible_faults(&results.left_out).join(", ");
+    let impossible = Vec::from_iter(results.impossible_faults()).join(", ");
     let gap = if impossible.is_empty() { impossible } else { format!("; {UNTESTED}{impossible}") };
     screen.always(verdict_line(results, colour) + &gap);
     let indented = |line: String| format!("  {line}");
@@ -133,7 +133,7 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     );
     let mut notes = Vec::new();
     let mut tested = Vec::new();
-    for note in results.notes.iter().filter(|note| !note.starts_with(UNTESTED)) {
+    for note in &results.notes {
         match results.facts.iter().find(|fact| fact.to_string() == *note) {
             Some(Fact::Tested { .. } | Fact::Files { .. } | Fact::Model { .. }) => tested.push(note),
             Some(Fact::Known { name }) => screen.always(format!("known     {name}; see docs/findings.md")),
@@ -149,11 +149,17 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
                 | Fact::WaitedInVain { .. }
                 | Fact::DiskModel { is_on_ext4: false, .. },
             ) => screen.add(Priority::High, [format!("note: {note}")]),
-            // The story has it.
-            Some(Fact::Rivals { .. }) => {}
-            Some(Fact::Level { .. } | Fact::MostlyLate { .. } | Fact::DiskModel { .. }) | None => {
-                notes.push(format!("note: {note}"))
-            }
+            // The story and the first lines have these.
+            Some(
+                Fact::Rivals { .. }
+                | Fact::NoFailover
+                | Fact::Untested { .. }
+                | Fact::ImpossibleFaults { .. },
+            ) => {}
+            Some(
+                Fact::Level { .. } | Fact::Contrast { .. } | Fact::MostlyLate { .. } | Fact::DiskModel { .. },
+            )
+            | None => notes.push(format!("note: {note}")),
         }
     }
     screen.add(Priority::Low, notes);
@@ -168,15 +174,6 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     screen.always(format!("report    {}", dir.join(super::PAGE).display()));
     screen.always(format!("repeat    {}", results.run.command));
     screen.text(false)
-}
-
-/// Stands between the names of faults and the reason why the run cannot have them.
-pub(crate) const LEFT_OUT: &str = " left out: ";
-
-/// The names of the faults among the parts that were left out.
-pub(crate) fn impossible_faults<'a>(left_out: impl IntoIterator<Item = &'a String>) -> Vec<&'a str> {
-    let lists = left_out.into_iter().filter_map(|part| part.split_once(LEFT_OUT));
-    BTreeSet::from_iter(lists.flat_map(|(names, _)| names.split(", "))).into_iter().collect()
 }
 
 fn add_anomaly(screen: &mut Screen, results: &Results) {
@@ -202,8 +199,8 @@ pub(crate) fn untested_by_run(results: &Results) -> impl Iterator<Item = String>
     let has_steps = results.checks.iter().any(|check| check.counts.contains_key("steps"));
     let remedy = if has_steps { "add a step that injects one" } else { "name some with --faults" };
     let without_faults = results.faults.is_empty().then(|| format!("faults; {remedy}"));
-    let of_notes = results.notes.iter().filter_map(|note| note.strip_prefix(UNTESTED)).map(str::to_owned);
-    let all = results.left_out.iter().cloned().chain(without_faults).chain(of_notes);
+    let all =
+        results.left_out.iter().cloned().chain(without_faults).chain(results.untested().map(str::to_owned));
     all.map(|what| format!("{UNTESTED}{what}"))
 }
 
@@ -311,7 +308,7 @@ mod tests {
     fn valid_begins_with_what_it_did_not_test() {
         let mut results = crowded();
         results.faults.clear();
-        results.notes.push(format!("{UNTESTED}a kill of all nodes"));
+        results.note_untested("a kill of all nodes");
         let text = shown(&results);
         let lines: Vec<&str> = text.lines().skip(2).take(2).collect();
         assert_eq!(

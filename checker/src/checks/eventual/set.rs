@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::Checked;
 
 use crate::checks::context::{Context, REPORTED_MAX, ResultBuilder, call_of, sound};
-use crate::checks::losses::Losses;
+use crate::checks::losses::{Losses, Missing};
 use crate::decode;
 use crate::history::{Moment, OpId, Operation};
 use crate::render::{LISTED_MAX, who};
@@ -70,6 +70,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
     }
     let mut findings = EarliestAnomalies { context, anomalies: Vec::new() };
     let mut losses = Losses::default();
+    let mut missing = Vec::new();
     let mut latencies = Vec::new();
     for set in sets.values_mut() {
         for at in 0..set.reads.len() {
@@ -82,9 +83,10 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
         }
         losses.acknowledged +=
             set.elements.values().filter_map(|element| element.acknowledged).count() as u64;
-        set.lost(finals, due, &mut findings, &mut losses);
+        missing.extend(set.lost(finals, due, &mut findings));
         latencies.extend(set.stable_latencies());
     }
+    losses.add_missing(context, &missing);
     builder.count("sets", sets.len());
     builder.count("reads", sets.values().map(|set| set.reads.len()).sum());
     latencies.shared_sort();
@@ -162,14 +164,13 @@ impl<'a> Set<'a> {
         }
     }
 
-    /// Finds the elements that a final read lacks. Counts those that were acknowledged.
+    /// Finds the elements that a final read lacks. Returns those that were acknowledged.
     fn lost(
         &self,
         finals: &BTreeSet<OpId>,
         due: Due,
         findings: &mut EarliestAnomalies<'_>,
-        losses: &mut Losses,
-    ) {
+    ) -> Vec<Missing<'a>> {
         // A node may show an element that it has not yet acknowledged or passed on, and lose it in a crash.
         let may_crash = findings.context.history.faults().iter().any(|fault| !fault.f.contains("partition"));
         let due_since = |element: &Element<'_>| {
@@ -182,7 +183,9 @@ impl<'a> Set<'a> {
             .filter_map(|(value, element)| Some((due_since(element)?, *value, element)))
             .collect();
         due.shared_sort_by_key(|(known, value, _)| (*known, *value));
-        let mut lost = BTreeSet::new();
+        let shown = self.elements.values().filter(|element| element.is_in_final_read);
+        let last_shown = shown.map(|element| element.add.invoked).max();
+        let mut lost: BTreeMap<i64, Missing<'a>> = BTreeMap::new();
         for (read, found) in self.reads.iter().filter(|(read, _)| finals.contains(&read.id)) {
             let found: BTreeSet<i64> = found.iter().copied().collect();
             let before = due.iter().take_while(|((at, _), ..)| *at < read.invoked);
@@ -209,11 +212,17 @@ impl<'a> Set<'a> {
             });
             let acknowledged = missing.iter().filter(|(.., element)| element.acknowledged.is_some());
             for (_, value, element) in acknowledged {
-                lost.insert(*value);
-                losses.date(element.add);
+                let Missing { reads, .. } = lost.entry(*value).or_insert_with(|| Missing {
+                    write: element.add,
+                    reads: Vec::new(),
+                    is_elsewhere: element.is_in_final_read,
+                    is_overtaken: element.add.returned() < last_shown,
+                });
+                reads.retain(|earlier| earlier.node != read.node);
+                reads.push(read);
             }
         }
-        losses.lost += lost.len() as u64;
+        lost.into_values().collect()
     }
 
     /// Returns the first of the reads before `last` that lack an element from then on. `known` is when the element was first

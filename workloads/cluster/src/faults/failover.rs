@@ -2,6 +2,7 @@
 
 use super::{Family, Fault, FaultSet, Shape, Target};
 use crate::NodeIndex;
+use crate::task::erased;
 use crate::testbed::Testbed;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -9,11 +10,14 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// The least time for which clients ask the old leader beside the new one, and the least pause before an added fault.
 pub(super) const BESIDE_MIN: Duration = Duration::from_secs(2);
 const BESIDE_MAX: Duration = Duration::from_secs(10);
+/// Time after the end of a fault in which an election that it has caused may still end.
+const LATE_MAX: Duration = Duration::from_secs(10);
 /// Asking the clients is free, but asking a node whether it leads may start a process.
 const WRITES_POLL: Duration = Duration::from_millis(20);
 const LEADER_POLL: Duration = Duration::from_millis(250);
@@ -61,6 +65,10 @@ pub struct Takeover {
     pub is_leader_known: bool,
     /// From the proof of the fault until another node led and took writes; `None` if the fault ended first.
     pub after: Option<Duration>,
+    /// The same if that happened only after the fault had ended.
+    pub late: Option<Duration>,
+    /// The nodes that the fault hit.
+    pub nodes: Vec<String>,
     /// The old leader and the new one, if both claimed to lead at once.
     pub rivals: Option<[String; 2]>,
 }
@@ -91,8 +99,13 @@ impl Watched {
         })
     }
 
-    /// Returns when another node has taken over, and has served beside the old leader for a while.
-    pub(super) async fn outlast_failover(&mut self, testbed: &Testbed, written: &Written) {
+    /// The leader of a program is only a guess from its traffic, which two remaining nodes do not reveal.
+    fn can_ask(&self, testbed: &Testbed) -> bool {
+        self.leader.is_some() && testbed.hosts().traffic().is_none()
+    }
+
+    /// Waits until another node has taken over. Returns the time since the fault, and that node if the store tells it.
+    async fn await_takeover(&self, testbed: &Testbed, written: &Written) -> (Duration, Option<NodeIndex>) {
         let others: Vec<_> =
             (0..testbed.members()).map(NodeIndex).filter(|node| !self.hit.contains(node)).collect();
         while others.iter().map(|node| written(*node, self.since)).max().flatten() == Some(false) {
@@ -100,10 +113,8 @@ impl Watched {
         }
         let mut after = self.since.elapsed();
         let mut successor = None;
-        // A client library may send the writes of the other nodes to the old leader. The leader of a program is only a guess from
-        // its traffic, which two remaining nodes do not reveal.
-        let can_ask = self.leader.is_some() && testbed.hosts().traffic().is_none();
-        while can_ask && successor.is_none() {
+        // A client library may send the writes of the other nodes to the old leader.
+        while self.can_ask(testbed) && successor.is_none() {
             after = self.since.elapsed();
             let leads = join_all(others.iter().map(|node| testbed.database().leads(*node))).await;
             successor = leads.iter().position(|leads| *leads).map(|at| others[at]);
@@ -111,6 +122,12 @@ impl Watched {
                 sleep(LEADER_POLL).await;
             }
         }
+        (after, successor)
+    }
+
+    /// Returns when another node has taken over, and has served beside the old leader for a while.
+    pub(super) async fn outlast_failover(&mut self, testbed: &Testbed, written: &Written) {
+        let (after, successor) = self.await_takeover(testbed, written).await;
         self.takeover.after = Some(after);
         let end = Instant::now() + beside(after);
         if let Some((old, new)) = self.leader.zip(successor)
@@ -132,7 +149,9 @@ fn beside(failover: Duration) -> Duration {
 pub(super) struct Failovers {
     pub(super) written: Written,
     test: FailoverTest,
-    seen: Mutex<Seen>,
+    seen: Arc<Mutex<Seen>>,
+    /// Watches the latest fault that has ended without a takeover.
+    late_watch: Mutex<JoinSet<()>>,
 }
 
 #[derive(Default)]
@@ -148,7 +167,7 @@ struct Seen {
 
 impl Failovers {
     pub(super) fn new(test: FailoverTest, written: Written) -> Failovers {
-        Failovers { written, test, seen: Mutex::default() }
+        Failovers { written, test, seen: Arc::default(), late_watch: Mutex::default() }
     }
 
     /// Maximum duration of the next added fault. After one long wait in vain, it gets only the time that other failovers took.
@@ -158,17 +177,43 @@ impl Failovers {
         if seen.has_waited_in_vain { self.test.limit.min(slowest + beside(slowest)) } else { self.test.limit }
     }
 
-    /// Notes a fault that is about to be undone.
-    pub(super) fn note(&self, number: u64, Watched { family, hit, since, takeover, .. }: Watched) {
+    /// Notes a fault that is about to be undone, and goes on watching if no node has taken over yet.
+    pub(super) fn end(&self, number: u64, mut watched: Watched, testbed: &Arc<Testbed>) {
+        watched.takeover.nodes = watched.hit.iter().map(|node| testbed.node(*node).name.clone()).collect();
+        self.note(number, &watched);
+        // Once the old leader is back, only the store can tell who has taken a write.
+        if watched.takeover.after.is_none() && watched.can_ask(testbed) {
+            let (testbed, written, seen) =
+                (Arc::clone(testbed), Arc::clone(&self.written), Arc::clone(&self.seen));
+            self.late_watch.lock().spawn(erased(async move {
+                if let Ok((after, _)) = timeout(LATE_MAX, watched.await_takeover(&testbed, &written)).await {
+                    seen.lock().takeovers.entry(number).or_default().late = Some(after);
+                }
+            }));
+        }
+    }
+
+    /// A takeover from now on may be due to the fault that has just taken effect.
+    pub(super) fn begin(&self) {
+        self.late_watch.lock().abort_all();
+    }
+
+    /// Gives the election after the last fault a moment to end.
+    pub(super) async fn await_late_takeover(&self) {
+        let mut watch = std::mem::take(&mut *self.late_watch.lock());
+        let _ = timeout(BESIDE_MIN, async { while watch.join_next().await.is_some() {} }).await;
+    }
+
+    fn note(&self, number: u64, Watched { family, hit, since, takeover, .. }: &Watched) {
         let lasted = since.elapsed();
         let is_at_limit = lasted >= self.limit();
         let mut seen = self.seen.lock();
         if is_at_limit || takeover.after.is_some_and(|after| lasted >= after + BESIDE_MIN) {
-            seen.tested.extend(hit.into_iter().map(|node| (family, node)));
-            seen.on_leader.extend(takeover.is_leader_known.then_some(family));
+            seen.tested.extend(hit.iter().map(|node| (*family, *node)));
+            seen.on_leader.extend(takeover.is_leader_known.then_some(*family));
         }
         seen.has_waited_in_vain |= is_at_limit && takeover.after.is_none();
-        seen.takeovers.insert(number, takeover);
+        seen.takeovers.insert(number, takeover.clone());
     }
 
     /// The faults that the test still lacks, each with the node that it names: one on the leader for each family, or else one on each
@@ -234,7 +279,7 @@ mod tests {
         let mut watched = Watched::new(name.parse().unwrap(), vec![NodeIndex(0)], roles).unwrap();
         watched.takeover.after = after_s.map(|seconds| seconds * SECOND);
         sleep(lasts_s * SECOND).await;
-        failovers.note(failovers.takeovers().len() as u64, watched);
+        failovers.note(failovers.takeovers().len() as u64, &watched);
     }
 
     fn lacking(failovers: &Failovers, is_leader_known: bool) -> Vec<String> {

@@ -15,7 +15,11 @@ pub enum Reach {
 }
 
 impl Reach {
+    /// Replaces an earlier miss.
     pub fn add_to(self, proof: &mut Value) {
+        if let Some(fields) = proof.as_object_mut() {
+            fields.remove(MISSED);
+        }
         match self {
             Reach::Touched(seen) => proof[TOUCHED] = seen.into(),
             Reach::Missed(seen) => proof[MISSED] = seen.into(),

@@ -163,6 +163,9 @@ pub async fn run<F: Future<Output = bool>>(
                 }
             };
         }
+        if !summary.stopped {
+            failovers.await_late_takeover().await;
+        }
         summary.takeovers = failovers.takeovers();
     }
     shared.ledger.add_to(&mut summary);
@@ -336,6 +339,7 @@ impl Shared {
             Ok(Some(injected)) => {
                 injected.note(&mut planned);
                 planned.start_ms = began_ms;
+                self.failovers.iter().for_each(Failovers::begin);
                 let has_successor = ledger.testbed.members() > 1;
                 let failovers = if has_successor { self.failovers.as_ref() } else { None };
                 let mut watched = failovers.zip(injected.watched(planned.fault));
@@ -358,7 +362,7 @@ impl Shared {
                     planned.duration_ms = duration_ms.min(ledger.now_ms() - entry.start_ms);
                 }
                 if let Some((failovers, watched)) = watched {
-                    failovers.note(planned.number, watched);
+                    failovers.end(planned.number, watched, &ledger.testbed);
                 }
                 ledger.close(&planned, entry).await
             }

@@ -44,7 +44,12 @@ impl Process {
             && !self.noted
         {
             self.noted = true;
-            self.crashes.push(Crash { node: node.name.clone(), status, log_tail: log_tail(&node.log) });
+            self.crashes.push(Crash {
+                node: node.name.clone(),
+                status,
+                log_tail: log_tail(&node.log),
+                cause: None,
+            });
         }
     }
 

@@ -155,7 +155,12 @@ impl Container {
         if let ProcessState::Exited { status } = self.state().await {
             self.noted = true;
             self.drain().await;
-            self.crashes.push(Crash { node: node.name.clone(), status, log_tail: log_tail(&node.log) });
+            self.crashes.push(Crash {
+                node: node.name.clone(),
+                status,
+                log_tail: log_tail(&node.log),
+                cause: None,
+            });
         }
     }
 }

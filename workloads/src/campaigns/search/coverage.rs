@@ -43,6 +43,9 @@ pub(crate) struct Coverage {
     /// Rounds, by the parts that their verdicts do not cover.
     #[serde(default)]
     pub(super) left_out: Counts,
+    /// The promised faults and families that the hosts cannot inject.
+    #[serde(default)]
+    pub(super) impossible_faults: BTreeSet<String>,
     /// The assertions that a round has violated.
     #[serde(default)]
     pub(super) broken: BTreeSet<String>,
@@ -77,6 +80,7 @@ impl Coverage {
             &mut self.left_out,
             results.left_out.iter().filter(|part| *part != SOME_SKIPPED).map(|part| (part.clone(), 1)),
         );
+        self.impossible_faults.extend(results.impossible_faults().into_iter().map(str::to_owned));
         add(&mut self.message_types, figures::message_types(results));
         let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
         for (name, count) in assertions.flat_map(|check| &check.counts) {
@@ -112,6 +116,7 @@ impl Coverage {
         add(&mut self.message_types, other.message_types);
         add(&mut self.left_out, other.left_out);
         add(&mut self.assertions, other.assertions);
+        self.impossible_faults.extend(other.impossible_faults);
         self.broken.extend(other.broken);
         self.growth.add(other.growth);
     }

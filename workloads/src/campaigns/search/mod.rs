@@ -156,6 +156,7 @@ impl Search {
         }
         let covered = &mut outcome.coverage;
         covered.left_out.extend(self.space.gaps_of_promise.iter().map(|gap| (gap.clone(), covered.rounds)));
+        covered.impossible_faults.extend(self.space.impossible_faults.iter().cloned());
         if situations::were_futile([covered.situations, covered.reached_situations]) {
             let gap = "faults in a chosen order: nearly all situations waited in vain for the store; write a scenario, see docs/scenarios.md";
             covered.left_out.insert(gap.to_owned(), 1);

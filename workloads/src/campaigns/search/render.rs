@@ -125,7 +125,7 @@ impl Outcome {
 
     /// Ends a sentence with the families of the promise that had no turn, or that the hosts do not allow.
     pub(super) fn missing_families(&self) -> String {
-        let mut missing = report::impossible_faults(self.coverage.left_out.keys());
+        let mut missing = Vec::from_iter(self.coverage.impossible_faults.iter().map(String::as_str));
         missing.extend(self.untested_families());
         let missing: Vec<_> = BTreeSet::from_iter(missing).into_iter().collect();
         if missing.is_empty() || self.coverage.rounds == 0 {
@@ -309,7 +309,8 @@ mod tests {
     fn first_line_and_junit_name_impossible_and_missing_families() {
         let mut outcome = Outcome::new(String::new(), 1);
         outcome.coverage.rounds = 1;
-        outcome.coverage.left_out.insert(format!("packet, partition{}the cause", report::LEFT_OUT), 1);
+        outcome.coverage.left_out.insert("packet, partition left out: the cause".into(), 1);
+        outcome.coverage.impossible_faults = ["packet", "partition"].map(String::from).into();
         outcome.named.families.insert("kill".into(), ["kill-one".to_owned()].into());
         assert!(outcome.headline().ends_with("; not tested: kill, packet, partition"));
         let junit = report::junit(&outcome.as_checks()).unwrap();

@@ -269,6 +269,7 @@ impl Survey<'_> {
             space.sizes.retain(|size| *size > 1);
             // The faults that remain need nothing of the machine.
             space.gaps_of_promise.clear();
+            space.impossible_faults.clear();
         }
         let is_silent = |(_, results): &(_, Results)| figures::message_types(results).next().is_none();
         if space.guesses_durability && !served.is_empty() && served.iter().all(is_silent) {

@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn overlapping_faults_count_once_and_the_rest_is_waiting() {
-        let mut results = Results::default();
+        let mut results = crate::report::Results::default();
         for [start_s, end_s] in [[6.0, 9.0], [5.0, 8.0], [7.0, 7.5], [12.0, 13.0]] {
             results.faults.push(FaultResult {
                 start_s,

@@ -86,6 +86,7 @@ fn with_doubt(mut report: CheckReport, what: String) -> CheckReport {
         decided_by: "nothing",
         elapsed,
         counts,
+        lacking: Default::default(),
         levels: None,
     });
     report

@@ -119,6 +119,11 @@ fn judge_again(folder: &Path, observed: &Observations, checked: &mut [&mut Workl
             run.workloads.iter().find(|judged| folder.join(&judged.history) == result.history)
         {
             result.verdict = judged.verdict;
+            // Only the run knows when each operation was due.
+            result.rate_per_s = judged.rate_per_s;
+            result.not_begun = judged.not_begun;
+            result.response = judged.response;
+            result.punctual.clone_from(&judged.punctual);
             result.checks.retain(|check| check.name == JUDGED_AS);
             result.checks.extend(judged.checks.iter().cloned());
         }

@@ -8,12 +8,6 @@ use std::fmt;
 /// Begins a note about something that a reader could take for tested.
 pub(crate) const UNTESTED: &str = "not tested: ";
 
-/// Begins a part that was left out, in a run without any failover.
-pub(crate) const NO_FAILOVER: &str = "a failover";
-
-/// Begins the note that compares a shrunk run with a passing one.
-pub(crate) const CONTRAST: &str = "without step ";
-
 /// A fact about a run, for programs. Most are also stated in a note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "fact", rename_all = "kebab-case")]
@@ -35,14 +29,35 @@ pub enum Fact {
     /// Most answers came after the deadline.
     MostlyLate { late: u64, answers: u64, deadline: String },
     /// The families of `faults` that hit the leader, and the time of each failover. If no leader is known, they hit some node, and
-    /// each time lasted until another node took a write.
-    Failovers { faults: Vec<String>, is_leader_known: bool, times_ms: Vec<u64> },
+    /// each time lasted until another node took a write. A fault on the `stalled` nodes then stopped all writes.
+    Failovers {
+        faults: Vec<String>,
+        is_leader_known: bool,
+        times_ms: Vec<u64>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        stalled: Vec<String>,
+    },
+    /// Faults should have led to a failover, and none did.
+    NoFailover,
+    /// Something that a reader could take for tested.
+    Untested { what: String },
+    /// The promised faults or families that the hosts cannot inject.
+    ImpossibleFaults { names: Vec<String> },
+    /// The shrunk run passes without this step, which is counted from 1. `difference` is the first one between the two runs.
+    Contrast { number: usize, step: String, difference: String },
     /// The old leader and the new one both claimed to lead, at this time of the run.
     Rivals { nodes: [String; 2], at_ms: u64 },
     /// The store did not catch up within this time after healing. A longer timer of the store could explain that.
     WaitedInVain { seconds: u64 },
     /// Whether an anomaly after a power loss has also been seen on a disk like ext4.
     DiskModel { is_on_ext4: bool, evidence: String },
+}
+
+impl Fact {
+    /// The other facts are told in `left_out`.
+    pub(super) fn has_note(&self) -> bool {
+        !matches!(self, Fact::NoFailover | Fact::ImpossibleFaults { .. })
+    }
 }
 
 impl fmt::Display for Fact {
@@ -68,9 +83,16 @@ impl fmt::Display for Fact {
             Fact::MostlyLate { late, answers, deadline } => {
                 write!(f, "{late} of {answers} answers came after {deadline}; raise --deadline")
             }
-            Fact::Failovers { faults, is_leader_known, times_ms } => {
-                write!(f, "failovers: {}", failovers(&faults.join(", "), *is_leader_known, times_ms))
+            Fact::Failovers { faults, is_leader_known, times_ms, stalled } => {
+                write!(f, "failovers: {}", failovers(&faults.join(", "), *is_leader_known, times_ms, stalled))
             }
+            Fact::NoFailover => f.write_str("no failover"),
+            Fact::Untested { what } => write!(f, "{UNTESTED}{what}"),
+            Fact::ImpossibleFaults { names } => write!(f, "{UNTESTED}{}", names.join(", ")),
+            Fact::Contrast { number, step, difference } => write!(
+                f,
+                "without step {number}, {step}, the same seed is valid; from that step on, this run first differs from that one {difference}"
+            ),
             Fact::WaitedInVain { seconds } => {
                 write!(
                     f,
@@ -98,7 +120,9 @@ fn seconds(ms: u64) -> String {
     format!("{:.1} s", ms as f64 / 1e3)
 }
 
-fn failovers(faults: &str, is_leader_known: bool, times_ms: &[u64]) -> String {
+fn failovers(faults: &str, is_leader_known: bool, times_ms: &[u64], stalled: &[String]) -> String {
+    let faults =
+        if stalled.is_empty() { faults.to_owned() } else { format!("{faults} of {}", stalled.join(", ")) };
     let span =
         times_ms.iter().min().zip(times_ms.iter().max()).map(|(least, most)| [*least, *most].map(seconds));
     match (is_leader_known, span) {

@@ -18,7 +18,8 @@ pub fn measure(history: &History, result: &mut WorkloadResult) {
     // Other tools have no schedule, and only some of them record times.
     let is_scheduled = !history.origin().is_foreign();
     let is_timed = is_scheduled || history.header().clock == "monotonic_ns";
-    let mut response = is_scheduled.then(Latencies::new);
+    // A history alone does not tell its rate, and so not when an operation was due.
+    let mut response = (is_scheduled && result.rate_per_s > 0).then(Latencies::new);
     let mut n = 0;
     let mut functions: BTreeMap<&str, Function> = BTreeMap::new();
     for operation in history.operations() {
@@ -154,5 +155,8 @@ mod tests {
         assert_eq!(result.counts["read"], Counts { ok: 3, fail: 1, info: 1 });
         assert_eq!(result.errors["never completed"], 1);
         assert_eq!(result.errors["refused"], 1);
+        let mut without_rate = WorkloadResult::default();
+        measure(&sample(), &mut without_rate);
+        assert_eq!((without_rate.service["read"].count, without_rate.response.count), (2, 0));
     }
 }

@@ -12,12 +12,12 @@ pub use availability::{Availability, Impact};
 pub(crate) use availability::{Service, load_span, set_impacts};
 pub use doubt::{Doubt, DoubtKind};
 pub use fact::Fact;
-pub(crate) use fact::{CONTRAST, NO_FAILOVER, UNTESTED};
+pub(crate) use fact::UNTESTED;
 pub use latency::Percentiles;
 pub use measure::measure;
 pub(crate) use measure::{count_outcome, faults as recorded_faults};
-pub(crate) use run::ERASING;
 pub use run::{
     Anomaly, Check, Conclusion, Counts, FaultResult, NodeResult, Results, Run, VERSION as RESULTS_VERSION,
     WorkloadResult,
 };
+pub(crate) use run::{ERASING, LACKING_ON};

@@ -2,12 +2,12 @@
 
 use super::availability::{Availability, Impact};
 use super::doubt::{Doubt, DoubtKind};
-use super::fact::{Fact, NO_FAILOVER, UNTESTED};
+use super::fact::Fact;
 use super::latency::Percentiles;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -196,6 +196,22 @@ pub struct Check {
     pub elapsed_ms: u64,
 }
 
+/// Begins the name of the count of acknowledged writes that one node lacks. The name of the node follows.
+pub(crate) const LACKING_ON: &str = "lacking on ";
+
+impl Check {
+    /// The nodes that lack writes which are not known to be lost, each with their number.
+    pub(crate) fn lacking(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.counts.iter().filter_map(|(name, count)| Some((name.strip_prefix(LACKING_ON)?, *count)))
+    }
+
+    /// When the first and the last of the lost or lacking writes were acknowledged, in s from the start of the run.
+    pub(crate) fn loss_span_s(&self) -> Option<[f64; 2]> {
+        let seconds = |name: &str| self.counts.get(name).map(|ms| *ms as f64 / 1e3);
+        Some([seconds("lost from ms")?, seconds("lost until ms")?])
+    }
+}
+
 /// A violated guarantee, with its evidence.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Anomaly {
@@ -290,7 +306,7 @@ impl Results {
     /// Adds a fact and its note, unless the results have it.
     pub(crate) fn state(&mut self, fact: Fact) {
         if !self.facts.contains(&fact) {
-            self.notes.push(fact.to_string());
+            self.notes.extend(fact.has_note().then(|| fact.to_string()));
             self.facts.push(fact);
         }
     }
@@ -313,15 +329,27 @@ impl Results {
 
     /// Whether faults should have led to a failover, and none did.
     pub(crate) fn lacks_failover(&self) -> bool {
-        self.left_out.iter().any(|part| part.starts_with(NO_FAILOVER))
+        self.facts.contains(&Fact::NoFailover)
     }
 
     /// Adds a note about something that a reader could take for tested, unless the results have it.
     pub(crate) fn note_untested(&mut self, what: &str) {
-        let note = format!("{UNTESTED}{what}");
-        if !self.notes.contains(&note) {
-            self.notes.push(note);
-        }
+        self.state(Fact::Untested { what: what.to_owned() });
+    }
+
+    pub(crate) fn untested(&self) -> impl Iterator<Item = &str> {
+        self.facts
+            .iter()
+            .filter_map(|fact| if let Fact::Untested { what } = fact { Some(&**what) } else { None })
+    }
+
+    /// See [`Fact::ImpossibleFaults`].
+    pub(crate) fn impossible_faults(&self) -> BTreeSet<&str> {
+        let lists = self
+            .facts
+            .iter()
+            .map(|fact| if let Fact::ImpossibleFaults { names } = fact { &names[..] } else { &[] });
+        lists.flatten().map(String::as_str).collect()
     }
 
     /// Computing takes no time in such a run, so its latencies are dropped.

@@ -9,7 +9,7 @@ use super::frame::Head;
 use super::roles::roles;
 use super::stack::stack;
 use super::tables::{faults, nodes, workloads};
-use crate::judge::{CONTRAST, Results, UNTESTED};
+use crate::judge::{Fact, Results, UNTESTED};
 use maud::{Markup, PreEscaped, html};
 use std::path::Path;
 
@@ -27,7 +27,7 @@ pub(in crate::report) fn page(
     let data = Data::of(results, histories, &roles, dir, end_s(results, series));
     head(results, &results.sentence()).page(&html! {
         (reasons(results))
-        @for note in results.notes.iter().filter(|note| note.starts_with(CONTRAST)) { p { b { "A hint: " } (note) } }
+        @for hint in results.facts.iter().filter(|fact| matches!(fact, Fact::Contrast { .. })) { p { b { "A hint: " } (hint) } }
         (anomalies(results, histories, &roles, dir))
         (stack(results, series, &roles, &data))
         (faults(results))
@@ -82,7 +82,7 @@ fn head<'a>(results: &'a Results, sentence: &'a str) -> Head<'a> {
         (true, "logs", "Logs"),
         (!results.notes.is_empty(), "notes", "Notes"),
     ];
-    let untested = results.notes.iter().filter(|note| note.starts_with(UNTESTED)).cloned();
+    let untested = results.untested().map(|what| format!("{UNTESTED}{what}"));
     Head {
         kind: if is_run { "run" } else { "check" },
         system: &run.system,

@@ -53,6 +53,7 @@ impl<'a> RunFolder<'a> {
         if results.facts.is_empty() && upgrade::lacks_facts(&text_file::read(&self.path.join(RESULTS))?) {
             results.facts = results.notes.iter().filter_map(|note| upgrade::fact_of_note(note)).collect();
         }
+        upgrade::add_facts_of_gaps(&mut results);
         Ok(results)
     }
 

@@ -63,6 +63,38 @@ pub(super) fn lacks_facts(json: &str) -> bool {
     serde_json::from_str(json).is_ok_and(|Keys { facts }| facts.is_none())
 }
 
+/// Adds the facts that results up to 0.1.0 have only as sentences. Results with one of these kinds of facts have them all.
+pub(super) fn add_facts_of_gaps(results: &mut Results) {
+    let is_new = |fact: &Fact| {
+        matches!(
+            fact,
+            Fact::Untested { .. } | Fact::Contrast { .. } | Fact::NoFailover | Fact::ImpossibleFaults { .. }
+        )
+    };
+    if !results.facts.iter().any(is_new) {
+        results.facts.extend(results.notes.iter().filter_map(|note| gap_of_note(note)));
+        results.facts.extend(results.left_out.iter().filter_map(|part| fact_of_left_out(part)));
+    }
+}
+
+fn gap_of_note(note: &str) -> Option<Fact> {
+    if let Some(what) = note.strip_prefix("not tested: ") {
+        return Some(Fact::Untested { what: what.into() });
+    }
+    let (number, rest) = note.strip_prefix("without step ")?.split_once(", ")?;
+    let (step, difference) = rest
+        .split_once(", the same seed is valid; from that step on, this run first differs from that one ")?;
+    Some(Fact::Contrast { number: number.parse().ok()?, step: step.into(), difference: difference.into() })
+}
+
+fn fact_of_left_out(part: &str) -> Option<Fact> {
+    if part.starts_with("a failover: ") {
+        return Some(Fact::NoFailover);
+    }
+    let (names, _) = part.split_once(" left out: ")?;
+    Some(Fact::ImpossibleFaults { names: names.split(", ").map(str::to_owned).collect() })
+}
+
 pub(super) fn fact_of_note(note: &str) -> Option<Fact> {
     let fact = if let Some(evidence) = note.strip_prefix("exact: ") {
         Fact::Exactness { is_exact: true, evidence: evidence.into() }
@@ -125,6 +157,19 @@ mod tests {
         ] {
             assert_eq!(json!(fact_of_note(note)), fact);
         }
+    }
+
+    #[test]
+    fn gaps_become_facts_once() {
+        let notes = vec!["not tested: kills".to_owned()];
+        let left_out =
+            ["a failover: none came", "packet, partition left out: no namespaces"].map(String::from).into();
+        let mut results = Results { notes, left_out, ..Results::default() };
+        add_facts_of_gaps(&mut results);
+        add_facts_of_gaps(&mut results);
+        assert_eq!(Vec::from_iter(results.untested()), ["kills"]);
+        assert_eq!(results.impossible_faults(), ["packet", "partition"].into());
+        assert!(results.lacks_failover());
     }
 
     #[test]

@@ -2,13 +2,14 @@
 
 use super::spec::{Recorded, RunSpec};
 use super::store::Store;
-use crate::judge::{Part, Terms};
+use crate::judge::{LACKING_ON, Part, Terms};
 use crate::report::{Anomaly, Check, Conclusion, Fact, Results, WorkloadResult};
 use crate::scenario::WorkloadName;
 use checker::history::Operation;
 use checker::isolation::levels;
 use checker::{CheckReport, History, Options, Verdict, render};
 use program::Model;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -162,7 +163,7 @@ fn checks(report: &CheckReport) -> Vec<Check> {
             decided_by: result.decided_by.to_string(),
             reasons: reasons(&result.verdict).into_iter().chain(other_levels(result)).collect(),
             anomalies: result.verdict.anomalies().iter().map(evidence).collect(),
-            counts: result.counts.iter().map(|(what, count)| ((*what).to_string(), *count)).collect(),
+            counts: counts(result),
             elapsed_ms: u64::try_from(result.elapsed.as_millis()).unwrap_or(u64::MAX),
         })
         .collect();
@@ -183,6 +184,11 @@ fn checks(report: &CheckReport) -> Vec<Check> {
         });
     }
     checks
+}
+
+fn counts(result: &checker::CheckResult) -> BTreeMap<String, u64> {
+    let lacking = result.lacking.iter().map(|(node, count)| (format!("{LACKING_ON}{node}"), *count));
+    result.counts.iter().map(|(what, count)| ((*what).to_owned(), *count)).chain(lacking).collect()
 }
 
 fn reasons(verdict: &Verdict) -> Vec<String> {

@@ -11,11 +11,13 @@ use super::store::{Running, Store};
 use super::verdict::{judge_run, write_early};
 use crate::cluster::faults::{FailoverTest, Plan, PlanFile, Rough};
 use crate::cluster::testbed::{Need, Testbed};
+use crate::failure;
 use crate::judge::{Incident, Machine};
 use crate::machine_load;
 use crate::report::{self, Conclusion, Doubt, DoubtKind, Progress, Results, Run};
 use cluster::task::erased;
 use harness::duration;
+use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -75,7 +77,8 @@ pub(crate) async fn run_and_keep(
     }
     let mut collected = std::mem::take(&mut *lock(&collected));
     let kept = collected.kept.take();
-    if let Some(usage) = collected.usage {
+    if let Some(usage) = collected.usage.take() {
+        write_failed_start(&*store, &spec, collected, started, &usage);
         return Err(RunError::Usage(usage));
     }
     progress.phase("checking", Vec::new());
@@ -121,7 +124,10 @@ pub(crate) async fn run_and_keep(
         // Only this process knows the exported secrets.
         secrets::seal(&spec.out);
         // The process above the supervisor completes the results.
-        return report::write(&spec.out, &results).map(|()| results).map_err(RunError::Report);
+        return match report::write(&spec.out, &results) {
+            Ok(()) => Ok(results),
+            Err(error) => Err(RunError::Report(io::Error::new(error.kind(), with_anomaly(&error, &results)))),
+        };
     }
     results.run.duration_s = start.elapsed().as_secs_f64();
     if let Some((baselines, tolerance)) = &spec.baseline
@@ -136,11 +142,48 @@ pub(crate) async fn run_and_keep(
         (Some(kept), _) => results.notes.extend(kept.testbed.stop().await),
         (None, _) => {}
     }
-    write_results(&spec, &results, &stop).map(|()| results).map_err(RunError::Report)
+    write_results(&spec, &mut results, &stop);
+    Ok(results)
 }
 
-/// Writes the results, and the report if there is something to see.
-pub(crate) fn write_results(spec: &RunSpec, results: &Results, stop: &Stop) -> io::Result<()> {
+/// Gives the logs of a store that did not start their results, so that the folder is known as that of a run.
+fn write_failed_start(
+    store: &dyn Store,
+    spec: &RunSpec,
+    mut collected: Collected,
+    started: SystemTime,
+    why: &str,
+) {
+    if !spec.out.join("nodes").read_dir().is_ok_and(|mut logs| logs.next().is_some()) {
+        return;
+    }
+    let mut results = skeleton(store, spec, &collected, started);
+    results.run.duration_s = started.elapsed().unwrap_or_default().as_secs_f64();
+    collected.observed.incidents.insert(0, Incident::NoStore(why.to_owned()));
+    observed::write(&spec.out, &collected.observed);
+    judge_run(spec, &collected.observed, &checker::Cancel::default(), &mut results);
+    write_results(spec, &mut results, &Stop::default());
+}
+
+/// Writes the results, and the report if there is something to see. A failure becomes a doubt, so that the terminal still gets them.
+pub(crate) fn write_results(spec: &RunSpec, results: &mut Results, stop: &Stop) {
+    let Err(error) = write_files(spec, results, stop) else { return };
+    // A search learns only this line from a round that has left no results.
+    let message = RunError::Report(io::Error::new(error.kind(), with_anomaly(&error, results)));
+    let _ = writeln!(secrets::stderr(), "{}{}", failure::PREFIX, report::inert_line(&message.to_string()));
+    results.doubt(Doubt::new(DoubtKind::HarnessError, RunError::Report(error).to_string()));
+    // If this file could be written, it must not keep the better verdict.
+    let _ = report::write(&spec.out, results);
+}
+
+fn with_anomaly(error: &io::Error, results: &Results) -> String {
+    match results.verdict {
+        Conclusion::Anomaly => format!("{error}; the run has found {}", results.sentence()),
+        Conclusion::Valid | Conclusion::Unknown => error.to_string(),
+    }
+}
+
+fn write_files(spec: &RunSpec, results: &Results, stop: &Stop) -> io::Result<()> {
     secrets::seal(&spec.out);
     if spec.is_round
         && (results.verdict == Conclusion::Valid
@@ -363,6 +406,7 @@ pub(super) fn skeleton(
         facts: collected.facts.clone(),
         ..Results::default()
     };
+    spec.facts.iter().for_each(|fact| results.state(fact.clone()));
     super::checks::name_checks(store, spec, &mut results);
     if spec.recorded == Recorded::All {
         store.levels().into_iter().for_each(|level| results.state(level));

@@ -6,7 +6,7 @@ use crate::cluster::Delays;
 use crate::cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
 use crate::generator::Rate;
 use crate::judge::{StepTerms, StoreTerms, Terms};
-use crate::report::{Results, Tolerance};
+use crate::report::{Fact, Results, Tolerance};
 use crate::request::DiskModel;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -76,6 +76,8 @@ pub(crate) struct RunSpec {
     pub args: Vec<String>,
     /// Remarks for the user on how the run was set up.
     pub notes: Vec<String>,
+    /// The facts that are known before the start.
+    pub facts: Vec<Fact>,
     /// Operations that workloads leave out because the system is known to fail there.
     pub left_out: Vec<String>,
     /// Earlier runs to compare with.

@@ -1,12 +1,12 @@
 //! The faults of a run: those that its request names, as far as the store can have them.
 
 use super::power_loss::explain;
-use super::store::StoreUnderTest;
+use super::store::{Remark, StoreUnderTest};
 use crate::cluster::Lack;
 use crate::cluster::faults::{Fault, FaultSet, Trigger};
 use crate::cluster::testbed::Need;
 use crate::failure::Failure;
-use crate::report::{LEFT_OUT, UNTESTED};
+use crate::report::Fact;
 use crate::request::{Cluster, Request};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +55,7 @@ pub(crate) fn named_faults_of(request: &Request, tested: &dyn StoreUnderTest) ->
 pub(crate) fn faults_of(
     request: &Request,
     tested: &dyn StoreUnderTest,
-    notes: &mut Vec<String>,
+    notes: &mut Vec<Remark>,
 ) -> Result<(FaultSet, FaultSet), Failure> {
     let refuse = |text: &str| Failure::Usage(format!("--faults: {text}"));
     let given = names_in_force(request, tested);
@@ -64,7 +64,7 @@ pub(crate) fn faults_of(
         return Err(refuse("it names nothing; write `none` for a run without faults"));
     }
     if names.contains(&"none") && names.iter().any(|name| *name != "none") {
-        notes.push("`none` in --faults has no effect beside other faults".to_owned());
+        notes.push(Remark::Note("`none` in --faults has no effect beside other faults".to_owned()));
     }
     names.extend(request.server.upgrade_from.is_some().then_some("upgrade"));
     let parse = |name: &&str| {
@@ -102,7 +102,7 @@ pub(crate) fn faults_of(
     let gaps = Gaps::of(request, tested, &given).faults;
     let others: Vec<_> = left_out.into_iter().filter(|(fault, _)| !gaps.contains(*fault)).collect();
     let others = by_reason(request, tested, &others, |fault| fault.to_string());
-    notes.extend(others.iter().map(|why| format!("{UNTESTED}{why}")));
+    notes.extend(others.into_iter().map(|what| Remark::Fact(Fact::Untested { what })));
     let required = single.iter().filter(|fault| possible.contains(*fault)).collect();
     Ok((possible, required))
 }
@@ -114,6 +114,8 @@ pub(super) struct Gaps {
     pub(super) faults: FaultSet,
     /// One for each cause, with its remedy.
     pub(super) sentences: Vec<String>,
+    /// The faults and families in the sentences.
+    pub(super) names: Vec<String>,
 }
 
 impl Gaps {
@@ -132,7 +134,11 @@ impl Gaps {
         // A family gets the cause of its first fault.
         let mut told = BTreeSet::new();
         left_out.retain(|(fault, _)| told.insert(name(*fault)));
-        Gaps { faults, sentences: by_reason(request, tested, &left_out, name) }
+        Gaps {
+            faults,
+            sentences: by_reason(request, tested, &left_out, name),
+            names: told.into_iter().collect(),
+        }
     }
 }
 
@@ -165,7 +171,7 @@ fn for_nodes(
     tested: &dyn StoreUnderTest,
     asked: &FaultSet,
     single: &FaultSet,
-    notes: &mut Vec<String>,
+    notes: &mut Vec<Remark>,
 ) -> Result<FaultSet, Failure> {
     let (fitting, rest): (Vec<Fault>, Vec<Fault>) =
         asked.iter().partition(|fault| tested.too_small(*fault).is_none());
@@ -184,7 +190,7 @@ fn for_nodes(
         };
         return Err(Failure::Usage(format!("--faults: {text}; that needs {least} nodes: {remedy}")));
     }
-    notes.push(format!("{UNTESTED}{text}"));
+    notes.push(Remark::Fact(Fact::Untested { what: text }));
     Ok(fitting.into_iter().collect())
 }
 
@@ -219,5 +225,5 @@ fn by_reason(
     for (fault, lack) in left_out {
         all.entry(explain(request, tested, *fault, lack)).or_default().push(name(*fault));
     }
-    all.iter().map(|(reason, names)| format!("{}{LEFT_OUT}{reason}", names.join(", "))).collect()
+    all.iter().map(|(reason, names)| format!("{} left out: {reason}", names.join(", "))).collect()
 }

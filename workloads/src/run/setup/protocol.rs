@@ -4,7 +4,7 @@ use super::faults::{fault_names, faults_of};
 use super::program::{protocol_workloads, why_unserved};
 use super::space::latencies;
 use super::statefulset;
-use super::store::{Draft, Instead, Properties, Scope, StoreUnderTest};
+use super::store::{Draft, Instead, Properties, Remark, Scope, StoreUnderTest};
 use super::workloads::rate_of;
 use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
 use crate::cluster::testbed::Need;
@@ -157,8 +157,8 @@ impl StoreUnderTest for Subject {
     }
 
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn Store>, Failure> {
-        let Draft { request, notes, baseline, model, .. } = draft;
-        fit_faults(request, self, seed, notes)?;
+        let Draft { request, notes, remarks, baseline, model, .. } = draft;
+        fit_faults(request, self, seed, remarks)?;
         let workloads = protocol_workloads(request, self)?.swap_remove(0);
         // `resolve` has checked the others, which are built in.
         let workload = &workloads[0];
@@ -283,7 +283,7 @@ fn fit_faults(
     request: &mut Request,
     subject: &Subject,
     seed: u64,
-    notes: &mut Vec<String>,
+    remarks: &mut Vec<Remark>,
 ) -> Result<(), Failure> {
     let is_default =
         fault_names(request).is_none() && request.faults.fault_time.is_none() && request.replay.is_none();
@@ -302,13 +302,13 @@ fn fit_faults(
         if turns.plan().is_ok() {
             let names: Vec<String> = turns.faults.iter().map(|fault| subject.fault_name(fault)).collect();
             (request.faults.names, request.faults.fault_time) = (Some(names.join(",")), of_file);
-            notes.append(&mut of_faults);
-            notes.push(format!(
+            remarks.append(&mut of_faults);
+            remarks.push(Remark::Note(format!(
                     "the time limit has room for {room} of the store's {} faults of {} each; --time-limit {} gives all",
                     all.len(),
                     duration::format(fault_time),
                     duration::format(needed)
-                ));
+                )));
             break;
         }
     }

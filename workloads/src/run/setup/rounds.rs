@@ -75,6 +75,8 @@ pub(crate) struct Space {
     pub(crate) left_out: BTreeMap<String, Vec<String>>,
     /// A sentence for each cause that keeps a part of the promise from these hosts.
     pub(crate) gaps_of_promise: Vec<String>,
+    /// The faults and families that those sentences name.
+    pub(crate) impossible_faults: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default)]

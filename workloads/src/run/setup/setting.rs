@@ -4,11 +4,11 @@ use super::effects::remove_misleading;
 use super::faults::{faults_of, gaps_of, names_faults, trigger_of};
 use super::repeat::{command, with_pinned_defaults};
 use super::steps::steps_of;
-use super::store::{Draft, StoreUnderTest};
+use super::store::{Draft, Remark, StoreUnderTest};
 use super::swarm::{drawn_note, draws_load, with_drawn_load};
 use crate::cluster::faults::{Family, FaultSet, PlanFile};
 use crate::failure::Failure;
-use crate::report::{Results, Tolerance};
+use crate::report::{Fact, Results, Tolerance};
 use crate::request::{Request, model};
 use crate::run::folder::{RecordedPlan, RunFolder};
 use crate::run::runner::{self, RunSpec, Steps, Store};
@@ -64,16 +64,26 @@ impl Setting {
 
     fn run_as_given(&self, request: &Request, seed: u64, out: PathBuf) -> Result<Run, Failure> {
         let tested = &*self.tested;
+        let gaps = gaps_of(request, tested);
         let mut draft = Draft {
             request: request.clone(),
             notes: self.notes.clone(),
-            left_out: gaps_of(request, tested).sentences,
+            remarks: Vec::new(),
+            left_out: gaps.sentences,
             model: None,
             baseline: self.baseline.clone(),
         };
         let store = tested.prepare(&mut draft, seed)?;
-        let Draft { ref request, mut notes, left_out, baseline, model } = draft;
-        let (mut faults, mut required) = faults_of(request, tested, &mut notes)?;
+        let Draft { ref request, mut notes, mut remarks, left_out, baseline, model } = draft;
+        let (mut faults, mut required) = faults_of(request, tested, &mut remarks)?;
+        let mut facts =
+            Vec::from_iter((!gaps.names.is_empty()).then_some(Fact::ImpossibleFaults { names: gaps.names }));
+        for remark in remarks {
+            match remark {
+                Remark::Note(note) => notes.push(note),
+                Remark::Fact(fact) => facts.push(fact),
+            }
+        }
         let scenario = steps_of(request, &self.tested, &faults, seed)?;
         // A test begins these faults itself.
         if request.is_driven_by_test() {
@@ -112,6 +122,7 @@ impl Setting {
             command: self.command(&repeated, seed),
             args: secrets::conceal(&pinned.command()),
             notes,
+            facts,
             left_out,
             baseline,
             availability: request.maelstrom.availability,

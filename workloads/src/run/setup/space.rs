@@ -202,6 +202,7 @@ fn add_faults(
         Gaps::of(request, tested, &names.join(","))
     };
     space.gaps_of_promise = gaps.sentences;
+    space.impossible_faults = gaps.names;
     let is_told = |fault: &Fault| {
         gaps.faults.contains(*fault)
             || gaps.faults.families().contains(&fault.family()) && !has_similar(&possible, *fault)

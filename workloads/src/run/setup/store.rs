@@ -4,7 +4,7 @@ use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
 use crate::cluster::testbed::Need;
 use crate::cluster::{Delays, Lack, System};
 use crate::failure::Failure;
-use crate::report::{Results, Tolerance};
+use crate::report::{Fact, Results, Tolerance};
 use crate::request::Request;
 use crate::run::runner::Store;
 use crate::run::setup::rounds::Space;
@@ -104,10 +104,17 @@ impl Scope {
     }
 }
 
+/// Something to tell the user about the choice of faults.
+pub(crate) enum Remark {
+    Note(String),
+    Fact(Fact),
+}
+
 /// The settings of a run that its store may adjust.
 pub(crate) struct Draft {
     pub request: Request,
     pub notes: Vec<String>,
+    pub remarks: Vec<Remark>,
     pub left_out: Vec<String>,
     pub model: Option<program::Model>,
     pub baseline: Option<(Vec<Results>, Tolerance)>,

@@ -3,7 +3,7 @@
 use super::interruption::Interruption;
 use crate::cluster::faults::PlanFile;
 use crate::cluster::netns;
-use crate::failure::Failure;
+use crate::failure::{Failure, USAGE};
 use crate::report::Results;
 use crate::request::Request;
 use crate::run::folder::RunFolder;
@@ -103,7 +103,14 @@ impl Child {
         if self.is_wound_up {
             let _ = fs::remove_file(self.out.join(WIND_UP));
         }
-        RunFolder::at(&self.out).results().map_err(|error| {
+        // The results of a failed start say less than its exit status: the user must mend the request.
+        let is_refused = status.code() == Some(USAGE.into());
+        let results = if is_refused {
+            Err(io::Error::other("it was refused"))
+        } else {
+            RunFolder::at(&self.out).results()
+        };
+        results.map_err(|error| {
             let log = fs::read_to_string(log_path(&self.out)).unwrap_or_default();
             Failure::of_child(status, &log, || {
                 format!("the run into {} ended ({status}) without results: {error}", self.out.display())

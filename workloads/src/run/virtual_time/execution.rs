@@ -110,6 +110,7 @@ impl Execution<'_> {
         let mut results: Results = serde_json::from_str(&text).map_err(io::Error::from)?;
         results.run.command.clone_from(&self.spec.command);
         results.notes.splice(..0, self.spec.notes.iter().cloned());
+        self.spec.facts.iter().for_each(|fact| results.state(fact.clone()));
         // The supervised run was asked only for the possible faults.
         results.left_out.retain(|part| !self.spec.left_out.contains(part));
         results.left_out.splice(..0, self.spec.left_out.iter().cloned());

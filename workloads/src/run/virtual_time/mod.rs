@@ -63,6 +63,6 @@ pub(crate) async fn run(
             results.facts.push(fact);
         }
     }
-    runner::write_results(spec, &results, stop)?;
+    runner::write_results(spec, &mut results, stop);
     Ok(results)
 }

@@ -41,7 +41,12 @@ impl Crash {
         let crash = |(node, seen): (&String, &Value)| {
             let status = seen[CRASHED].as_str()?;
             let log = seen["log"].as_str().unwrap_or_default();
-            Some(Crash { node: node.clone(), status: status.to_owned(), log_tail: log.to_owned() })
+            Some(Crash {
+                node: node.clone(),
+                status: status.to_owned(),
+                log_tail: log.to_owned(),
+                cause: None,
+            })
         };
         proof.as_object().into_iter().flatten().filter_map(crash).collect()
     }
@@ -243,7 +248,8 @@ mod tests {
             let reaction = Reaction::Ends { status: status.into(), log: "bye".into() };
             let mut proof = json!({});
             reaction.note(&mut proof);
-            let crash = Crash { node: "n1".into(), status: status.into(), log_tail: "bye".into() };
+            let crash =
+                Crash { node: "n1".into(), status: status.into(), log_tail: "bye".into(), cause: None };
             assert_eq!(Crash::in_proof(&json!({"n1": proof})), Vec::from_iter(is_crash.then_some(crash)));
             assert_eq!(reaction.to_string().contains("which is right"), !is_crash, "{status}");
         }

@@ -90,12 +90,12 @@ pub fn last_lines(output: &str) -> String {
     shown.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" / ").replace(char::is_control, " ")
 }
 
-/// The last lines of a log. The message of a crash is put before them if a long stack trace separates it from them.
+/// The last lines of a log. The cause of a crash is put before them if a long stack trace separates it from them.
 fn tail(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
     let last = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
     let of_last_start = stack::of_last_start(log);
-    let hidden = stack::message(&of_last_start).iter().filter(|line| !last.contains(line));
+    let hidden = stack::cause(&of_last_start).iter().filter(|line| !last.contains(line));
     hidden.chain(last).copied().collect::<Vec<_>>().join("\n")
 }
 

@@ -18,6 +18,7 @@ pub use descriptors::{owns_listener, tcp_listeners, udp_listeners};
 pub use log::last_lines;
 pub use log::{Output, log_tail};
 pub use orphans::{has_ended, orphans};
+pub(crate) use stack::is_fatal;
 pub use stack::{is_panic, last_words};
 pub use state::{Crash, Ended, ProcessState};
 pub(crate) use tree::{SIGNAL_TIMEOUT, Tree, state};

@@ -37,10 +37,42 @@ pub(super) fn message<'a, 'b>(lines: &'a [&'b str]) -> &'a [&'b str] {
     if is_heading { &[] } else { &lines[head..=head] }
 }
 
-/// The reason why a program ended: the message of its crash, or else its last line.
+/// Whether a logger has marked this line as the reason to end the process: by glog's prefix, such as `F0102`, by its level, or as a
+/// failed assertion. The word alone is no mark, since a farewell or the name of a function may have it.
+pub(crate) fn is_fatal(line: &str) -> bool {
+    const LEVELS: [&str; 7] = [
+        "fatal:",
+        "[fatal]",
+        "level=fatal",
+        "level=panic",
+        r#""level":"fatal""#,
+        r#""level":"panic""#,
+        "assertion fail",
+    ];
+    let date = line.strip_prefix('F').and_then(|rest| rest.split_once(' ')).map_or("", |(date, _)| date);
+    let mut words = line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    let lower = line.to_ascii_lowercase();
+    date.len() >= 4 && date.bytes().all(|byte| byte.is_ascii_digit())
+        || words.any(|word| word == "FATAL" || word == "PANIC")
+        || LEVELS.iter().any(|level| lower.contains(level))
+        || line.contains("Assertion `") && line.ends_with("failed.")
+}
+
+/// The lines that show why a process has ended: its [`message`], or else its last fatal line. Empty if it has neither, or if its last
+/// line names an exception, as in Python.
+pub(super) fn cause<'a, 'b>(lines: &'a [&'b str]) -> &'a [&'b str] {
+    let name = lines.last().and_then(|last| last.split(':').next()).unwrap_or_default();
+    match message(lines) {
+        [] if name.ends_with("Error") || name.ends_with("Exception") => &[],
+        [] => lines.iter().rposition(|line| is_fatal(line)).map_or(&[], |at| &lines[at..=at]),
+        message => message,
+    }
+}
+
+/// The reason why a program ended: the cause in its log, or else its last line.
 pub fn last_words(log: &str) -> String {
     let lines = of_last_start(log);
-    match message(&lines) {
+    match cause(&lines) {
         [] => lines.last().copied().unwrap_or_default().to_owned(),
         message => message.join(": "),
     }
@@ -86,6 +118,13 @@ mod tests {
                 "  what():  no slot",
             ),
             ("WARN retry\n\tat a\n\tat b\nup\nup\nup\nout of memory\n", "out of memory"),
+            (
+                "F270105 17:47:19 log.go:203 no slot\nlog.Fatal(0xc0009)\nFatal errors can occur.\nThank you.\n",
+                "F270105 17:47:19 log.go:203 no slot",
+            ),
+            ("level=fatal msg=full\nshutting down\n", "level=fatal msg=full"),
+            ("a.c:5: Assertion `slot' failed.\nAborted\n", "a.c:5: Assertion `slot' failed."),
+            ("FATAL: not yet\nTraceback:\n  slot()\nKeyError: 1\n", "KeyError: 1"),
             ("panic: old\n--- start 2 of n1\nup\n", "up"),
         ] {
             assert_eq!(last_words(log), words);

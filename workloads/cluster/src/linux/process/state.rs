@@ -42,4 +42,24 @@ pub struct Crash {
     pub status: String,
     /// Last lines of the process's log when the crash was noticed.
     pub log_tail: String,
+    /// The line of its log that matches one of the store's own patterns for crashes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+impl Crash {
+    /// The line of its log that shows why it ended.
+    pub fn reason(&self) -> String {
+        let words = super::stack::last_words(&self.log_tail);
+        // The message of a panic may go on in the next line.
+        self.cause.clone().filter(|cause| !words.contains(cause)).unwrap_or(words)
+    }
+
+    /// The end of its log, after the cause if a stack trace has pushed that out.
+    pub fn excerpt(&self) -> String {
+        match self.cause.as_ref().filter(|cause| !self.log_tail.contains(*cause)) {
+            Some(cause) => format!("{cause}\n{}", self.log_tail),
+            None => self.log_tail.clone(),
+        }
+    }
 }

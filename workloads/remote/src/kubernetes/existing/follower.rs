@@ -137,7 +137,7 @@ impl Follower {
         let pod = &self.pod;
         let is_news = |id: &str| pod.known.send_if_modified(|known| known.accounted.insert(id.to_owned()));
         let note_crash = |status: String| {
-            let crash = Crash { node: pod.name.clone(), status, log_tail: log_tail(&pod.log) };
+            let crash = Crash { node: pod.name.clone(), status, log_tail: log_tail(&pod.log), cause: None };
             pod.known.send_modify(|known| known.crashes.push(crash));
         };
         if lasting_uid(object) != Some(&self.uid) && is_news(&self.uid) {

@@ -1,6 +1,5 @@
 //! The tour in the results of a search.
 
-use crate::report::NO_FAILOVER;
 use checker::render::visible;
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
@@ -79,7 +78,7 @@ impl Checklist {
     /// The same as parts that were not tested.
     pub(in crate::campaigns::search) fn left_out(&self) -> impl Iterator<Item = String> {
         let failover = (self.has_seen_failover == Some(false)).then(|| {
-            format!("{NO_FAILOVER}: no other node took over; if the store has none, write `failover = false` in its system file")
+            "a failover: no other node took over; if the store has none, write `failover = false` in its system file".to_owned()
         });
         let rest = self.needs().map(|needs| format!("the rest of the tour: {needs}; raise --time-limit"));
         failover.into_iter().chain(rest)

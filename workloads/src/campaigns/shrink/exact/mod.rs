@@ -14,7 +14,7 @@ use super::scenario::{Reliability, obstacle};
 use super::starts;
 use crate::campaigns::episodes::forget_unused_rate;
 use crate::failure::Failure;
-use crate::report::{self, CONTRAST, Conclusion, Results, StatusLine};
+use crate::report::{self, Conclusion, Fact, Results, StatusLine};
 use crate::request::Request;
 use crate::run::folder::RecordedPlan;
 use crate::run::runner::{SCENARIO, Stop};
@@ -163,8 +163,8 @@ impl Task<'_> {
             * REAL_RUNS as u32;
         run.is_kept = true;
         trials.end_at(self.end);
-        if let Some(note) = compare(trials, shown, seed, &run) {
-            run.results.notes.push(note);
+        if let Some(contrast) = compare(trials, shown, seed, &run) {
+            run.results.state(contrast);
             report::write_all(&run.folder, &run.results)?;
         }
         let fails_on_real_time = |seed| {
@@ -230,15 +230,16 @@ fn confirm(trials: &mut Trials<'_>, mut draft: Draft) -> (Draft, Reliability) {
     (draft, reliability)
 }
 
-/// Runs the seed of a failing run without one fault, the last one first. Returns a note on the first such run that passes.
-fn compare(trials: &mut Trials<'_>, draft: &Draft, seed: u64, failing: &Run) -> Option<String> {
+/// Runs the seed of a failing run without one fault, the last one first. Compares it with the first such run that passes.
+fn compare(trials: &mut Trials<'_>, draft: &Draft, seed: u64, failing: &Run) -> Option<Fact> {
     let mut faults = draft.steps.iter().enumerate().rev().filter(|(_, step)| matches!(step, Step::Break(_)));
     faults.find_map(|(at, step)| {
         let control = draft.with_steps(shrink::without(&draft.steps, &|other| other == at, false)?);
-        let passing = trials.run_once(control.run("", seed)).filter(|run| run.results.verdict == Conclusion::Valid)?;
+        let passing =
+            trials.run_once(control.run("", seed)).filter(|run| run.results.verdict == Conclusion::Valid)?;
         let earlier = failing.trail.iter().take_while(|step| step.line != draft.line_of(at));
         let begun_s = earlier.filter_map(|step| step.ended_s).fold(0.0, f64::max);
         let difference = contrast::first_difference(failing, &passing, begun_s)?;
-        Some(format!("{CONTRAST}{}, {step}, the same seed is valid; from that step on, this run first differs from that one {difference}", at + 1))
+        Some(Fact::Contrast { number: at + 1, step: step.to_string(), difference })
     })
 }

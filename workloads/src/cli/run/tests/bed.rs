@@ -242,6 +242,7 @@ impl Outcome {
                 None => self.add_protocol(&one, tested.downcast_ref().unwrap(), spec)?,
             }
             self.notes.extend(run.spec.notes);
+            self.notes.extend(run.spec.facts.iter().map(ToString::to_string));
             self.repeat = run.spec.args.join(" ");
         }
         Ok(())
@@ -251,6 +252,7 @@ impl Outcome {
         let mut draft = Draft {
             request: request.clone(),
             notes: Vec::new(),
+            remarks: Vec::new(),
             left_out: Vec::new(),
             baseline: None,
             model: None,

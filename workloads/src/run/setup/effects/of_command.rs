@@ -2,7 +2,6 @@
 
 use super::rule::check;
 use crate::failure::Failure;
-use crate::report::UNTESTED;
 use crate::request::{Cluster, Format, Given, On, Profile, Request, Settings};
 use crate::run::setup::system::{Implementation, implementation_of};
 use checker::isolation::levels::STRONGEST;
@@ -31,7 +30,7 @@ pub(crate) fn check_command(request: &Request, given: &Given) -> Result<Vec<Stri
 fn shadowed_scenario(request: &Request) -> Option<String> {
     let name = request.built_in_scenario()?.name;
     Path::new(name).exists().then(|| {
-        format!("{UNTESTED}./{name}, since `{name}` names a preset; run your own with --scenario ./{name}")
+        format!("./{name} is not run, since `{name}` names a preset; run your own with --scenario ./{name}")
     })
 }
 
