@@ -85,12 +85,12 @@ fn the_knee_of_a_server_is_found_under_real_load() {
     const KNEE_PER_S: f64 = 1000.0;
     let _alone = ALONE.lock();
     let server = Behaviour::Queue { per_s: KNEE_PER_S, saved: Duration::from_secs(1) };
-    let slo = "p50<50ms,errors<0.1%".parse().unwrap();
-    let found = search(&slo, 0.8 * KNEE_PER_S, 1e5, |rate, longer| {
+    let found = search(0.8 * KNEE_PER_S, 1e5, |rate, longer| {
         let duration = Duration::from_secs(if longer { 6 } else { 3 });
         let mut probe = Probe::of(rate, &measure(server, rate, duration, 100_000));
         // On a busy machine the generator is late at every rate, and no probe would count. Its lag hardly moves the median.
         probe.invalid.retain(|flaw| !flaw.contains("was late"));
+        probe.kept = probe.response.p50_ms < 50.0 && probe.errors <= 0.001 && probe.per_s >= rate * 0.98;
         Some(probe)
     });
     let told = |probe: &Probe| (probe.rate, probe.per_s, probe.response.p50_ms, probe.kept);

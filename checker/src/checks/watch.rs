@@ -8,9 +8,11 @@ use serde::Deserialize;
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use crate::gap::Gap;
 use crate::history::lint::{Problem, ProblemKind};
-use crate::history::{Json, Operation, Outcome};
+use crate::history::{History, Json, Operation, Outcome};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
-use crate::watch::{Change, Log, Watch, WatchOutcome, WatchRequest, WatchViolation, Write, judge, replay};
+use crate::watch::{
+    Change, Log, StopReason, Watch, WatchOutcome, WatchRequest, WatchViolation, Write, judge, replay,
+};
 
 #[derive(Default)]
 struct WatchOperations {
@@ -33,6 +35,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     }
     // Earlier users of the store may have compacted everything before this history.
     watched.compactions.extend(context.history.base_revision());
+    watched.compactions.extend(compactions_of_others(context.history, &watched));
     let watches: Vec<Watch<'_>> =
         watched.watches.iter().map(|(id, asked, seen)| Watch { id: *id, asked, seen }).collect();
     let log = Log::new(&watched.writes, &watches, watched.compactions);
@@ -60,6 +63,19 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         Verdict::of(found.into_values().flatten().collect())
     };
     Ok(builder.end("log of events", verdict))
+}
+
+/// The compactions that a store with other clients has reported, with its hashes or at the end of a watch.
+fn compactions_of_others(history: &History, watched: &WatchOperations) -> Vec<i64> {
+    let observed = |f: &'static str| history.observations().iter().filter(move |seen| seen.f == f);
+    if !observed("base").any(|base| base.value["others_compact"] == true) {
+        return Vec::new();
+    }
+    let of_watches = watched.watches.iter().filter_map(|(.., seen)| match seen.stopped {
+        StopReason::Compacted(revision) => Some(revision),
+        StopReason::Enough | StopReason::Broke(_) => None,
+    });
+    observed("hashkv").filter_map(|hash| hash.value["compact_revision"].as_i64()).chain(of_watches).collect()
 }
 
 fn explain(context: Context<'_>, broken: WatchViolation) -> Anomaly {
@@ -93,4 +109,28 @@ fn read(operation: &Operation, watched: &mut WatchOperations) -> Result<(), Prob
 
 fn typed<'a, T: Deserialize<'a>>(operation: &Operation, value: &'a Json) -> Result<T, ProblemKind> {
     value.parse().map_err(|error| ProblemKind::WrongValue { op: operation.id, why: error.to_string() })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::history::event::{Event, Header, What};
+    use crate::{History, Options, check};
+    use serde_json::json;
+
+    #[test]
+    fn only_a_store_with_other_clients_may_be_compacted_unasked() {
+        for others_compact in [false, true] {
+            let base = json!({"revision": 1, "alone": false, "others_compact": others_compact});
+            let refused = json!({"created": 9, "responses": [], "stopped": {"compacted": 7}});
+            let asked = json!({"key": "k", "from": 3});
+            let whats = [
+                What::Observe { node: "n1".into(), f: "base".into(), value: base },
+                What::Invoke { p: 0, node: None, f: "watch".into(), key: None, value: asked.into() },
+                What::Ok { p: 0, f: "watch".into(), key: None, value: refused.into(), rev: None },
+            ];
+            let events = (0..).zip(whats).map(|(i, what)| Event { i, t: i, what });
+            let report = check(&History::new(Header::new("watch", "s"), events), &Options::default());
+            assert_eq!(report.verdict.anomalies().is_empty(), others_compact, "{:?}", report.verdict);
+        }
+    }
 }

@@ -17,6 +17,7 @@ mod lack;
 mod links;
 pub mod linux;
 mod netns_error;
+pub mod proxies;
 #[cfg(test)]
 #[path = "../../../tests/skip.rs"]
 mod skip;

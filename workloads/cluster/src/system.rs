@@ -178,6 +178,8 @@ impl System {
         let renamed = |name: &str| format!("{}{name}", self.flag_prefix(version));
         let members: Vec<String> = nodes.iter().map(|n| format!("{}={}", n.name, n.peer_url)).collect();
         let mut command = self.command();
+        // etcd would reach its peers through a proxy. Go takes `*` for all hosts, also within a list.
+        command.envs(crate::proxies::bypass(&["*".to_owned()]));
         let mut flag = |name: &str, value: &str| {
             command.arg(format!("--{name}={value}"));
         };

@@ -6,7 +6,6 @@ use super::drive::{Load, Plan, drive_part};
 use super::end::End;
 use super::files::{Journal, write_results};
 use super::interval::{Interval, Tally};
-use super::measured::Measured;
 use super::mix::{Action, Kind, Workload};
 use super::outage::Timeline;
 use super::part::{Part, PartResults};
@@ -97,22 +96,10 @@ impl Bench {
         stop: &AtomicBool,
         each: impl FnMut(&Row),
     ) -> Result<(BenchResults, Interval), BenchError> {
-        self.run_through(None, dir, results, stop, each)
+        self.run_until(&self.plan.end(), None, dir, results, stop, each)
     }
 
-    /// Like [`Bench::run`], but through `adapters` instead of the plan's endpoints, if they are given.
-    pub fn run_through(
-        &self,
-        adapters: Option<&Adapters>,
-        dir: Option<&Path>,
-        results: BenchResults,
-        stop: &AtomicBool,
-        each: impl FnMut(&Row),
-    ) -> Result<(BenchResults, Interval), BenchError> {
-        self.run_until(&self.plan.end(), adapters, dir, results, stop, each)
-    }
-
-    /// Like [`Bench::run_through`], with an end in place of the plan's duration.
+    /// Like [`Bench::run`], with an end in place of the plan's duration, and through `adapters` if they are given.
     pub fn run_until(
         &self,
         end: &End,
@@ -165,7 +152,7 @@ impl Bench {
         part: Part,
         begin: impl FnOnce() -> Instant,
         (end, stop): (&End, &AtomicBool),
-        mut each: impl FnMut(Measured),
+        mut each: impl FnMut(Interval),
     ) -> Result<PartResults, BenchError> {
         let background = (part.index == 0).then(|| BackgroundTasks::start(&self.plan)).transpose()?;
         let mut collected = self.collector(self.names(None));
@@ -176,6 +163,7 @@ impl Bench {
         let results = BenchResults { machine: Machine::here(), ..BenchResults::default() };
         Ok(PartResults {
             compactions: background.map(|background| background.stop(0).1).unwrap_or_default(),
+            stopped_for_quota: self.plan.refusal(),
             generator: collected.finish(results, &self.client.to_string()).generator,
         })
     }
@@ -189,7 +177,7 @@ impl Bench {
         results: BenchResults,
         until: (&End, &AtomicBool),
         each: impl FnMut(&Row),
-        drive: impl FnOnce(&mut dyn FnMut(Measured)),
+        drive: impl FnOnce(&mut dyn FnMut(Interval)),
     ) -> Result<BenchResults, BenchError> {
         let mut all = self.clone();
         all.plan.workers *= parts;
@@ -227,7 +215,7 @@ impl Bench {
         results: BenchResults,
         (end, stop): (&End, &AtomicBool),
         mut each: impl FnMut(&Row),
-        drive: impl FnOnce(&Arc<AtomicU64>, &mut dyn FnMut(Measured)),
+        drive: impl FnOnce(&Arc<AtomicU64>, &mut dyn FnMut(Interval)),
     ) -> Result<(BenchResults, Interval), BenchError> {
         let names = self.names(adapters);
         let journal = dir.map(|dir| Journal::create(dir, names.clone(), SystemTime::now(), &results.started));
@@ -238,14 +226,14 @@ impl Bench {
         let background = BackgroundTasks::start(&self.plan)?;
         let sampler = Sampler::follow(self.watched.clone(), adapters.map(Adapters::find_process));
         let machine = MachineUse::now();
-        let mut add = |collected: &mut Collected, interval: Measured| {
+        let mut add = |collected: &mut Collected, interval: Interval| {
             collected.end_at(end.seconds());
             let row = collected.add(&interval);
             each(row);
             if let Some(journal) = &mut journal
                 && written.is_ok()
             {
-                written = journal.add_measured(&interval, row);
+                written = journal.add(&interval, row);
             }
         };
         drive(&due_events, &mut |mut interval| {
@@ -260,7 +248,7 @@ impl Bench {
         let (last_events, compactions, error) = background.stop(due_events);
         if let Some(events) = last_events.filter(|events| !events.response.is_empty()) {
             let now_s = self.plan.began.get().map_or(0.0, |began| began.elapsed().as_secs_f64());
-            let mut interval = Measured::new(collected.index_after_load(now_s), names.len() - 1);
+            let mut interval = Interval::new(collected.index_after_load(now_s), names.len() - 1);
             interval.push_watch_tally(events);
             add(&mut collected, interval);
         }
@@ -269,7 +257,8 @@ impl Bench {
         let mut results = collected.finish(results, &client);
         results.invalid.extend(error);
         results.add_compactions(&compactions);
-        results.partial = stop.load(Ordering::Relaxed);
+        results.stopped_for_quota = self.plan.refusal();
+        results.partial = stop.load(Ordering::Relaxed) || results.stopped_for_quota.is_some();
         results.target_per_s = match &self.plan.load {
             Load::Open { shape, .. } => {
                 let from = self.warmup.as_secs_f64();
@@ -296,7 +285,7 @@ impl Bench {
         due_events: &Arc<AtomicU64>,
         end: &End,
         stop: &AtomicBool,
-        take: &mut dyn FnMut(Measured),
+        take: &mut dyn FnMut(Interval),
     ) {
         match (self.plan.workload.kind, self.client) {
             (Kind::Calls, Client::Raw) => {
@@ -324,11 +313,11 @@ impl Bench {
         let mut error = None;
         let mut idle = 0;
         let failing = AtomicBool::new(false);
-        let take = &mut |interval: Measured| {
+        let take = &mut |interval: Interval| {
             ok += interval.ok();
             failed += interval.failed();
             idle = if interval.ok() > 0 { 0 } else { idle + 1 };
-            error = interval.interval.error.or(error.take());
+            error = interval.error.or(error.take());
             // A store that accepts no writes for this long cannot be benchmarked.
             let hopeless = idle >= PRELOAD_IDLE_MAX;
             failing.store(hopeless || stop.load(Ordering::Relaxed), Ordering::Relaxed);
@@ -338,6 +327,9 @@ impl Bench {
             None => {
                 drive_part(&plan, part, Box::new(Instant::now), &Arc::default(), &plan.end(), &failing, take)
             }
+        }
+        if let Some(refusal) = plan.refusal() {
+            return Err(BenchError::Preload(refusal));
         }
         if ok == 0 || failed * 100 > ok || idle >= PRELOAD_IDLE_MAX {
             let text = error.unwrap_or_else(|| "no answers".to_owned());

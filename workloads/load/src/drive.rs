@@ -1,12 +1,13 @@
 //! Drives a store with load: starts the workers, and merges their measurements.
 
+use super::budget::WriteBudget;
 use super::end::End;
 use super::endpoint::Endpoint;
 use super::gauge::WorkerGauge;
 use super::grpc::Grpc;
+use super::http2::Method;
 use super::interval::Interval;
 use super::keys::Distribution;
-use super::measured::Measured;
 use super::mix::{Action, Kind, Mix, Workload};
 use super::part::Part;
 use super::schedule::{Arrivals, Schedule, Shape};
@@ -59,12 +60,14 @@ pub struct Plan {
     pub connections: usize,
     /// Number of worker threads.
     pub workers: usize,
-    /// Maximum number of in-flight calls on all connections together.
+    /// Maximum number of in-flight calls on all connections together. By default, only rate and deadline bound them.
     pub in_flight_max: usize,
     /// Seed of all random choices.
     pub seed: u64,
     /// Recorder for the operations on some keys, if any.
     pub trace: Option<Arc<Trace>>,
+    /// Ends the load before it fills a running store.
+    pub budget: Option<Arc<WriteBudget>>,
     /// Set when the first operation is due. This is time 0 of all measurements.
     pub began: Arc<OnceLock<Instant>>,
 }
@@ -81,15 +84,27 @@ impl Plan {
             interval: Duration::from_secs(1),
             connections: 8,
             workers: 1,
-            in_flight_max: 100_000,
+            in_flight_max: usize::MAX,
             seed: 0,
             trace: None,
+            budget: None,
             began: Arc::default(),
         }
     }
 
     pub(super) fn end(&self) -> End {
         End::at(self.duration)
+    }
+
+    /// Why the budget has ended the load, if it has.
+    pub(super) fn refusal(&self) -> Option<String> {
+        Some(self.budget.as_ref()?.refusal()?.to_owned())
+    }
+
+    /// Charges a request that prepares the load.
+    pub(super) fn admit(&self, method: Method, request: &impl prost::Message) -> Result<(), String> {
+        let Some(budget) = &self.budget else { return Ok(()) };
+        budget.admit(method.path(), &request.encode_to_vec()).map_err(str::to_owned)
     }
 
     /// A closed loop that does `action` once on each of the first `keys` keys.
@@ -113,20 +128,14 @@ impl Plan {
     }
 }
 
-/// Drives a store according to `plan`, and passes on each interval after all workers have completed it.
+/// Drives a store with one part of `plan`, and passes on each interval after all workers have completed it.
 ///
-/// Returns when the load has ended, or soon after `stop` is set.
+/// Each part has the plan's workers and connections. `begin` is called after all preparation; it waits for time 0 of the schedule,
+/// and returns it. Returns when the load has ended, or soon after `stop` is set. Not generic, so that the workers are optimised with
+/// this crate.
 ///
 /// # Panics
 /// If there is no endpoint.
-pub fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interval)) {
-    let each = &mut |measured: Measured| each(measured.interval);
-    drive_part(plan, Part::WHOLE, Box::new(Instant::now), &Arc::default(), &plan.end(), stop, each);
-}
-
-/// Like [`drive`], for one part of the load. Each part has the plan's workers and connections. `begin` is called after
-/// all preparation; it waits for time 0 of the schedule, and returns it. Not generic, so that the workers are optimised
-/// with this crate.
 pub(super) fn drive_part(
     plan: &Plan,
     part: Part,
@@ -134,7 +143,7 @@ pub(super) fn drive_part(
     due_events: &Arc<AtomicU64>,
     end: &End,
     stop: &AtomicBool,
-    each: &mut dyn FnMut(Measured),
+    each: &mut dyn FnMut(Interval),
 ) {
     assert!(!plan.endpoints.is_empty(), "a load needs an endpoint");
     let space = Arc::new(KeySpace::of_part(plan.workload.key_count, part));
@@ -143,10 +152,10 @@ pub(super) fn drive_part(
     let transport = |number| {
         // Few clients use only the first connections of each part, so these must lead to different endpoints.
         let own = (0..connections).filter(|at| at % workers == number).map(|at| at * part.of + part.index);
-        let endpoints = own.map(|at| plan.endpoints[at % plan.endpoints.len()].clone()).collect();
+        let endpoints = own.map(|at| at % plan.endpoints.len()).collect();
         let (number, all) = (number * part.of + part.index, workers * part.of);
         let source = Source::new(Arc::clone(&plan.workload), Arc::clone(&space), plan.seed, number, all);
-        Grpc::new(endpoints, source.with_due_events(due_events), plan.trace.clone())
+        Grpc::new(endpoints, source.with_due_events(due_events), plan)
     };
     let transports = (0..workers).map(transport).collect();
     run_workers(plan, part, begin, transports, plan.workload.names().len(), (end, stop), each);
@@ -160,7 +169,7 @@ pub(super) fn run_workers<T: Transport + Send>(
     transports: Vec<T>,
     ops: usize,
     (end, stop): (&End, &AtomicBool),
-    mut each: impl FnMut(Measured),
+    mut each: impl FnMut(Interval),
 ) {
     let (mut workers, mut inboxes) = (Vec::new(), Vec::new());
     let (totals, count) = (Totals::default(), transports.len());
@@ -189,9 +198,9 @@ struct Totals {
 }
 
 /// Merges the intervals of all workers, in order, until all workers have ended.
-fn merge(inboxes: &[Receiver<Measured>], each: &mut impl FnMut(Measured)) {
+fn merge(inboxes: &[Receiver<Interval>], each: &mut impl FnMut(Interval)) {
     loop {
-        let mut held: BTreeMap<u64, Measured> = BTreeMap::new();
+        let mut held: BTreeMap<u64, Interval> = BTreeMap::new();
         for inbox in inboxes {
             // Each worker sends one interval per round, so a round completes one interval unless some workers have
             // ended.
@@ -218,6 +227,7 @@ impl Plan {
             end: end.clone(),
             deadline_ns: ns(self.deadline),
             in_flight_max: share(self.in_flight_max).max(1),
+            budget: self.budget.clone(),
             backlog: WorkerGauge::new(&totals.backlog),
             in_flight: WorkerGauge::new(&totals.in_flight),
         };

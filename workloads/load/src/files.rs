@@ -1,7 +1,6 @@
 //! The output files of a benchmark: histogram logs, percentile tables, CSV and JSON lines.
 
 use super::interval::{Interval, histogram};
-use super::measured::Measured;
 use super::summary::{BenchResults, Row};
 use super::times::to_ms;
 use base64::Engine;
@@ -15,10 +14,10 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Content of a histogram log: for each tag its intervals, with their start times in s.
-pub type TaggedHistograms = BTreeMap<String, Vec<(f64, Histogram<u64>)>>;
+pub(crate) type TaggedHistograms = BTreeMap<String, Vec<(f64, Histogram<u64>)>>;
 
 /// File name of the histogram log in a run's folder.
-pub const HLOG: &str = "intervals.hlog";
+pub(crate) const HLOG: &str = "intervals.hlog";
 
 /// Writes the intervals during a run.
 #[derive(Debug)]
@@ -72,23 +71,9 @@ impl Journal {
     /// # Errors
     /// If a file cannot be written.
     pub fn add(&mut self, interval: &Interval, row: &Row) -> io::Result<()> {
-        self.write(interval, |_| None, row)
-    }
-
-    /// Like [`Journal::add`], with the times of the failures.
-    pub(super) fn add_measured(&mut self, measured: &Measured, row: &Row) -> io::Result<()> {
-        self.write(measured, |op| measured.failures(op), row)
-    }
-
-    fn write<'a>(
-        &mut self,
-        interval: &Interval,
-        failures: impl Fn(usize) -> Option<&'a Histogram<u64>>,
-        row: &Row,
-    ) -> io::Result<()> {
         let mut serializer = V2DeflateSerializer::new();
         for (op, (name, tally)) in self.names.iter().zip(&interval.tallies).enumerate() {
-            if let Some(times) = failures(op) {
+            if let Some(times) = interval.failures(op) {
                 write_hlog(&mut self.hlog, &mut serializer, &format!("{name}-failed"), row, times)?;
             }
             for (kind, histogram) in [("response", &tally.response), ("service", &tally.service)] {
@@ -129,7 +114,7 @@ fn write_hlog(
 ///
 /// # Errors
 /// A text that names the file and the error.
-pub fn read_hlog(path: &Path) -> Result<TaggedHistograms, String> {
+pub(crate) fn read_hlog(path: &Path) -> Result<TaggedHistograms, String> {
     let mut tags = TaggedHistograms::new();
     let visit = |tag: &str, start_s, times| tags.entry(tag.to_owned()).or_default().push((start_s, times));
     visit_hlog(path, visit).map_err(|error| error.to_string())?;
@@ -168,7 +153,7 @@ pub(super) fn visit_hlog(path: &Path, mut visit: impl FnMut(&str, f64, Histogram
 ///
 /// # Errors
 /// If `out` cannot be written.
-pub fn write_hgrm(out: &mut impl Write, histogram: &Histogram<u64>) -> io::Result<()> {
+pub(crate) fn write_hgrm(out: &mut impl Write, histogram: &Histogram<u64>) -> io::Result<()> {
     writeln!(out, "{:>12} {:>14} {:>10} {:>14}\n", "Value", "Percentile", "TotalCount", "1/(1-Percentile)")?;
     for value in histogram.iter_quantiles(5) {
         let ms = to_ms(value.value_iterated_to());
@@ -191,7 +176,12 @@ pub fn write_hgrm(out: &mut impl Write, histogram: &Histogram<u64>) -> io::Resul
 ///
 /// # Errors
 /// If a file cannot be written.
-pub fn write_results(dir: &Path, results: &BenchResults, sum: &Interval, names: &[&str]) -> io::Result<()> {
+pub(crate) fn write_results(
+    dir: &Path,
+    results: &BenchResults,
+    sum: &Interval,
+    names: &[&str],
+) -> io::Result<()> {
     rewrite_results(dir, results)?;
     for (name, tally) in names.iter().zip(&sum.tallies) {
         for (kind, histogram) in [("response", &tally.response), ("service", &tally.service)] {

@@ -1,10 +1,12 @@
 //! The transport for stores with etcd's API: gRPC calls on HTTP/2 connections.
 
+use super::budget::WriteBudget;
+use super::drive::Plan;
 use super::endpoint::Endpoint;
 use super::http2::{Answer, Connection, Failure, Method};
 use super::socket::Socket;
 use super::source::{Source, Token};
-use super::trace::{Act, Trace, Tracer, complete};
+use super::trace::{Act, Tracer, complete};
 use super::transport::{Ledger, RunMax, Transport};
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
@@ -20,6 +22,8 @@ const READ_BYTES: usize = 256 << 10;
 #[derive(Debug)]
 struct ConnectionSlot {
     endpoint: Endpoint,
+    /// Index of the endpoint in the plan.
+    node: u16,
     state: State,
     retry_ns: u64,
     writable: bool,
@@ -41,6 +45,8 @@ impl ConnectionSlot {
 #[derive(Debug)]
 pub(super) struct Grpc {
     source: Source,
+    budget: Option<Arc<WriteBudget>>,
+    nodes: Vec<String>,
     connections: Vec<ConnectionSlot>,
     tracer: Option<Tracer>,
     /// Operations that need another call, with the response to their last one.
@@ -83,6 +89,10 @@ impl Transport for Grpc {
         }
     }
 
+    fn nodes(&self) -> Vec<String> {
+        self.nodes.clone()
+    }
+
     fn established(&self) -> usize {
         self.connections.iter().filter(|line| line.is_up()).count()
     }
@@ -90,6 +100,9 @@ impl Transport for Grpc {
     fn start(&mut self, ledger: &mut Ledger, run_max: RunMax, due_ns: u64, now: u64) -> bool {
         let Some(at) = self.connection_with_capacity(ledger, run_max) else { return false };
         let (op, key, method) = self.source.draw();
+        if !self.admits(method) {
+            return false;
+        }
         self.send(ledger, at, Token::first(op, key, due_ns, now), method);
         true
     }
@@ -134,15 +147,19 @@ impl Transport for Grpc {
 }
 
 impl Grpc {
-    pub(super) fn new(endpoints: Vec<Endpoint>, source: Source, trace: Option<Arc<Trace>>) -> Grpc {
-        let slot = |endpoint| ConnectionSlot {
-            endpoint,
+    /// `endpoints` has an index into those of the plan for each connection.
+    pub(super) fn new(endpoints: Vec<usize>, source: Source, plan: &Plan) -> Grpc {
+        let slot = |node: usize| ConnectionSlot {
+            endpoint: plan.endpoints[node].clone(),
+            node: node as u16,
             state: State::Down { until_ns: 0 },
             retry_ns: RETRY_NS.0,
             writable: false,
         };
         Grpc {
-            tracer: trace.map(|trace| Tracer::new(trace, endpoints.len())),
+            budget: plan.budget.clone(),
+            nodes: plan.endpoints.iter().map(|endpoint| endpoint.url.clone()).collect(),
+            tracer: plan.trace.clone().map(|trace| Tracer::new(trace, endpoints.len())),
             connections: endpoints.into_iter().map(slot).collect(),
             source,
             follow_ups: Vec::new(),
@@ -257,7 +274,7 @@ impl Grpc {
             let at =
                 if has_room { Some(at) } else { self.connection_with_capacity(ledger, RunMax::Calls(1)) };
             match (self.source.follow_up(&token, &answer), at) {
-                (Some(method), Some(at)) => {
+                (Some(method), Some(at)) if self.admits(method) => {
                     self.send(ledger, at, Token { call_ns: now, calls: token.calls + 1, ..token }, method);
                 }
                 (followed, _) => {
@@ -279,10 +296,16 @@ impl Grpc {
         })
     }
 
+    /// Charges the request that the source holds.
+    fn admits(&self, method: Method) -> bool {
+        self.budget.as_ref().is_none_or(|budget| budget.admit(method.path(), &self.source.message).is_ok())
+    }
+
     /// Sends the call whose request the source holds.
     fn send(&mut self, ledger: &Ledger, at: usize, token: Token, method: Method) {
         let (mut token, mut tag) = (token, 0);
         token.trace = 0;
+        token.node = self.connections[at].node;
         if let Some(tracer) = &mut self.tracer
             && tracer.covers(token.key)
         {

@@ -1,15 +1,16 @@
 //! Measurements: histograms and counters of one interval, or of a whole run.
 
 use super::http2::{Answer, Failure};
+use super::node_times::NodeTimes;
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
 
 /// Upper limit of the histograms, in ns. Longer times count as this.
-pub const LATENCY_NS_MAX: u64 = 600_000_000_000;
+pub(crate) const LATENCY_NS_MAX: u64 = 600_000_000_000;
 pub(super) const DIGITS: u8 = 3;
 
 /// A histogram of times in ns, with three significant digits.
-pub fn histogram() -> Histogram<u64> {
+pub(crate) fn histogram() -> Histogram<u64> {
     Histogram::new_with_bounds(1, LATENCY_NS_MAX, DIGITS).expect("constant bounds that hdrhistogram takes")
 }
 
@@ -89,7 +90,16 @@ pub struct Interval {
     pub cpu_ns: u64,
     /// Text of an error, if any.
     pub error: Option<String>,
+    /// Whether operations waited in the backlog because [`Plan::in_flight_max`](crate::Plan::in_flight_max) was reached.
+    pub(super) is_throttled: bool,
+    /// The response times of the failures, by the kind of operation, up to the last kind that has failed.
+    failures: Vec<FailureTimes>,
+    /// Only for a closed loop, and only for one interval.
+    pub(super) nodes: Vec<NodeTimes>,
 }
+
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+struct FailureTimes(#[serde(with = "crate::coded::histogram")] Histogram<u64>);
 
 impl Interval {
     /// An empty interval for a mix of `ops` operations.
@@ -104,25 +114,30 @@ impl Interval {
             disconnects: 0,
             cpu_ns: 0,
             error: None,
+            is_throttled: false,
+            failures: Vec::new(),
+            nodes: Vec::new(),
         }
     }
 
     /// Adds another worker's measurements of the same interval.
-    pub fn add_parallel(&mut self, other: &Interval) {
+    pub(crate) fn add_parallel(&mut self, other: &Interval) {
         // Every worker already sees the total over all workers.
         self.add_serial(other);
+        self.nodes.extend_from_slice(&other.nodes);
     }
 
     /// Adds another process's measurements of the same interval. The maxima become upper bounds, because the processes
     /// may have reached theirs at different moments.
     pub fn add_part(&mut self, other: &Interval) {
         self.add(other);
+        self.nodes.extend_from_slice(&other.nodes);
         self.backlog_max += other.backlog_max;
         self.in_flight_max += other.in_flight_max;
     }
 
     /// Adds the measurements of another interval.
-    pub fn add_serial(&mut self, other: &Interval) {
+    pub(crate) fn add_serial(&mut self, other: &Interval) {
         self.add(other);
         self.backlog_max = self.backlog_max.max(other.backlog_max);
         self.in_flight_max = self.in_flight_max.max(other.in_flight_max);
@@ -132,6 +147,10 @@ impl Interval {
         for (to, from) in self.tallies.iter_mut().zip(&other.tallies) {
             to.add(from);
         }
+        for (op, FailureTimes(times)) in other.failures.iter().enumerate() {
+            add(self.failures_mut(op), times);
+        }
+        self.is_throttled |= other.is_throttled;
         self.extra_tallies = self.extra_tallies.max(other.extra_tallies);
         add(&mut self.lag, &other.lag);
         self.disconnects += other.disconnects;
@@ -139,6 +158,18 @@ impl Interval {
         if self.error.is_none() {
             self.error.clone_from(&other.error);
         }
+    }
+
+    /// The response times of the failed operations of one kind, if there were any.
+    pub(super) fn failures(&self, op: usize) -> Option<&Histogram<u64>> {
+        self.failures.get(op).map(|FailureTimes(times)| times).filter(|times| !times.is_empty())
+    }
+
+    fn failures_mut(&mut self, op: usize) -> &mut Histogram<u64> {
+        if op >= self.failures.len() {
+            self.failures.resize_with(op + 1, || FailureTimes(histogram()));
+        }
+        &mut self.failures[op].0
     }
 
     fn operations(&self) -> &[Tally] {
@@ -188,5 +219,26 @@ impl Interval {
         if let Some(sent_ns) = sent_ns {
             tally.service.saturating_record(now_ns.saturating_sub(sent_ns));
         }
+        if outcome.is_err() {
+            self.failures_mut(op.into()).saturating_record(now_ns.saturating_sub(due_ns));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_of_failures_travel_between_workers_and_add_up() {
+        let mut part = Interval::new(0, 2);
+        part.record(0, 0, Some(0), 100, &Ok(Answer::default()));
+        part.record(1, 0, Some(0), 200, &Err(Failure::Deadline));
+        let mut sum = Interval::new(0, 2);
+        sum.add_part(&serde_json::from_str(&serde_json::to_string(&part).unwrap()).unwrap());
+        sum.add_parallel(&part);
+        assert_eq!((sum.ok(), sum.failed()), (2, 2));
+        assert!(sum.failures(0).is_none());
+        assert_eq!(sum.failures(1).map(|times| times.count_at(200)), Some(2));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A part of the program `assay`, and not meant to be used alone.
 //!
-//! [`drive`] sends the operations of a [`Workload`] at the times given by a [`Shape`], through the raw client in
+//! [`Bench`] sends the operations of a [`Workload`] at the times given by a [`Shape`], through the raw client in
 //! [`http2`], and returns the measurements interval by interval. Response time starts when an operation is due, service
 //! time when it is sent. If they differ, the operation waited for a free slot.
 //!
@@ -10,10 +10,10 @@
 
 mod adapter;
 mod bench;
+mod budget;
 mod clock;
 mod coded;
 mod compactor;
-mod compat;
 mod drive;
 mod end;
 mod endpoint;
@@ -24,9 +24,9 @@ mod grpc;
 pub mod http2;
 mod interval;
 mod keys;
-mod measured;
 mod mix;
 mod mix_file;
+mod node_times;
 mod null_server;
 mod objective;
 mod outage;
@@ -53,30 +53,24 @@ mod watchers;
 mod worker;
 
 pub use adapter::{ADAPTER_SUFFIX, Adapters, Nodes, Pipes, Requests};
-pub use bench::{Bench, BenchError, Client, files_not_written};
-pub use drive::{Load, Plan, drive};
+pub use bench::{Bench, Client, files_not_written};
+pub use budget::WriteBudget;
+pub use drive::{Load, Plan};
 pub use end::End;
-pub use endpoint::{Endpoint, Security, Unreachable, check_reachable};
-pub use files::{HLOG, Journal, TaggedHistograms, read_hlog, read_results, rewrite_results, write_results};
-pub use flaw::{Flaw, FlawKind, InsideTimes};
-pub use interval::{Interval, LATENCY_NS_MAX, Tally, histogram};
+pub use endpoint::{Endpoint, Security, check_reachable};
+pub use files::{Journal, read_results, rewrite_results};
+pub use flaw::{Flaw, FlawKind};
+pub use interval::Interval;
 pub use keys::Distribution;
-pub use measured::Measured;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};
-pub use objective::Judged;
-pub use objective::Measurement;
-pub use objective::Outcome;
-pub use outage::Demand;
-pub use outage::Outage;
-pub use outage::Timeline;
-pub use part::Part;
-pub use part::PartResults;
-pub use resources::{MonitoredServer, Sampler, Usage, folder_bytes};
+pub use objective::{Judged, Measurement, Outcome};
+pub use outage::{Demand, Outage, Timeline};
+pub use part::{Part, PartResults};
+pub use resources::{MonitoredServer, Sampler, Usage, metric};
 pub use schedule::{Arrivals, Shape};
-pub use slo::search_judged;
 pub use slo::{Found, Probe, Slo, search};
-pub use summary::{BenchResults, Checked, Collected, Generator, Machine, OpSummary, Quantiles, Row};
-pub use trace::{Act, Trace};
-pub use values::{Size, VALUE_BYTES_MAX};
+pub use summary::{BenchResults, Checked, Collected, Machine, OpSummary, Quantiles, Row};
+pub use trace::Trace;
+pub use values::Size;
 pub use watchers::Watching;

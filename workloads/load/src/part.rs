@@ -21,7 +21,7 @@ pub struct Part {
 
 impl Part {
     /// The undivided load.
-    pub const WHOLE: Part = Part { index: 0, of: 1, checked_keys: 0 };
+    pub(crate) const WHOLE: Part = Part { index: 0, of: 1, checked_keys: 0 };
 
     /// The key that this part uses for a drawn one. `initial` is the number of keys before any insert.
     pub(super) fn key(self, drawn: u64, initial: u64) -> u64 {
@@ -48,6 +48,7 @@ impl Part {
 pub struct PartResults {
     pub generator: Generator,
     pub(super) compactions: Compactions,
+    pub(super) stopped_for_quota: Option<String>,
 }
 
 impl BenchResults {
@@ -80,6 +81,8 @@ impl BenchResults {
         self.others_share = None;
         for (_, part) in parts {
             self.add_compactions(&part.compactions);
+            self.stopped_for_quota = self.stopped_for_quota.take().or(part.stopped_for_quota.clone());
+            self.partial |= part.stopped_for_quota.is_some();
         }
         flaws
     }

@@ -316,12 +316,13 @@ fn metrics(address: SocketAddr) -> std::io::Result<String> {
     Ok(String::from_utf8_lossy(&page).into_owned())
 }
 
+/// The value of a metric without labels, on a page in Prometheus' text format.
+pub fn metric(page: &str, name: &str) -> Option<f64> {
+    page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?.split(' ').next()?.parse().ok()
+}
+
 fn read_metrics(page: &str, all: bool, reading: &mut Reading) {
-    let value = |name: &str| {
-        let line =
-            page.lines().find(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(' ')));
-        line.and_then(|line| line.rsplit(' ').next()).and_then(|word| word.parse::<f64>().ok())
-    };
+    let value = |name: &str| metric(page, name);
     reading.fsyncs = value("etcd_disk_wal_fsync_duration_seconds_count");
     reading.fsync_s = value("etcd_disk_wal_fsync_duration_seconds_sum");
     if all {
@@ -335,7 +336,7 @@ fn read_metrics(page: &str, all: bool, reading: &mut Reading) {
 }
 
 /// Total size of all files below a folder, in bytes.
-pub fn folder_bytes(folder: &std::path::Path) -> u64 {
+pub(crate) fn folder_bytes(folder: &std::path::Path) -> u64 {
     let Ok(entries) = fs::read_dir(folder) else { return 0 };
     let size = |entry: fs::DirEntry| match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => folder_bytes(&entry.path()),

@@ -5,7 +5,7 @@
 //! generator itself was late are repeated a few times.
 
 use super::files::HLOG;
-use super::objective::{self, Bound, DONE_MIN, Judged, Measurement, Objective, Outcome, Period};
+use super::objective::{self, Bound, Judged, Measurement, Objective, Outcome, Period};
 use super::summary::{BenchResults, Quantiles};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -75,49 +75,13 @@ impl Probe {
     }
 }
 
-impl Probe {
-    /// Whether a part of an objective holds; `None` if these figures do not tell.
-    fn meets(&self, part: &Objective) -> Option<bool> {
-        let Quantiles { mean_ms, p50_ms, p90_ms, p99_ms, p999_ms, p9999_ms, max_ms, .. } = self.response;
-        let known = [
-            (50.0, p50_ms),
-            (90.0, p90_ms),
-            (99.0, p99_ms),
-            (99.9, p999_ms),
-            (99.99, p9999_ms),
-            (100.0, max_ms),
-        ];
-        match part.bound {
-            _ if part.kind.is_some() || part.period != Period::Whole => None,
-            Bound::Errors(most) => Some(self.errors <= most),
-            Bound::Rate(least) => Some(self.per_s >= least),
-            Bound::Mean(limit_ms) => Some(mean_ms < limit_ms),
-            Bound::Percentile(percent, limit_ms) => {
-                known.iter().find(|(other, _)| *other == percent).map(|(_, ms)| *ms < limit_ms)
-            }
-            Bound::Outage(_) => None,
-        }
-    }
-}
-
 impl Slo {
-    /// Whether the figures of a probe keep all limits and the rate. For a limit that the probe has no figure for, such as p95, its field
-    /// `kept` decides. `assay bench` judges the whole measurement instead.
-    pub fn is_kept(&self, probe: &Probe) -> bool {
-        // Errors that the objective allows are not counted as missing throughput.
-        let limits_errors = self.parts.iter().any(|part| matches!(part.bound, Bound::Errors(_)));
-        let allowed = if limits_errors { probe.errors } else { 0.0 };
-        let done = probe.per_s >= probe.rate * (1.0 - allowed) * DONE_MIN;
-        let holds = |part| probe.meets(part).unwrap_or(probe.kept);
-        done && probe.per_s > 0.0 && probe.response.count > 0 && self.parts.iter().all(holds)
-    }
-
     /// Judges each part by the measurement of a benchmark, and by the histograms in its folder.
     pub fn judge(&self, measurement: Measurement<'_>, dir: &Path) -> io::Result<Vec<Judged>> {
         objective::judge_files(&self.parts, measurement, &dir.join(HLOG))
     }
 
-    /// The result of a benchmark at this rate, for [`search_judged`]. It is invalid if it neither meets nor misses the objective.
+    /// The result of a benchmark at this rate, for [`search`]. It is invalid if it neither meets nor misses the objective.
     pub fn probe(&self, rate: f64, measurement: Measurement<'_>, dir: &Path) -> io::Result<Probe> {
         let judged = self.judge(measurement, dir)?;
         let worst = judged.iter().map(|one| one.outcome).max();
@@ -202,19 +166,7 @@ impl Found {
 
 /// Searches upwards from `start`, to at most `rate_max` operations per second. `probe` runs a rate; its second argument
 /// requests a longer run. It returns `None` to end the search.
-pub fn search(
-    slo: &Slo,
-    start: f64,
-    rate_max: f64,
-    mut probe: impl FnMut(f64, bool) -> Option<Probe>,
-) -> Found {
-    search_judged(start, rate_max, |rate, longer| {
-        probe(rate, longer).map(|tried| Probe { kept: slo.is_kept(&tried), ..tried })
-    })
-}
-
-/// The same for probes whose field `kept` is decided.
-pub fn search_judged(start: f64, rate_max: f64, mut probe: impl FnMut(f64, bool) -> Option<Probe>) -> Found {
+pub fn search(start: f64, rate_max: f64, mut probe: impl FnMut(f64, bool) -> Option<Probe>) -> Found {
     let mut found = Found::default();
     let (mut low, mut high) = (None, None);
     let mut rate = start.min(rate_max);
@@ -305,7 +257,7 @@ mod tests {
     use crate::interval::histogram;
 
     /// Simulates a server with one queue and a throughput of `knee` operations per second, with evenly spaced arrivals
-    /// for `seconds`.
+    /// for `seconds`. The objective is a p99 below 10 ms.
     fn queue(knee: f64, rate: f64, seconds: f64) -> Probe {
         let mut response = histogram();
         let (mut free, mut done) = (0.0f64, 0);
@@ -315,16 +267,21 @@ mod tests {
             response.saturating_record(((free - due) * 1e9) as u64);
             done += u64::from(free <= seconds);
         }
-        Probe { rate, per_s: done as f64 / seconds, response: Quantiles::of(&response), ..Probe::default() }
+        let (per_s, response) = (done as f64 / seconds, Quantiles::of(&response));
+        Probe {
+            rate,
+            per_s,
+            response,
+            kept: response.p99_ms < 10.0 && per_s >= rate * 0.98,
+            ..Probe::default()
+        }
     }
 
     #[test]
     fn search_finds_the_maximum_rate_of_a_queue() {
-        let slo: Slo = "p99<10ms,errors<0.1%".parse().unwrap();
         for (knee, start) in [(3000.0, 100.0), (777.0, 100.0), (50_000.0, 1000.0), (400.0, 10_000.0)] {
-            let found = search(&slo, start, 1e6, |rate, longer| {
-                Some(queue(knee, rate, if longer { 8.0 } else { 2.0 }))
-            });
+            let found =
+                search(start, 1e6, |rate, longer| Some(queue(knee, rate, if longer { 8.0 } else { 2.0 })));
             let rate = found.rate.expect("a rate");
             assert!((rate / knee - 1.0).abs() < 0.03, "found {rate}, the knee is {knee}");
             assert!(found.broken_at.is_some_and(|broken| broken > rate && broken / rate < 1.05));
@@ -334,23 +291,21 @@ mod tests {
 
     #[test]
     fn late_generator_casts_doubt_on_the_found_rate() {
-        let slo: Slo = "p99<10ms".parse().unwrap();
         let mut late = |rate: f64, _| {
             let invalid = if rate > 3000.0 { vec!["the generator was late".to_owned()] } else { Vec::new() };
             Some(Probe { invalid, ..queue(3000.0, rate, 2.0) })
         };
-        let found = search(&slo, 1000.0, 1e6, &mut late);
+        let found = search(1000.0, 1e6, &mut late);
         let doubts = found.doubts();
         assert!(found.rate.is_some() && doubts.len() >= 2 && doubts[0].contains("was late"), "{doubts:?}");
-        let honest = search(&slo, 1000.0, 1e6, |rate, _| Some(queue(3000.0, rate, 2.0)));
+        let honest = search(1000.0, 1e6, |rate, _| Some(queue(3000.0, rate, 2.0)));
         assert!(honest.doubts().is_empty());
     }
 
     #[test]
     fn an_invalid_probe_never_gives_the_rate() {
-        let slo: Slo = "p99<10ms".parse().unwrap();
         // The server handles every rate, but the generator is late above 500/s.
-        let found = search(&slo, 100.0, 1000.0, |rate, _| {
+        let found = search(100.0, 1000.0, |rate, _| {
             let invalid = if rate > 500.0 { vec!["the generator was late".to_owned()] } else { Vec::new() };
             Some(Probe { invalid, ..queue(1e6, rate, 1.0) })
         });
@@ -360,9 +315,8 @@ mod tests {
 
     #[test]
     fn invalid_probes_do_not_count_as_violations() {
-        let slo: Slo = "p99<10ms".parse().unwrap();
         let mut tries = 0;
-        let found = search(&slo, 500.0, 1000.0, |rate, _| {
+        let found = search(500.0, 1000.0, |rate, _| {
             tries += 1;
             let late = tries % 3 != 0;
             let invalid = if late { vec!["the generator was late".to_owned()] } else { Vec::new() };
@@ -373,30 +327,20 @@ mod tests {
 
     #[test]
     fn single_failed_probe_is_ignored_and_rate_max_holds() {
-        let slo: Slo = "p99<10ms".parse().unwrap();
         let mut tries = 0;
-        let found = search(&slo, 100.0, 1000.0, |rate, _| {
+        let found = search(100.0, 1000.0, |rate, _| {
             tries += 1;
             let knee = if tries % 3 == 0 { 1.0 } else { 1e6 };
             Some(queue(knee, rate, 1.0))
         });
         assert_eq!((found.rate, found.broken_at), (Some(1000.0), None));
-        assert_eq!(search(&slo, 100.0, 1000.0, |_, _| None).rate, None);
-        let hopeless = search(&slo, 100.0, 1000.0, |rate, _| Some(queue(0.5, rate, 10.0)));
+        assert_eq!(search(100.0, 1000.0, |_, _| None).rate, None);
+        let hopeless = search(100.0, 1000.0, |rate, _| Some(queue(0.5, rate, 10.0)));
         assert_eq!(hopeless.rate, None);
     }
 
     #[test]
-    fn quick_errors_do_not_keep_a_rate() {
-        let slo: Slo = "p99<20ms".parse().unwrap();
-        assert!(!slo.is_kept(&Probe { per_s: 50.0, errors: 0.5, ..queue(1e6, 100.0, 1.0) }));
-    }
-
-    #[test]
-    fn probe_without_the_figure_must_be_judged_before() {
-        let slo: Slo = "p95<20ms".parse().unwrap();
-        let is_kept = |kept| slo.is_kept(&Probe { kept, ..queue(1e6, 100.0, 1.0) });
-        assert_eq!([false, true].map(is_kept), [false, true]);
+    fn empty_objective_is_refused() {
         assert!("".parse::<Slo>().is_err());
     }
 }

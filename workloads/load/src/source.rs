@@ -35,13 +35,15 @@ pub(super) struct Token {
     pub op: u8,
     /// Number of earlier calls of the operation.
     pub calls: u8,
+    /// Index of the node that got the call, in [`Transport::nodes`](crate::transport::Transport::nodes).
+    pub node: u16,
     /// Index of the call in the recorded history; 0 if it is not recorded.
     pub trace: u32,
 }
 
 impl Token {
     pub(super) fn first(op: u8, key: u64, due_ns: u64, now_ns: u64) -> Token {
-        Token { due_ns, sent_ns: now_ns, call_ns: now_ns, key, op, calls: 0, trace: 0 }
+        Token { due_ns, sent_ns: now_ns, call_ns: now_ns, key, op, calls: 0, node: 0, trace: 0 }
     }
 }
 
@@ -354,7 +356,7 @@ mod tests {
 
     #[test]
     fn read_modify_write_and_stm_make_the_expected_calls() {
-        let token = |calls| Token { due_ns: 0, sent_ns: 0, call_ns: 0, key: 7, op: 0, calls, trace: 0 };
+        let token = |calls| Token { calls, ..Token::first(0, 7, 0, 0) };
         let answer = Answer { revision: 9, number: 0, mod_revision: 4, tag: 0, bytes: 10 };
         let mut rmw = source("rmw");
         assert_eq!(rmw.draw().2, Method::Range);
@@ -377,7 +379,7 @@ mod tests {
         let (op, key, _) = source.draw();
         assert_eq!(key, 100);
         assert_eq!(source.space.count.load(Ordering::Relaxed), 100);
-        let token = Token { due_ns: 0, sent_ns: 0, call_ns: 0, key, op, calls: 0, trace: 0 };
+        let token = Token::first(op, key, 0, 0);
         assert_eq!(source.follow_up(&token, &Answer::default()), None);
         assert_eq!(source.space.count.load(Ordering::Relaxed), 101);
     }

@@ -3,7 +3,7 @@
 
 use super::drive::{Load, Plan};
 use super::http2::Answer;
-use super::measured::Measured;
+use super::interval::Interval;
 use super::schedule::Schedule;
 use super::source::{KeySpace, Source};
 use nix::time::{ClockId, clock_gettime};
@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use store::mvcc::Store;
 
 /// Drives the store from a single thread, with one operation at a time, for any number of clients.
-pub(super) fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Measured)) {
+pub(super) fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interval)) {
     let space = Arc::new(KeySpace::new(plan.workload.key_count));
     let mut source = Source::new(Arc::clone(&plan.workload), space, plan.seed, 0, 1);
     let mut store = Store::new();
@@ -30,9 +30,9 @@ pub(super) fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Measure
     let (interval_ns, end_ns) = (ns(plan.interval).max(1), ns(plan.duration));
     let (start, mut cpu) = (Instant::now(), cpu_ns());
     let now_ns = || ns(start.elapsed());
-    let mut interval = Measured::new(0, plan.workload.names().len());
-    let mut give = |interval: &mut Measured| {
-        let next = Measured::new(interval.index + 1, interval.tallies.len());
+    let mut interval = Interval::new(0, plan.workload.names().len());
+    let mut give = |interval: &mut Interval| {
+        let next = Interval::new(interval.index + 1, interval.tallies.len());
         let now = cpu_ns();
         interval.cpu_ns = now - std::mem::replace(&mut cpu, now);
         each(std::mem::replace(interval, next));

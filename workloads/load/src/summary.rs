@@ -4,6 +4,7 @@ use super::compactor::Compactions;
 use super::flaw::{Flaw, FlawKind};
 use super::http2::Failure;
 use super::interval::{Interval, LATENCY_NS_MAX, Tally};
+use super::node_times::NodeTimes;
 use super::outage::Outage;
 use super::resources::Usage;
 use super::times::to_ms;
@@ -126,6 +127,9 @@ pub struct Row {
     pub disconnects: u64,
     /// Histogram of response times: pairs of a bucket and a count. Bucket `b` starts at `2^(b/4)` µs.
     pub heat: Vec<(u32, u64)>,
+    /// In a closed loop, the times of each node, with the name of their operation.
+    #[serde(skip)]
+    pub nodes: Vec<(String, NodeTimes)>,
 }
 
 impl Row {
@@ -147,6 +151,11 @@ impl Row {
             generator_cpu_ms: to_ms(interval.cpu_ns),
             disconnects: interval.disconnects,
             heat: heat(&all.response),
+            nodes: interval
+                .nodes
+                .iter()
+                .filter_map(|one| Some(((*names.get(one.op)?).to_owned(), one.clone())))
+                .collect(),
         }
     }
 }
@@ -312,6 +321,12 @@ pub struct BenchResults {
     pub invalid: Vec<String>,
     /// Whether the run ended early.
     pub partial: bool,
+    /// Why the load has ended before it could fill a running store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped_for_quota: Option<String>,
+    /// Whether operations had to wait because of `--in-flight`.
+    #[serde(default)]
+    pub throttled: bool,
     /// Percentile curve of the response times: pairs of a percentile and a time in ms.
     pub curve: Vec<(f64, f64)>,
     /// The same for service times.
@@ -439,13 +454,6 @@ impl Collected {
         next.max(self.end).max((now_s / self.length_s) as u64)
     }
 
-    /// Adds outcomes of the last operation in the list that arrived after the last interval.
-    pub fn add_late(&mut self, late: Option<Tally>) {
-        if let (Some(late), Some(tally)) = (late, self.sum.tallies.last_mut()) {
-            tally.add(&late);
-        }
-    }
-
     /// Computes the final results. `results` contains the values known without the measurements.
     pub fn finish(mut self, mut results: BenchResults, client: &str) -> BenchResults {
         if let Some(last) = self.rows.last()
@@ -465,6 +473,7 @@ impl Collected {
         results.ops = summaries(&self.names, &self.sum.tallies);
         results.all = OpSummary::of(&all);
         results.backlog_max = self.sum.backlog_max;
+        results.throttled = self.sum.is_throttled;
         results.disconnects = self.sum.disconnects;
         results.error = self.sum.error.clone();
         results.generator = Generator {

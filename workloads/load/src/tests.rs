@@ -2,8 +2,8 @@
 
 use super::http2::Failure;
 use super::{
-    Action, Behaviour, Bench, BenchResults, Client, Endpoint, Interval, Load, Mix, NullServer, Plan,
-    Workload, drive, statistics,
+    Action, Behaviour, Bench, BenchResults, Client, Endpoint, Interval, Load, Mix, NullServer, Part, Plan,
+    Workload, statistics,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -29,8 +29,31 @@ fn run(plan: &Plan) -> Interval {
     sum
 }
 
+fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interval)) {
+    let begin = Box::new(std::time::Instant::now);
+    super::drive::drive_part(plan, Part::WHOLE, begin, &Default::default(), &plan.end(), stop, &mut each);
+}
+
 fn ms(ns: u64) -> u64 {
     ns / 1_000_000
+}
+
+#[test]
+fn spent_budget_ends_the_load_before_the_next_write() {
+    let closed = Load::Closed { clients: 50, operations_max: None };
+    for (client, load) in
+        [(Client::Raw, open(5000.0)), (Client::Raw, closed.clone()), (Client::Tonic, closed)]
+    {
+        let server = NullServer::start(Behaviour::Echo).unwrap();
+        let budget = std::sync::Arc::<crate::WriteBudget>::default();
+        budget.limit(20_000, "full".to_owned());
+        let plan = Plan { budget: Some(budget), ..plan(&server, "put", load, Duration::from_secs(600)) };
+        let mut bench = Bench { plan, warmup: Duration::ZERO, client, watched: Vec::new() };
+        std::sync::Arc::make_mut(&mut bench.plan.workload).preload = false;
+        let (results, _) = bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap();
+        assert!(results.partial && results.stopped_for_quota.as_deref() == Some("full"), "{results:?}");
+        assert!((1..20).contains(&server.calls()), "{client}: {} calls", server.calls());
+    }
 }
 
 #[test]

@@ -37,7 +37,7 @@ impl std::fmt::Debug for Trace {
 
 /// A recorded call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub(crate) enum Act {
     Read {
         /// Whether a stale result is allowed.
         serializable: bool,
@@ -102,7 +102,7 @@ impl Trace {
     }
 
     /// Records the invocation of a call.
-    pub fn invoke(&self, p: ProcessId, node: &str, key: &str, act: Act) {
+    pub(crate) fn invoke(&self, p: ProcessId, node: &str, key: &str, act: Act) {
         self.begin(p, node, key, act);
     }
 
@@ -114,7 +114,13 @@ impl Trace {
     }
 
     /// Records the outcome of a call. Returns true if the outcome is known, so that the process may be reused.
-    pub fn complete(&self, p: ProcessId, key: &str, act: Act, outcome: &Result<Answer, Failure>) -> bool {
+    pub(crate) fn complete(
+        &self,
+        p: ProcessId,
+        key: &str,
+        act: Act,
+        outcome: &Result<Answer, Failure>,
+    ) -> bool {
         let what = self.completion(p, key, act, outcome);
         let certain = !matches!(what, What::Info { .. });
         self.append(what);

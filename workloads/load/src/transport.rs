@@ -1,7 +1,8 @@
 //! The interface between a worker, which knows when operations are due, and the protocol that carries them.
 
 use super::http2::{Answer, Failure};
-use super::measured::Measured;
+use super::interval::Interval;
+use super::node_times::NodeRecorder;
 use super::schedule::Schedule;
 use super::source::Token;
 use std::collections::VecDeque;
@@ -16,9 +17,11 @@ pub(super) trait Transport {
     /// Reconnects lost connections, and ends calls after their deadline.
     fn maintain(&mut self, ledger: &mut Ledger, now: u64);
 
+    fn nodes(&self) -> Vec<String>;
+
     fn established(&self) -> usize;
 
-    /// Draws an operation, and buffers its first call. Returns false, without drawing, if no connection has capacity.
+    /// Draws an operation, and buffers its first call. Returns false if no connection has capacity, or the budget is spent.
     fn start(&mut self, ledger: &mut Ledger, run_max: RunMax, due_ns: u64, now: u64) -> bool;
 
     /// Draws an operation that is too late to be sent. Returns its index in the mix.
@@ -49,6 +52,19 @@ pub(super) enum Pace {
     },
 }
 
+impl Pace {
+    /// Starts no further operation.
+    pub(super) fn halt(&mut self) {
+        match self {
+            Pace::Open { next_ns, backlog, .. } => {
+                *next_ns = None;
+                backlog.clear();
+            }
+            Pace::Closed { left, .. } => *left = 0,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Ledger {
     /// Time 0 of the load.
@@ -59,7 +75,8 @@ pub(super) struct Ledger {
     pub pace: Pace,
     pub turn: Turn,
     pub in_flight: usize,
-    pub interval: Measured,
+    pub interval: Interval,
+    pub nodes: NodeRecorder,
 }
 
 impl Ledger {
@@ -72,6 +89,7 @@ impl Ledger {
         self.in_flight -= 1;
         if let Pace::Closed { idle, .. } = &mut self.pace {
             *idle += 1;
+            self.nodes.record(token.node.into(), token.op.into(), now.saturating_sub(token.due_ns), outcome);
         }
     }
 }

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 /// Maximum size of a value: etcd's default limit for a request.
-pub const VALUE_BYTES_MAX: usize = 1 << 20;
+pub(crate) const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Size in bytes of the pool from which values are taken.
 const POOL_BYTES: usize = 4 << 20;
 /// The pool consists of chunks of this size, each with a random and a zero part.

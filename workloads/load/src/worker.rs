@@ -4,12 +4,15 @@
 //! one write per connection. Its own delay in noticing due operations is measured separately: this lag is the
 //! generator's fault, and all other delay is the server's.
 
+use super::budget::WriteBudget;
 use super::clock;
 use super::gauge::WorkerGauge;
 use super::http2::Failure;
-use super::measured::Measured;
+use super::interval::Interval;
+use super::node_times::NodeRecorder;
 use super::transport::{Ledger, Pace, RUN, RunMax, Transport, Turn};
 use nix::time::{ClockId, clock_gettime};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
@@ -27,6 +30,7 @@ pub(super) struct Settings {
     pub end: super::end::End,
     pub deadline_ns: u64,
     pub in_flight_max: usize,
+    pub budget: Option<Arc<WriteBudget>>,
     /// Number of operations that are due but not sent.
     pub backlog: WorkerGauge,
     pub in_flight: WorkerGauge,
@@ -37,7 +41,7 @@ pub(super) struct Worker<'a, T> {
     settings: Settings,
     transport: T,
     ledger: Ledger,
-    intervals: Sender<Measured>,
+    intervals: Sender<Interval>,
     stop: &'a AtomicBool,
     cpu_ns: u64,
 }
@@ -53,7 +57,7 @@ impl<'a, T: Transport> Worker<'a, T> {
         transport: T,
         pace: Pace,
         ops: usize,
-        intervals: Sender<Measured>,
+        intervals: Sender<Interval>,
         stop: &'a AtomicBool,
     ) -> Worker<'a, T> {
         let ledger = Ledger {
@@ -63,7 +67,8 @@ impl<'a, T: Transport> Worker<'a, T> {
             pace,
             turn: Turn::default(),
             in_flight: 0,
-            interval: Measured::new(0, ops),
+            interval: Interval::new(0, ops),
+            nodes: NodeRecorder::new(transport.nodes(), ops),
         };
         Worker { settings, transport, ledger, intervals, stop, cpu_ns: 0 }
     }
@@ -78,6 +83,10 @@ impl<'a, T: Transport> Worker<'a, T> {
         loop {
             let now = self.ledger.now();
             self.complete_intervals(now);
+            // The calls in flight still end, so that none writes a key after the keys are removed.
+            if self.settings.budget.as_ref().is_some_and(|budget| budget.refusal().is_some()) {
+                self.ledger.pace.halt();
+            }
             let stopped = self.stop.load(Ordering::Relaxed);
             if stopped || (now >= self.settings.end.ns() && self.is_idle()) || self.is_done() {
                 break;
@@ -123,7 +132,8 @@ impl<'a, T: Transport> Worker<'a, T> {
         let cpu = cpu_ns();
         self.ledger.interval.cpu_ns = cpu - self.cpu_ns;
         self.cpu_ns = cpu;
-        let next = Measured::new(self.ledger.interval.index + 1, self.ledger.interval.tallies.len());
+        self.ledger.interval.nodes = self.ledger.nodes.take();
+        let next = Interval::new(self.ledger.interval.index + 1, self.ledger.interval.tallies.len());
         // Sending fails only if the collector has stopped, and then the interval is not needed.
         let _ = self.intervals.send(std::mem::replace(&mut self.ledger.interval, next));
     }
@@ -198,6 +208,8 @@ impl<'a, T: Transport> Worker<'a, T> {
                 batch = 0;
             }
         }
+        self.ledger.interval.is_throttled |= self.ledger.in_flight >= self.settings.in_flight_max
+            && matches!(&self.ledger.pace, Pace::Open { backlog, .. } if !backlog.is_empty());
         if batch > 0 {
             self.transport.flush(&mut self.ledger);
             // The next operation starts a new write on another connection.

@@ -10,11 +10,13 @@ import urllib.request
 from maelstrom import Node, stored
 
 node = Node()
+# `urlopen` would send the requests to the proxy in $http_proxy.
+without_proxies = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def ask(path, body):
     request = urllib.request.Request(f"http://{os.environ['IP']}:2379/v3/kv/{path}", json.dumps(body).encode())
-    with urllib.request.urlopen(request, timeout=2) as answer:
+    with without_proxies.open(request, timeout=2) as answer:
         return json.load(answer)
 
 

@@ -27,7 +27,8 @@ pub(super) struct CompareArgs {
     /// Accepted probability of a false alarm.
     #[arg(long, value_name = "P", default_value_t = 0.01)]
     alpha: f64,
-    /// Exit with 1 if the overall throughput or latency, or the errors of one kind of operation, are worse by this share, such as 5%.
+    /// Exit with 1 if the overall throughput or latency, or the errors of one kind of operation, are worse by this share, such as 5%, and
+    /// with 3 if that is not ruled out.
     #[arg(long, value_name = "SHARE", value_parser = share)]
     fail_on_regression: Option<f64>,
     /// Exit with 3 if anything is undecided, and with 1 if anything is worse.
@@ -72,6 +73,9 @@ pub(super) struct Compared {
     /// The figures that are worse, also without the `INVALID` runs.
     #[serde(skip)]
     regressions: Vec<String>,
+    /// The figures whose confidence interval allows a regression.
+    #[serde(skip)]
+    in_doubt: Vec<String>,
     #[serde(skip)]
     flaws: Vec<String>,
 }
@@ -118,13 +122,15 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
     }
     let (first, others) = systems.split_first().expect("clap asks for two");
     let compared: Vec<Compared> = others.iter().map(|other| Compared::new(first, other, rules)).collect();
-    let check = judge(&compared, Gate::of(args.fail_on_regression, args.fail_on_undecided));
-    tell(&compared, &check, args.format)?;
+    let gate = Gate::of(args.fail_on_regression, args.fail_on_undecided);
+    let check = judge(&compared, gate);
+    tell(&compared, &check, gate, args.format)?;
     Ok(check.verdict.exit_code())
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
-const MAY_DIFFER: [&str; 24] = [
+const MAY_DIFFER: [&str; 25] = [
+    "quota",
     "require",
     "store",
     "system-file",
@@ -155,7 +161,11 @@ const MAY_DIFFER: [&str; 24] = [
 fn unlike(one: &BTreeMap<String, String>, other: &BTreeMap<String, String>) -> Option<String> {
     let names: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
     let mut names = names.into_iter().filter(|name| !MAY_DIFFER.contains(&flag_of(name)));
-    let name = names.find(|name| one.get(*name) != other.get(*name))?;
+    // The results of release 0.1.0 name its default, which has become "no limit".
+    let setting = |of: &BTreeMap<String, String>, name: &str| {
+        of.get(name).filter(|value| (name, value.as_str()) != ("in-flight", "100000")).cloned()
+    };
+    let name = names.find(|name| setting(one, name) != setting(other, name))?;
     let value = |of: &BTreeMap<String, String>| {
         of.get(name).map_or("nothing".to_owned(), |value| format!("`{value}`"))
     };
@@ -169,21 +179,27 @@ pub(super) fn rules(alpha: f64, effect_min: f64) -> Result<Rules, Failure> {
     Ok(Rules { alpha, effect_min, ..Rules::default() })
 }
 
-pub(super) fn tell(compared: &[Compared], check: &Check, format: Format) -> Result<(), Failure> {
+pub(super) fn tell(compared: &[Compared], check: &Check, gate: Gate, format: Format) -> Result<(), Failure> {
     match format {
         Format::Json => {
             let json = serde_json::to_string_pretty(compared).map_err(std::io::Error::from)?;
             crate::output::print_json_text(&json)
         }
-        Format::Text => print(&text(compared, check)),
+        Format::Text => print(&text(compared, check, gate)),
     }
 }
 
-/// An anomaly if anything is worse, and unknown if anything is undecided, as far as the gate demands it. `INVALID` runs
+/// An anomaly if anything is worse, and unknown if anything may be worse or is undecided, as far as the gate demands it. `INVALID` runs
 /// rule out `valid`.
 pub(super) fn judge(compared: &[Compared], gate: Gate) -> Check {
     let mut check = Check { name: "comparison".to_owned(), ..Check::default() };
-    for Compared { before, after, regressions, .. } in compared {
+    for Compared { before, after, regressions, in_doubt, .. } in compared {
+        if gate != Gate::Open && regressions.is_empty() && !in_doubt.is_empty() {
+            check.reasons.push(format!(
+                "a regression of {after} is not ruled out in {}; run longer, compare more runs, or allow a larger share",
+                in_doubt.join(", ")
+            ));
+        }
         if gate != Gate::Open && !regressions.is_empty() {
             let sentence = format!("{after} is worse than {before} in {}", regressions.join(", "));
             check.anomalies.push(Anomaly { kind: "regression".to_owned(), sentence, ..Anomaly::default() });
@@ -212,9 +228,16 @@ fn figures(
     errors: &[ErrorComparison],
     verdict: Verdict,
 ) -> impl Iterator<Item = String> {
-    let metrics = metrics.iter().filter(move |one| one.verdict == verdict).map(|one| one.metric.to_string());
-    let errors = errors.iter().filter(move |one| one.verdict == verdict);
-    metrics.chain(errors.map(|one| format!("errors of {}", one.operation)))
+    let metrics = metrics.iter().filter(move |one| one.verdict == verdict);
+    names(metrics, errors.iter().filter(move |one| one.verdict == verdict)).into_iter()
+}
+
+fn names<'a>(
+    metrics: impl Iterator<Item = &'a Comparison>,
+    errors: impl Iterator<Item = &'a ErrorComparison>,
+) -> Vec<String> {
+    let errors = errors.map(|one| format!("errors of {}", one.operation));
+    metrics.map(|one| one.metric.to_string()).chain(errors).collect()
 }
 
 /// Formats the limit of a ratio. A limit above 1000 only means that nothing is known.
@@ -226,7 +249,7 @@ fn ratio(value: f64) -> String {
     }
 }
 
-pub(super) fn text(compared: &[Compared], check: &Check) -> String {
+pub(super) fn text(compared: &[Compared], check: &Check, gate: Gate) -> String {
     let mut out = String::new();
     for one in compared {
         // Writing to a string cannot fail.
@@ -261,7 +284,7 @@ pub(super) fn text(compared: &[Compared], check: &Check) -> String {
             let _ = writeln!(out, "{operation:<12}{before:>12}{after:>12}{change:>29}{:23}  {verdict}", "");
         }
     }
-    if check.verdict != Conclusion::Valid {
+    if check.verdict != Conclusion::Valid || gate != Gate::Open {
         let _ = writeln!(out, "\nverdict    {}", check.verdict);
     }
     for sentence in check.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(&check.reasons) {
@@ -277,6 +300,11 @@ impl Compared {
         };
         let (metrics, errors) = of(&before.runs, &after.runs);
         let mut regressions: Vec<String> = figures(&metrics, &errors, Verdict::Worse).collect();
+        let open_metrics = metrics.iter().filter(|one| !one.rules_out_regression(rules));
+        let open_errors = errors.iter().filter(|one| !one.rules_out_regression(rules));
+        let mut in_doubt = names(open_metrics, open_errors);
+        in_doubt
+            .extend(metrics.is_empty().then(|| "any figure, since one side has no measurements".to_owned()));
         let flaws = [&before.flaws[..], &after.flaws].concat();
         if before.sound_runs == 0 || after.sound_runs == 0 {
             regressions.clear();
@@ -290,6 +318,7 @@ impl Compared {
             metrics,
             errors,
             regressions,
+            in_doubt,
             flaws,
         }
     }
@@ -314,7 +343,8 @@ mod tests {
             pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
         };
         let one = config(&[("system", "assay"), ("rate", "1000"), ("workload", "put")]);
-        let etcd = config(&[("system", "etcd:x"), ("rate", "1000"), ("workload", "put")]);
+        let etcd =
+            config(&[("system", "etcd:x"), ("in-flight", "100000"), ("rate", "1000"), ("workload", "put")]);
         assert_eq!(unlike(&one, &etcd), None);
         let other = config(&[("system", "assay"), ("clients", "9"), ("workload", "put")]);
         assert_eq!(unlike(&one, &other).as_deref(), Some("--clients was nothing and `9`"));
@@ -358,7 +388,7 @@ mod tests {
     fn outcome(before: &System, after: &System) -> ([u8; 3], String) {
         let compared = [Compared::new(before, after, Rules::default())];
         let checks = GATES.map(|gate| judge(&compared, gate));
-        (checks.each_ref().map(|check| check.verdict.exit_code()), text(&compared, &checks[2]))
+        (checks.each_ref().map(|check| check.verdict.exit_code()), text(&compared, &checks[2], GATES[2]))
     }
 
     #[test]
@@ -368,7 +398,8 @@ mod tests {
             ((10_000, 1, 0), [0, 0, 0], ["put", "same"]),
             ((5000, 1, 0), [0, 1, 1], ["throughput", "worse"]),
             ((10_000, 1, 30), [0, 1, 1], ["put", "worse"]),
-            ((2000, 8000, 0), [0, 0, 3], ["throughput", "undecided"]),
+            ((2000, 8000, 0), [0, 3, 3], ["throughput", "undecided"]),
+            ((10_200, 300, 0), [0, 0, 3], ["throughput", "undecided"]),
         ] {
             let (found, shown) = outcome(&base, &system([bench(rate, noise, failed)], []));
             assert_eq!(found, statuses, "{shown}");

@@ -60,14 +60,14 @@ const RUN: Groups = &[
          virtual-time schedule disk-model stop-at",
     ),
     ("Faults", "faults fault-time overlap rough fault-at upgrade-from latency loss duplication"),
-    ("Other machines", "on hosts ssh-config context image storage-class"),
+    ("Other machines", "on hosts ssh-config context image storage-class allow-open-ports"),
     ("Pods that exist in Kubernetes", "statefulset namespace container ports dry-run"),
     (
         "Checks",
         "level model keep-checks availability must-recover final-reads no-online baseline baseline-tolerance",
     ),
     ("Output", "out format verbose keep-cluster"),
-    ("A running store", "user cacert cert key insecure-skip-tls-verify keep-keys allow-compaction"),
+    ("A running store", "user cacert cert key insecure-skip-tls-verify keep-keys quota allow-compaction"),
     (
         "Only for etcd and Assay's server",
         "settings value-padding auth txn-revisions txn-rewrites trace plant",
@@ -86,13 +86,10 @@ const BENCH: Groups = &[
     ("Keys and values", "keys key-distribution key-size prefix value-size compressible preload"),
     ("Objectives and comparisons", "require slo vs rounds fail-on-regression fail-on-undecided"),
     ("Faults", "faults fault-time check level latency loss duplication"),
-    ("Other machines", "on hosts ssh-config context image storage-class"),
+    ("Other machines", "on hosts ssh-config context image storage-class allow-open-ports"),
     ("Output", "out format verbose tui metrics"),
-    ("A running store with etcd's API", "user cacert cert key insecure-skip-tls-verify keep-keys"),
-    (
-        "Only for etcd and Assay's server",
-        "client connections target-leader txn-ops watch compact-every etcd-client",
-    ),
+    ("A running store with etcd's API", "user cacert cert key insecure-skip-tls-verify keep-keys quota"),
+    ("Only for etcd and Assay's server", "client connections target-leader txn-ops watch compact-every"),
 ];
 
 const COMMANDS: Groups = &[

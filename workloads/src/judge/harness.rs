@@ -14,6 +14,7 @@ pub(super) fn run_was_completed(Case { observed, workloads, .. }: &Case<'_>, fin
                 let sentence = format!("a host was lost, so nothing is judged: {loss}");
                 findings.doubt(Rank::Process, DoubtKind::NoStore, sentence);
             }
+            Incident::StoreFull(why) => findings.doubt(Rank::Interrupted, DoubtKind::StoreFull, why),
             Incident::HarnessFailed(error) => failure(format!("the harness failed: {error}"), findings),
             Incident::Interrupted => {
                 let sentence = "the run was interrupted: faults are healed and all processes ended";

@@ -103,6 +103,8 @@ pub(crate) enum Incident {
     NoStore(String),
     /// A host was lost with its server and its data. That was no planned fault, so nothing is judged.
     LostHost(String),
+    /// The load was stopped before it could fill a running store.
+    StoreFull(String),
     HarnessFailed(String),
     Interrupted,
 }
@@ -241,7 +243,8 @@ impl Observations {
 
     /// Whether the run has ended before its final reads, so that its histories are not judged.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.has_lost_host() || self.incidents.contains(&Incident::Interrupted)
+        let stops = |incident: &Incident| matches!(incident, Incident::Interrupted | Incident::StoreFull(_));
+        self.has_lost_host() || self.incidents.iter().any(stops)
     }
 
     pub(super) fn gaps(&self) -> impl Iterator<Item = (usize, &Gap)> {

@@ -242,6 +242,7 @@ fn each_missing_piece_of_evidence_is_a_doubt() {
         (|run| run.observed.incidents.push(Incident::Interrupted), "interrupted", "was interrupted"),
         (|run| run.observed.incidents.push(Incident::NoStore("no start".into())), "no-store", "no start"),
         (|run| run.observed.incidents.push(Incident::LostHost("h".into())), "no-store", "a host was lost"),
+        (|run| run.observed.incidents.push(Incident::StoreFull("no room".into())), "store-full", "no room"),
         (|run| run.observed.incidents.push(Incident::HarnessFailed("x".into())), "harness-error", "failed"),
         (|run| _ = run.gap(GapKind::Harness), "harness-error", "a gap"),
         (|run| run.observed.parts[0].sent = None, "harness-error", "did not come to its end"),

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 /// The order of the flags in a command. Others come last.
 const ORDER: &str = "compose-file program store system-file etcd-bin plant nodes-from adapter nodes node-count cluster targets \
-    data-folder upgrade-from workload-file level latency loss duplication env endpoints cacert cert key user hosts ssh-config \
-    context image storage-class namespace statefulset container ports model generator insecure-skip-tls-verify keep-keys \
+    data-folder upgrade-from workload-file level latency loss duplication env endpoints cacert cert key user quota hosts ssh-config \
+    context image storage-class allow-open-ports namespace statefulset container ports model generator insecure-skip-tls-verify keep-keys \
     allow-compaction trace auth virtual-time keep-checks must-recover final-reads profile scenario workload faults overlap fault-time \
     rough fault-at settings txn-revisions txn-rewrites time-limit rate concurrency value-padding deadline impatient baseline \
     baseline-tolerance schedule disk-model seed maelstrom availability consistency-models nemesis-interval topology load key-count \
@@ -98,9 +98,9 @@ mod tests {
          --log-stderr --test-count 2 --final-reads 12s",
         "run --compose-file a --compose-file b --nodes-from x,y --adapter z --targets t --data-folder /d --scenario calm \
          --consistency-models serializable,read-committed",
-        "run --endpoints a,b --cacert c --cert d --key e --user f:g --keep-keys --allow-compaction --profile soak --baseline h \
+        "run --endpoints a,b --cacert c --cert d --key e --user f:g --quota 9 --keep-keys --allow-compaction --profile soak --baseline h \
          --baseline-tolerance 5 --no-online --format json --keep-cluster 60s --out o --verbose --on local:2 --round",
-        "run --adapter a --context c --image i --storage-class s --namespace n --statefulset x --container k --ports 1,2 --dry-run",
+        "run --adapter a --context c --image i --storage-class s --allow-open-ports --namespace n --statefulset x --container k --ports 1,2 --dry-run",
         "run --system-file s --endpoints a --ssh-config f --insecure-skip-tls-verify --own-client --scenario a.toml \
          --scenario-text steps=[]",
     ];

@@ -71,6 +71,9 @@ pub struct Remote {
     /// Class of the volumes of --cluster kubernetes [default: a folder on the disk of each pod's node].
     #[arg(long, value_name = "CLASS")]
     pub storage_class: Option<String>,
+    /// Start the servers even if Assay cannot close their ports to other machines or pods. Use it only in a trusted network.
+    #[arg(long)]
+    pub allow_open_ports: bool,
     /// Follows from the faults.
     #[arg(skip)]
     #[serde(skip)]

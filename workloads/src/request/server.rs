@@ -111,6 +111,10 @@ pub struct Access {
     /// User for all requests; the password is read from ASSAY_PASSWORD if it is not given here
     #[arg(long, value_name = "NAME[:PASSWORD]", requires = "endpoints")]
     pub user: Option<String>,
+    /// Size in bytes that a running store with etcd's API can take. Assay stops writing at 75 % of it [default: the quota that
+    /// the store tells]
+    #[arg(long, value_name = "BYTES")]
+    pub quota: Option<u64>,
 }
 
 impl Access {

@@ -2,6 +2,9 @@
 
 use crate::failure::Failure;
 use crate::report::file_stamp;
+use nix::errno::Errno;
+use nix::fcntl::{Flock, FlockArg};
+use std::io::Write;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -16,7 +19,7 @@ const SAME_SECOND_MAX: u32 = 1000;
 /// links named `latest` are updated.
 ///
 /// # Errors
-/// If `out` is not empty, or the folder cannot be created.
+/// If `out` is not empty or belongs to another run, or the folder cannot be created.
 pub(crate) fn make(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
     create(out, name).inspect(|folder| secrets::seal_at_exit(folder))
 }
@@ -28,6 +31,7 @@ fn create(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
                 Failure::Usage(format!("--out {}: {error}; name another folder", out.display()))
             };
             fs::create_dir_all(out).map_err(usage)?;
+            claim(out).map_err(usage)?;
             if fs::read_dir(out).map_err(usage)?.next().is_some() {
                 let text = format!("--out {}: the folder is not empty; name another", out.display());
                 return Err(Failure::Usage(text));
@@ -45,6 +49,26 @@ fn create(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
             Failure::Usage(format!("no folder for the results can be made in {STORE}/: {error}; {remedy}"))
         }),
     }
+}
+
+/// Keeps other processes out of a folder that is still empty, until this one ends. The folder may exist, so creating it proves
+/// nothing, and a marker file would outlive a refused command.
+fn claim(folder: &Path) -> io::Result<()> {
+    match Flock::lock(fs::File::open(folder)?, FlockArg::LockExclusiveNonblock) {
+        Ok(lock) => std::mem::forget(lock),
+        Err((_, Errno::EWOULDBLOCK)) => return Err(io::Error::other("another run writes into this folder")),
+        // NFS has no exclusive locks on folders: flock(2).
+        Err(_) => {}
+    }
+    Ok(())
+}
+
+/// Why nothing can be written beside this folder. A run on a full disk cannot even log that cause.
+pub(crate) fn why_unwritable(folder: &Path) -> Option<String> {
+    let parent = folder.parent().filter(|parent| parent.is_dir()).unwrap_or(Path::new("."));
+    // A disk that is nearly full may still take a few bytes.
+    let error = tempfile::tempfile_in(parent).and_then(|mut file| file.write_all(&vec![0; 1 << 20])).err()?;
+    Some(format!("{} cannot be written: {error}; free some space, or name another --out", parent.display()))
 }
 
 fn below(store: &Path, name: &str, now: SystemTime) -> io::Result<PathBuf> {
@@ -93,6 +117,14 @@ mod tests {
             let target = fs::canonicalize(store.path().join(link)).unwrap();
             assert_eq!(target, fs::canonicalize(&second).unwrap());
         }
+    }
+
+    #[test]
+    fn an_empty_folder_is_given_to_one_run() {
+        let dir = tempfile::tempdir().unwrap();
+        assert!(make(Some(dir.path()), "x").is_ok());
+        let Err(Failure::Usage(text)) = make(Some(dir.path()), "x") else { panic!("taken twice") };
+        assert!(text.contains("another run"), "{text}");
     }
 
     #[test]

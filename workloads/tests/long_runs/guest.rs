@@ -1,6 +1,6 @@
 //! Tests runs and benchmarks on an existing store, which must leave it unchanged.
 
-use super::store::{Store, own_certificate, store, store_with, tls};
+use super::store::{Store, own_certificate, store, store_with, store_with_quota, tls};
 use crate::support::folder::Folder;
 use server::auth::Principal;
 use server::backend::Backend as _;
@@ -43,6 +43,23 @@ fn a_bench_removes_its_keys_and_compacts_nothing() {
     let (keys, compacted) = seen(&store);
     assert!(keys.len() > 100 && compacted > before.1, "{} keys, {compacted}: {text}", keys.len());
     assert!(keys.iter().all(|key| key == theirs || key.starts_with("assay-")), "{keys:?}");
+}
+
+#[test]
+fn no_load_fills_a_running_store() {
+    for command in [
+        "bench --clients 100 --value-size 50000",
+        "bench --on local:2 --rate 5000",
+        "bench --workload range --keys 100000",
+        "run --workload register --value-padding 10000",
+    ] {
+        let (store, dir) = (store_with_quota(1_000_000), Folder::new());
+        dir.run(&format!("{command} --endpoints {}", store.address))
+            .exits(3)
+            .says("75 % of its quota of 1.0 MB");
+        let size = store.fake.state().kv().size_bytes();
+        assert!((1..750_000).contains(&size), "{command}: {size} bytes");
+    }
 }
 
 #[test]

@@ -68,7 +68,7 @@ fn situation(kind: DoubtKind) -> Option<Situation> {
             "--rate 60 --faults pause --fault-at log:stored --deadline 20s",
             0,
         ),
-        DoubtKind::Interrupted | DoubtKind::HarnessError => return None,
+        DoubtKind::Interrupted | DoubtKind::StoreFull | DoubtKind::HarnessError => return None,
     };
     Some(Situation { flags, advice, mended, status })
 }

@@ -22,10 +22,18 @@ pub struct Store {
 }
 
 pub fn store_with(tls: Option<Arc<Tls>>) -> Store {
+    start(tls, Limits::default())
+}
+
+pub fn store_with_quota(bytes: u64) -> Store {
+    start(None, Limits { quota_bytes: Some(bytes), ..Limits::default() })
+}
+
+fn start(tls: Option<Arc<Tls>>, limits: Limits) -> Store {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
     let (address, fake) = (listener.local_addr().unwrap(), Fake::new());
-    let limits = Limits { bcrypt_cost: 4, ..Limits::default() };
+    let limits = Limits { bcrypt_cost: 4, ..limits };
     let app = api::app(fake.clone(), limits, Arc::new(Metrics::default()));
     runtime.spawn(api::serve_with(listener, app, tls, std::future::pending()));
     Store { runtime, address, fake }

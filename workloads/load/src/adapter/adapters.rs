@@ -11,7 +11,6 @@ use crate::end::End;
 use crate::flaw::{Flaw, FlawKind};
 use crate::http2::Failure;
 use crate::interval::Interval;
-use crate::measured::Measured;
 use crate::mix::{Action, Workload};
 use crate::part::Part;
 use crate::resources::FindProcess;
@@ -106,8 +105,8 @@ impl Adapters {
         Box::new(move |name| nodes.pid(name))
     }
 
-    /// Like [`crate::drive`].
-    pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: &mut dyn FnMut(Measured)) {
+    /// Drives the store according to `plan`, and passes on each interval.
+    pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
         self.carry(plan, Duration::ZERO, &plan.end(), stop, each);
     }
 
@@ -118,7 +117,7 @@ impl Adapters {
         warmup: Duration,
         end: &End,
         stop: &AtomicBool,
-        each: &mut dyn FnMut(Measured),
+        each: &mut dyn FnMut(Interval),
     ) {
         self.carry(plan, warmup, end, stop, each);
         let ongoing = &mut self.lock().0;
@@ -131,7 +130,7 @@ impl Adapters {
         warmup: Duration,
         end: &End,
         stop: &AtomicBool,
-        each: &mut dyn FnMut(Measured),
+        each: &mut dyn FnMut(Interval),
     ) {
         let names = self.names(plan);
         let (ops, nodes) = (names.len(), self.nodes.names().len());

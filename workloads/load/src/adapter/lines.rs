@@ -83,6 +83,10 @@ impl Transport for Lines<'_> {
         }
     }
 
+    fn nodes(&self) -> Vec<String> {
+        self.nodes.names()
+    }
+
     fn established(&self) -> usize {
         self.links.iter().filter(|link| link.is_ready).count()
     }
@@ -182,6 +186,7 @@ impl<'a> Lines<'a> {
     fn send(&mut self, mut call: Call, request: Request<'_>) {
         let Link { name, output: out, in_flight, .. } = &mut self.links[call.node];
         let start = out.len();
+        call.token.node = call.node as u16;
         out.extend_from_slice(b"{\"src\":\"c");
         push_number(out, call.client as u64 + 1);
         for part in ["\",\"dest\":\"", name, "\",\"body\":{"] {

@@ -106,7 +106,7 @@ impl Failure {
     }
 
     /// Whether the call definitely had no effect, and never will.
-    pub fn is_without_effect(self) -> bool {
+    pub(crate) fn is_without_effect(self) -> bool {
         match self {
             Failure::Unprocessed | Failure::NotSent => true,
             Failure::Status(status) if status >= Failure::ADAPTER_BASE => {

@@ -7,7 +7,7 @@ use crate::bench::EVENT;
 use crate::summary::BenchResults;
 
 /// A store that completes a smaller share of the due operations is not keeping up.
-pub(crate) const DONE_MIN: f64 = 0.98;
+const DONE_MIN: f64 = 0.98;
 /// A backlog of up to this share of the load may come from a short slowdown at its end.
 const SLOW_END_SHARE: f64 = 0.1;
 /// Outages are measured to this share of their limit.

@@ -65,6 +65,16 @@ impl Decision {
         Decision { outcome, figure: figure.into(), remarks: Vec::new(), despite: Despite::Lag }
     }
 
+    /// For a miss that the generator's limit of calls in flight can explain.
+    pub(super) fn blame_in_flight(mut self) -> Decision {
+        if self.outcome == Outcome::Missed {
+            self.outcome = Outcome::Undecided;
+            self.remarks =
+                vec!["but operations waited for --in-flight, so raise it or leave it out".to_owned()];
+        }
+        self
+    }
+
     /// A flawed measurement meets no objective, and misses only those whose miss the flaws cannot explain.
     pub(super) fn weigh(mut self, flaws: &[Flaw]) -> Decision {
         let worst = flaws.iter().map(|flaw| match flaw.kind {

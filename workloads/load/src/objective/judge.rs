@@ -4,8 +4,10 @@ use super::decision::{Decision, Despite, Measurement, Outcome};
 use super::periods::{Periods, patience_s};
 use super::sample::{Cell, Sample};
 use super::syntax::{Bound, Objective, Period};
-use super::{counts, implied, response_time};
+use super::{counts, implied, response_time, stalls};
 use crate::files::visit_hlog;
+use crate::http2::Failure;
+use crate::summary::BenchResults;
 use serde::Serialize;
 use std::io;
 use std::path::Path;
@@ -81,7 +83,7 @@ pub(super) fn judge(
     let mut all = Vec::new();
     let mut add = |objective: &str, decision: Decision, is_implied| {
         let Decision { outcome, figure, remarks, .. } = if results.partial {
-            Decision::new(Outcome::Undecided, "the run was interrupted")
+            Decision::new(Outcome::Undecided, "the load ended early")
         } else if results.all.ok == 0 && results.all.failed > 0 {
             Decision::new(Outcome::Missed, format!("none of {} operations succeeded", results.all.failed))
         } else if is_implied && decision.outcome == Outcome::Met {
@@ -109,7 +111,8 @@ pub(super) fn judge(
         add(&sample.objective.text, decision, true);
     }
     if let Some(rate) = implied::rate(written, results) {
-        add("the due rate", counts::keeps_up(rate, implied::tolerated_ms(written), results), true);
+        let decision = counts::keeps_up(rate, implied::tolerated_ms(written), results);
+        add("the due rate", if results.throttled { decision.blame_in_flight() } else { decision }, true);
     }
     if let Some(decision) = periods.recovery().or_else(|| counts::final_outage(patience_s(written), results))
     {
@@ -154,6 +157,15 @@ fn decide(sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
         decision.remarks =
             vec![format!("but the clients waited {idle_ms:.0} ms for a connection, so use --rate")];
     }
+    if decision.outcome == Outcome::Met
+        && let Some(remark) = stalls::hidden_miss(sample)
+    {
+        decision.outcome = Outcome::Undecided;
+        decision.remarks = vec![remark];
+    }
+    if results.throttled && may_be_met_unthrottled(sample, results) {
+        decision = decision.blame_in_flight();
+    }
     if let Some(remedy) = objective.ambiguity() {
         decision.outcome = Outcome::Undecided;
         decision.remarks = vec![remedy.to_owned()];
@@ -163,6 +175,23 @@ fn decide(sample: &Sample<'_>, measurement: Measurement<'_>) -> Decision {
     }
     decision.figure += &format!(", over {}", sample.describe());
     decision
+}
+
+/// Whether the operations meet the objective from the moment at which they were sent.
+fn may_be_met_unthrottled(sample: &Sample<'_>, results: &BenchResults) -> bool {
+    let service = &sample.service;
+    match sample.objective.bound {
+        Bound::Percentile(percent, limit_ms) => {
+            service.at_ms(response_time::rank(percent, service.len())) < limit_ms
+        }
+        Bound::Mean(limit_ms) => service.mean_ms() < limit_ms,
+        Bound::Errors(most) => {
+            let not_sent = results.all.errors.get(&Failure::NotSent.kind()).copied().unwrap_or(0);
+            (sample.failed - not_sent.min(sample.unanswered)) as f64 <= most * sample.count as f64
+        }
+        Bound::Rate(_) => true,
+        Bound::Outage(_) => false,
+    }
 }
 
 /// The clients of a closed loop begin no operation without a connection. Returns such a time if the objective is about it.

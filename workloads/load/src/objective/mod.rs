@@ -9,11 +9,11 @@ mod response_time;
 mod sample;
 #[cfg(test)]
 mod simulated;
+mod stalls;
 mod syntax;
 #[cfg(test)]
 mod tests;
 
-pub(super) use counts::DONE_MIN;
 pub use decision::{Measurement, Outcome};
 pub use judge::Judged;
 pub(super) use judge::judge_files;

@@ -26,7 +26,7 @@ pub(crate) fn operations_needed(percent: f64) -> u64 {
 }
 
 /// The nearest rank. The small term keeps 99.9 % of 1,000 at 999.
-fn rank(percent: f64, count: u64) -> u64 {
+pub(super) fn rank(percent: f64, count: u64) -> u64 {
     (percent * count as f64 / 100.0 - 1e-6).ceil().max(1.0) as u64
 }
 
@@ -76,10 +76,9 @@ pub(super) fn percentile(
         && measurement.results.backlog_max > 1
         && service.at_ms(service.len()) < limit_ms
     {
-        decision.remarks.push(
-            "none took so long once it was sent, so they waited for a connection or for --in-flight"
-                .to_owned(),
-        );
+        decision
+            .remarks
+            .push("none took so long once it was sent, so they waited for a connection".to_owned());
     }
     decision
 }

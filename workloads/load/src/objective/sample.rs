@@ -117,15 +117,19 @@ impl<'a> Sample<'a> {
     /// other period.
     pub(super) fn rows(&self) -> impl Iterator<Item = (&'a Row, Option<[u64; 2]>)> {
         self.results.rows.iter().filter(|row| row.t_s >= self.first_s).map(|row| {
-            let is_in_period = match self.objective.period {
-                Period::Whole => true,
-                Period::DuringFaults => self.periods.disturbed_from_ns(row) == 0,
-                Period::OutsideFaults => self.periods.disturbed_from_ns(row) > 0,
-            };
             let ops = row.ops.iter().filter(|(kind, _)| self.objective.has_kind(kind));
             let sum = ops.fold([0, 0], |[ok, failed], (_, op)| [ok + op.ok, failed + op.failed]);
-            (row, is_in_period.then_some(sum))
+            (row, self.is_in_period(row, 0).then_some(sum))
         })
+    }
+
+    /// Whether an operation that has ended in this row after this time belongs to the objective's period.
+    pub(super) fn is_in_period(&self, row: &Row, ns: u64) -> bool {
+        match self.objective.period {
+            Period::Whole => true,
+            Period::DuringFaults => ns >= self.periods.disturbed_from_ns(row),
+            Period::OutsideFaults => ns < self.periods.disturbed_from_ns(row),
+        }
     }
 
     /// The longest time of the period without any request under way, in ms.

@@ -3,7 +3,8 @@ use super::*;
 use crate::files::{HLOG, Journal};
 use crate::flaw::{Flaw, FlawKind, InsideTimes};
 use crate::http2::Failure;
-use crate::measured::Measured;
+use crate::interval::Interval;
+use crate::node_times::NodeTimes;
 use crate::outage::{Outage, Timeline};
 use crate::summary::{BenchResults, Collected, Machine};
 use crate::times::Times;
@@ -29,7 +30,7 @@ fn judged_with(
     let mut journal = Journal::create(dir.path(), names.clone(), UNIX_EPOCH, "").unwrap();
     let mut collected = Collected::new(names, 1.0, 1, 11, 1);
     for second in 0..11 {
-        let mut interval = Measured::new(second, 2);
+        let mut interval = Interval::new(second, 2);
         interval.in_flight_max = 4;
         for (kind, number) in (0..2).flat_map(|kind| (0..50).map(move |number| (kind, number))) {
             let (lag, service, is_ok) = operation(second, kind, number);
@@ -38,7 +39,7 @@ fn judged_with(
             interval.record(kind, 0, Some(lag * MS), (lag + service) * MS, &outcome);
             interval.lag.saturating_record(lag * MS);
         }
-        journal.add_measured(&interval, collected.add(&interval)).unwrap();
+        journal.add(&interval, collected.add(&interval)).unwrap();
     }
     let base =
         BenchResults { machine: Machine { cores: 2, ..Machine::default() }, ..BenchResults::default() };
@@ -56,6 +57,53 @@ fn judged_with(
         deadline: Duration::from_millis(DEADLINE_MS),
     };
     judge_files(&parse(text).unwrap(), measurement, &dir.path().join(HLOG)).unwrap()
+}
+
+#[test]
+fn stalled_node_does_not_hide_in_a_closed_loop() {
+    /// From the second 5 on, `n3` ends only two operations, each after 4 s.
+    fn stall<const TIMED_OUT: bool>(results: &mut BenchResults) {
+        results.target_per_s = None;
+        for (second, row) in results.rows.iter_mut().enumerate() {
+            let times = |node: &str, ms, count, timed_out| {
+                (
+                    "put".to_owned(),
+                    NodeTimes { node: node.into(), op: 0, timed_out, times: vec![(ms * MS, count)] },
+                )
+            };
+            row.nodes = vec![times("n1", 5, 1000, false), times("n2", 5, 1000, false)];
+            row.nodes.extend((second < 5).then(|| times("n3", 5, 1000, false)));
+            row.nodes.extend((second == 9).then(|| times("n3", 4000, 2, TIMED_OUT)));
+        }
+    }
+    let [slow, silent]: [fn(&mut BenchResults); 2] = [stall::<false>, stall::<true>];
+    for (text, adjust, expected) in [
+        ("p95<500ms", slow, Undecided),
+        ("mean<100ms", slow, Undecided),
+        ("errors<1%", silent, Undecided),
+        ("errors<1%", slow, Met),
+        ("p50<500ms", slow, Met),
+        ("p99<5s", slow, Met),
+        ("p99{get}<500ms", slow, Met),
+    ] {
+        let first = judged_with(text, &[], adjust, |_, _, _| (0, 5, true)).remove(0);
+        assert_eq!(first.outcome, expected, "{first:?}");
+        assert_eq!(first.sentence.contains("clients of n3"), expected == Undecided, "{first:?}");
+    }
+}
+
+#[test]
+fn wait_for_the_in_flight_limit_accuses_no_store() {
+    let throttle = |results: &mut BenchResults| {
+        results.throttled = true;
+        results.generator.lag = Default::default();
+    };
+    for (service_ms, expected) in [(5, Undecided), (200, Missed)] {
+        for text in ["p99<100ms", "mean<100ms"] {
+            let first = judged_with(text, &[], throttle, |_, _, _| (300, service_ms, true)).remove(0);
+            assert_eq!(first.outcome, expected, "{first:?}");
+        }
+    }
 }
 
 #[test]

@@ -72,6 +72,15 @@ pub struct Comparison {
     pub verdict: Verdict,
 }
 
+impl Comparison {
+    /// Whether the confidence interval excludes a relevant change for the worse.
+    pub fn rules_out_regression(&self, rules: Rules) -> bool {
+        let (low, high) = self.interval;
+        let most = 1.0 + rules.effect_min;
+        if self.metric.more_is_better() { low >= 1.0 / most } else { high <= most }
+    }
+}
+
 /// Compares runs of two systems, metric by metric. Returns nothing if either has no data.
 pub fn compare(before: &[Run], after: &[Run], rules: Rules) -> Vec<Comparison> {
     let usable = |runs: &[Run]| runs.iter().any(|run| !run.seconds.is_empty());

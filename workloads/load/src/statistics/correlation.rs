@@ -4,7 +4,7 @@
 ///
 /// The variance of batch means is inversely proportional to the batch length if the values are independent. The result
 /// is the largest factor by which the variance exceeds that, over all batch lengths.
-pub fn correlation_time(series: &[f64]) -> f64 {
+pub(crate) fn correlation_time(series: &[f64]) -> f64 {
     let whole = variance(series);
     if series.len() < 4 || whole <= 0.0 {
         return 1.0;

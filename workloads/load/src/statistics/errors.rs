@@ -26,6 +26,17 @@ pub struct ErrorComparison {
     pub verdict: Verdict,
 }
 
+impl ErrorComparison {
+    /// Whether the confidence interval excludes a relevant rise.
+    pub fn rules_out_regression(&self, rules: Rules) -> bool {
+        self.interval.1 <= relevant_change(self.before, rules)
+    }
+}
+
+fn relevant_change(before: f64, rules: Rules) -> f64 {
+    (rules.effect_min * before).max(CHANGE_MIN)
+}
+
 /// Compares the errors of each kind of operation that both systems received.
 pub fn compare_errors(before: &[Run], after: &[Run], rules: Rules) -> Vec<ErrorComparison> {
     let operations: BTreeSet<&String> = before.iter().flat_map(|run| run.outcomes.keys()).collect();
@@ -38,7 +49,7 @@ pub fn compare_errors(before: &[Run], after: &[Run], rules: Rules) -> Vec<ErrorC
         let margin = student_quantile(z, (one.parts + other.parts - 2.0).max(1.0)) * deviation;
         let (before, after) = (one.total.error_share(), other.total.error_share());
         let interval = ((after - before - margin).max(-1.0), (after - before + margin).min(1.0));
-        let relevant = (rules.effect_min * before).max(CHANGE_MIN);
+        let relevant = relevant_change(before, rules);
         let verdict = match interval {
             (low, _) if low > 0.0 && after - before > relevant => Verdict::Worse,
             (_, high) if high < 0.0 && before - after > relevant => Verdict::Better,

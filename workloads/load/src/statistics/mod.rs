@@ -10,6 +10,5 @@ mod errors;
 mod sample;
 
 pub use compare::{Comparison, Rules, Verdict, compare};
-pub use correlation::correlation_time;
 pub use errors::{ErrorComparison, compare_errors};
 pub use sample::{Metric, Run};

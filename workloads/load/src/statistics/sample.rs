@@ -27,7 +27,7 @@ impl Metric {
     pub const ALL: [Metric; 4] = [Metric::Throughput, Metric::P50, Metric::P99, Metric::P999];
 
     /// Whether higher values are better.
-    pub fn more_is_better(self) -> bool {
+    pub(crate) fn more_is_better(self) -> bool {
         match self {
             Metric::Throughput => true,
             Metric::P50 | Metric::P99 | Metric::P999 => false,

@@ -6,7 +6,7 @@ use super::pool::Pool;
 use super::unary::failure;
 use crate::drive::Plan;
 use crate::endpoint::Endpoint;
-use crate::http2::{Answer, Failure};
+use crate::http2::{Answer, Failure, Method};
 use crate::source::Token;
 use proto::etcdserverpb::lease_client::LeaseClient;
 use proto::etcdserverpb::{
@@ -58,6 +58,7 @@ impl KeepAlive {
         let mut leases = Vec::new();
         for (endpoint, channel) in clients(plan, LEASES)? {
             let mut request = Request::new(LeaseGrantRequest { ttl: TTL_S, id: 0 });
+            plan.admit(Method::LeaseGrant, request.get_ref())?;
             endpoint.authorize(request.metadata_mut())?;
             let mut client = LeaseClient::new(channel.clone());
             let granted = tokio::time::timeout(plan.deadline, client.lease_grant(request)).await;
@@ -131,7 +132,7 @@ impl Caller for KeepAlive {
                 }
                 Ok(Ok(_)) => (Ok(Answer::default()), None),
             };
-            let token = Token { due_ns, sent_ns, call_ns: sent_ns, key: 0, op: 0, calls: 0, trace: 0 };
+            let token = Token::first(0, 0, due_ns, sent_ns);
             Outcome { token, at_ns: clock.now_ns(), result, error }
         })
     }

@@ -11,7 +11,7 @@ mod unary;
 
 use super::drive::Plan;
 use super::end::End;
-use super::measured::Measured;
+use super::interval::Interval;
 use super::mix::Kind;
 use pacer::Pacer;
 use std::sync::Arc;
@@ -23,10 +23,10 @@ pub(super) fn drive(
     due_events: &Arc<AtomicU64>,
     end: &End,
     stop: &AtomicBool,
-    mut each: impl FnMut(Measured),
+    mut each: impl FnMut(Interval),
 ) {
-    let failed = |error: String, each: &mut dyn FnMut(Measured)| {
-        let mut interval = Measured::new(0, plan.workload.names().len());
+    let failed = |error: String, each: &mut dyn FnMut(Interval)| {
+        let mut interval = Interval::new(0, plan.workload.names().len());
         interval.error = Some(error);
         each(interval);
     };

@@ -1,9 +1,10 @@
 //! Starts calls at their due times, and measures them.
 
+use crate::budget::WriteBudget;
 use crate::drive::{Load, Plan};
 use crate::end::End;
 use crate::http2::{Answer, Failure};
-use crate::measured::Measured;
+use crate::interval::Interval;
 use crate::schedule::Schedule;
 use crate::source::Token;
 use nix::time::{ClockId, clock_gettime};
@@ -66,8 +67,9 @@ pub(super) struct Pacer<C> {
     idle: u64,
     left: u64,
     in_flight_max: usize,
+    budget: Option<Arc<WriteBudget>>,
     calls: JoinSet<Outcome>,
-    interval: Measured,
+    interval: Interval,
     cpu_ns: u64,
 }
 
@@ -97,15 +99,16 @@ impl<C: Caller> Pacer<C> {
             backlog: VecDeque::new(),
             idle,
             left,
-            in_flight_max: plan.in_flight_max.clamp(1, caller.room().max(1)),
+            in_flight_max: plan.in_flight_max.max(1),
+            budget: plan.budget.clone(),
             calls: JoinSet::new(),
-            interval: Measured::new(0, plan.workload.names().len()),
+            interval: Interval::new(0, plan.workload.names().len()),
             cpu_ns: thread_cpu_ns(),
             caller,
         }
     }
 
-    pub(super) async fn run(mut self, stop: &AtomicBool, each: &mut impl FnMut(Measured)) {
+    pub(super) async fn run(mut self, stop: &AtomicBool, each: &mut impl FnMut(Interval)) {
         // The clock starts after the preparation, during which no operation was due.
         self.clock = LoadClock(Instant::now());
         // If a plan is driven again, the time of its first load stays.
@@ -114,6 +117,11 @@ impl<C: Caller> Pacer<C> {
             let now = self.clock.now_ns();
             while now / self.interval_ns > self.interval.index {
                 self.send_interval(each);
+            }
+            if self.budget.as_ref().is_some_and(|budget| budget.refusal().is_some()) {
+                self.next_ns = None;
+                self.left = 0;
+                self.backlog.clear();
             }
             // Operations that were due before the end are started even if the thread woke up late.
             let unnoticed = self.next_ns.is_some_and(|due| due < self.end.ns());
@@ -126,6 +134,7 @@ impl<C: Caller> Pacer<C> {
             }
             self.collect_due(now);
             self.begin_due();
+            self.interval.is_throttled |= self.calls.len() >= self.in_flight_max && !self.backlog.is_empty();
             self.interval.in_flight_max = self.interval.in_flight_max.max(self.calls.len() as u64);
             if let Ok(Some(Ok(outcome))) = tokio::time::timeout(TICK, self.calls.join_next()).await {
                 self.on_outcome(outcome);
@@ -139,11 +148,11 @@ impl<C: Caller> Pacer<C> {
         self.send_interval(each);
     }
 
-    fn send_interval(&mut self, each: &mut impl FnMut(Measured)) {
+    fn send_interval(&mut self, each: &mut impl FnMut(Interval)) {
         let cpu = thread_cpu_ns();
         self.interval.cpu_ns = cpu - self.cpu_ns;
         self.cpu_ns = cpu;
-        let next = Measured::new(self.interval.index + 1, self.interval.tallies.len());
+        let next = Interval::new(self.interval.index + 1, self.interval.tallies.len());
         each(std::mem::replace(&mut self.interval, next));
     }
 
@@ -162,7 +171,7 @@ impl<C: Caller> Pacer<C> {
 
     fn begin_due(&mut self) {
         let now = self.clock.now_ns();
-        while self.calls.len() < self.in_flight_max {
+        while self.calls.len() < self.in_flight_max.min(self.caller.room()) {
             let due_ns = if self.idle > 0 && self.left > 0 && now < self.end.ns() {
                 self.idle -= 1;
                 self.left -= 1;

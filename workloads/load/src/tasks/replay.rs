@@ -6,7 +6,7 @@ use super::pool::Pool;
 use super::unary::failure;
 use crate::drive::Plan;
 use crate::endpoint::Endpoint;
-use crate::http2::{Answer, Failure};
+use crate::http2::{Answer, Failure, Method};
 use crate::source::Token;
 use bytes::Bytes;
 use proto::etcdserverpb::kv_client::KvClient;
@@ -59,6 +59,7 @@ impl Replay {
         let mut from = 0;
         for _ in 0..events {
             let put = PutRequest { key: key.clone(), value: value.clone(), ..PutRequest::default() };
+            plan.admit(Method::Put, &put)?;
             let mut request = Request::new(put);
             endpoint.authorize(request.metadata_mut())?;
             let put = tokio::time::timeout(plan.deadline, kv.put(request)).await;
@@ -150,7 +151,7 @@ impl Caller for Replay {
                     (Ok(Answer::default()), error)
                 }
             };
-            let token = Token { due_ns, sent_ns, call_ns: sent_ns, key: 0, op: 0, calls: 0, trace: 0 };
+            let token = Token::first(0, 0, due_ns, sent_ns);
             Outcome { token, at_ns, result, error }
         })
     }

@@ -2,6 +2,7 @@
 //! client, so that only the clients differ.
 
 use super::pacer::{Call, Caller, LoadClock, Outcome};
+use crate::budget::WriteBudget;
 use crate::drive::Plan;
 use crate::http2::{Answer, Failure, Method};
 use crate::source::{KeySpace, Source, Token};
@@ -14,6 +15,9 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 
+/// Bounds the memory of the tasks. One thread starts fewer calls than this within the default deadline.
+const CALLS_MAX: usize = 250_000;
+
 pub(super) fn failure(status: &Status) -> Failure {
     // tonic creates statuses of its own if the connection fails.
     let lost = status.code() == Code::Unknown || std::error::Error::source(status).is_some();
@@ -25,7 +29,7 @@ pub(super) struct Unary {
     turn: usize,
     source: Source,
     deadline: Duration,
-    in_flight_max: usize,
+    budget: Option<Arc<WriteBudget>>,
 }
 
 impl Unary {
@@ -43,7 +47,7 @@ impl Unary {
             source: Source::new(Arc::clone(&plan.workload), space, plan.seed, 0, 1)
                 .with_due_events(due_events),
             deadline: plan.deadline,
-            in_flight_max: plan.in_flight_max,
+            budget: plan.budget.clone(),
         })
     }
 
@@ -54,6 +58,15 @@ impl Unary {
         let ((channel, metadata), deadline) = (self.channels[at].clone(), self.deadline);
         self.source.stamp(clock.shared_ns(token.due_ns), clock.shared_ns(token.sent_ns), 0);
         let message = self.source.message.clone();
+        if self.budget.as_ref().is_some_and(|budget| budget.admit(method.path(), &message).is_err()) {
+            let result = Err(Failure::NotSent);
+            return Box::pin(std::future::ready(Outcome {
+                token,
+                at_ns: clock.now_ns(),
+                result,
+                error: None,
+            }));
+        }
         Box::pin(async move {
             let path = http::uri::PathAndQuery::from_static(method.path());
             let call = async {
@@ -77,7 +90,7 @@ impl Caller for Unary {
     fn begin(&mut self, due_ns: u64, clock: LoadClock) -> Call {
         let (op, key, method) = self.source.draw();
         let now = clock.now_ns();
-        self.call(Token { due_ns, sent_ns: now, call_ns: now, key, op, calls: 0, trace: 0 }, method, clock)
+        self.call(Token::first(op, key, due_ns, now), method, clock)
     }
 
     fn follow(&mut self, outcome: &Outcome, clock: LoadClock) -> Option<Call> {
@@ -91,6 +104,6 @@ impl Caller for Unary {
     }
 
     fn room(&self) -> usize {
-        self.in_flight_max
+        CALLS_MAX
     }
 }

@@ -29,7 +29,7 @@ impl Pods {
         let all: Vec<String> = (0..self.set.pods().len()).map(address).collect();
         let mut command = Command::new(&self.adapter);
         command.env("NODE", &self.set.pods()[node.0]).env("NUMBER", node.number().to_string());
-        command.env("IP", &all[node.0]).env("IPS", all.join(" "));
+        command.env("IP", &all[node.0]).env("IPS", all.join(" ")).envs(cluster::proxies::bypass(&all));
         command
     }
 }

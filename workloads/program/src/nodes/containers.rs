@@ -69,7 +69,7 @@ impl Services {
         let (all, mut command) = (self.addresses(), Command::new(program));
         command.env("NODE", &self.members[node.0].name).env("NUMBER", node.number().to_string());
         command.env("SERVICE", &self.containers.replicas()[node.0].service);
-        command.env("IP", &all[node.0]).env("IPS", all.join(" "));
+        command.env("IP", &all[node.0]).env("IPS", all.join(" ")).envs(cluster::proxies::bypass(&all));
         command
     }
 

@@ -168,7 +168,8 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
 
     fn variables(&self, node: NodeIndex, address: impl Fn(NodeIndex) -> IpAddr) -> BTreeMap<String, String> {
         let addresses: Vec<String> = self.nodes.iter().map(|node| address(node.index).to_string()).collect();
-        let mut variables = self.file.variables(node, self.members, &addresses);
+        let mut variables = BTreeMap::from_iter(cluster::proxies::bypass(&addresses));
+        variables.extend(self.file.variables(node, self.members, &addresses));
         let state = self.state();
         variables.extend(state.exports.variables());
         let upgrade = self.file.upgrade.iter().filter(|_| state.upgraded.contains(&node));

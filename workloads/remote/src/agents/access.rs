@@ -20,8 +20,8 @@ pub(super) struct Access<'a> {
     /// The addresses of clients on further machines; `None` if they are unknown.
     pub(super) guests: Option<Vec<IpAddr>>,
     pub(super) may_be_direct: bool,
-    /// Whether the site does nothing to keep strangers out.
-    pub(super) is_exposed: bool,
+    /// See [`Site::needs_fence`](super::Site::needs_fence).
+    pub(super) needs_fence: bool,
 }
 
 impl Access<'_> {
@@ -36,7 +36,13 @@ impl Access<'_> {
         {
             end.direct_from = Some(own);
         }
-        let mut remarks = Vec::from_iter(self.fence(end, &ports).await.filter(|_| self.is_exposed));
+        if let Some(gap) = self.fence(end, &ports).await.filter(|_| self.needs_fence) {
+            let cause = format!("other machines could reach the server, which may have no password: {gap}");
+            let remedy =
+                "if a firewall protects the hosts, or you trust their network, add --allow-open-ports";
+            return Err(RemoteError::new(host.agent().host(), cause, remedy));
+        }
+        let mut remarks = Vec::new();
         for port in open {
             let Some(other) = first_blocked(self.hosts, &host, port).await? else { continue };
             let cause = format!("{other} does not reach its TCP port {port} at {}", host.address());
@@ -60,17 +66,15 @@ impl Access<'_> {
         (is_plain && self.hosts.iter().all(|node| node.address() != client.ip())).then_some(client.ip())
     }
 
-    /// Returns a remark if the fence has a gap.
+    /// Returns the reason if the fence has a gap.
     async fn fence(&self, end: &End, ports: &[u16]) -> Option<String> {
         let agent = end.host.agent();
-        let gap = |why: &str| {
-            Some(format!("other machines can reach the server unless a firewall stops them: {why}"))
-        };
+        let gap = |why: &str| Some(why.to_owned());
         if end.host.address().is_loopback() {
             return None;
         }
         if agent.powers().no_links.is_some() {
-            return gap("closing its ports needs root and iptables");
+            return gap("closing its ports needs iptables, and root or sudo without a password");
         }
         let Some(guests) = self.guests.clone() else { return gap("the workers' addresses are unknown") };
         let nodes = self.hosts.iter().flat_map(|host| host.agent().facts.addresses.clone());

@@ -77,7 +77,7 @@ pub async fn lay_out(site: &dyn Site, order: &Order, dir: &Path) -> Result<Layou
         hosts: &hosts,
         guests: site.guests().await?,
         may_be_direct: order.may_connect_directly,
-        is_exposed: site.is_exposed(),
+        needs_fence: site.needs_fence(),
     };
     let settled =
         try_join_all(Vec::from_iter(equipped.iter_mut().map(|one| access.settle(&mut one.end)))).await;

@@ -27,8 +27,8 @@ pub trait Site: Send + Sync + Debug {
         None
     }
 
-    /// Whether only the agents keep strangers from the servers.
-    fn is_exposed(&self) -> bool {
+    /// Whether no server may start unless the agents keep strangers from it.
+    fn needs_fence(&self) -> bool {
         false
     }
 

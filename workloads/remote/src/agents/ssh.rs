@@ -17,6 +17,7 @@ pub struct SshHosts {
     seats: Vec<Seat>,
     powers: Powers,
     config: Option<PathBuf>,
+    allows_open_ports: bool,
     /// See [`Site::admit`].
     guests: OnceLock<Option<Vec<String>>>,
 }
@@ -26,7 +27,11 @@ impl SshHosts {
     ///
     /// # Errors
     /// For the first host that is of no use.
-    pub async fn survey(hosts: &[String], config: Option<&Path>) -> Result<SshHosts, RemoteError> {
+    pub async fn survey(
+        hosts: &[String],
+        config: Option<&Path>,
+        allows_open_ports: bool,
+    ) -> Result<SshHosts, RemoteError> {
         let found = try_join_all(hosts.iter().map(|host| survey(host.trim(), config))).await?;
         let hosts: Vec<Arc<Host>> = found.iter().map(|(_, host)| Arc::clone(host)).collect();
         let mut seats = Vec::<Seat>::new();
@@ -54,7 +59,13 @@ impl SshHosts {
             seats.push(seat);
         }
         try_join_all(hosts.iter().map(|host| async { host.agent().end().await })).await?;
-        Ok(SshHosts { seats, powers: all, config: config.map(Path::to_owned), guests: OnceLock::new() })
+        Ok(SshHosts {
+            seats,
+            powers: all,
+            config: config.map(Path::to_owned),
+            allows_open_ports,
+            guests: OnceLock::new(),
+        })
     }
 
     /// Lists what earlier runs have left on a host, and removes it if asked. Copied programs stay while a run uses the host.
@@ -128,8 +139,8 @@ impl Site for SshHosts {
         &self.powers
     }
 
-    fn is_exposed(&self) -> bool {
-        true
+    fn needs_fence(&self) -> bool {
+        !self.allows_open_ports
     }
 
     fn admit(&self, hosts: Option<Vec<String>>) {

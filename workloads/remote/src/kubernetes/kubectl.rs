@@ -71,17 +71,6 @@ impl Kubectl {
         kubectl.run(&["get", "--raw=/version", "--request-timeout=10s"], "").await.map(|_| kubectl)
     }
 
-    /// The name of the context that `kubectl` takes by default.
-    ///
-    /// # Errors
-    /// If there is none.
-    pub async fn current_context() -> Result<String, ClusterError> {
-        let name =
-            Kubectl { prefix: vec!["kubectl".to_owned()] }.run(&["config", "current-context"], "").await;
-        name.map(|name| name.trim().to_owned())
-            .map_err(|error| ClusterError::Spec(format!("{error}; {UNKNOWN_CONTEXT}")))
-    }
-
     /// A shell script in place of the program.
     #[cfg(test)]
     pub(super) fn fake(script: &str) -> Kubectl {

@@ -78,12 +78,17 @@ impl Session<'_> {
                     Availability { due: sum.due.max(sum.served) as u64, served: sum.served as u64 }
                 });
         }
+        if measured.figures.stopped_for_quota.is_some() && measured.figures.all.response.count == 0 {
+            // The load has ended in its warm-up, so there is no figure to doubt.
+            measured.figures.invalid.clear();
+        }
         job.generator.doubt_route(&mut measured);
         let figures = &measured.figures;
         // Each objective takes account of the lag by itself.
         let flaws =
             measured.flaws.iter().filter(|flaw| self.args.require.is_empty() || flaw.kind != FlawKind::Lag);
         evidence.bench.flaws = flaws.map(|flaw| flaw.sentence.clone()).collect();
+        evidence.store_full.clone_from(&figures.stopped_for_quota);
         evidence.bench.has_objectives = !self.args.require.is_empty();
         evidence.bench.is_closed_loop = matches!(self.load, load::Load::Closed { .. });
         evidence.bench.load.name.clone_from(&bench.plan.workload.name);

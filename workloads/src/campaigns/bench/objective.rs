@@ -4,7 +4,7 @@ use super::job::Route;
 use super::measure::write_junit;
 use super::session::Session;
 use crate::failure::Failure;
-use crate::load::{Found, Load, Machine, Probe, Shape, Slo, Workload, search_judged};
+use crate::load::{Found, Load, Machine, Probe, Shape, Slo, Workload, search};
 use crate::output::{print, tell_ci};
 use crate::report::{self, Check, Conclusion};
 use crate::request::Format;
@@ -29,7 +29,7 @@ impl BenchArgs {
         let Some(slo) = self.objective() else { return Ok(()) };
         let refuse = |why: String| Err(Failure::Usage(format!("the objective {slo}: {why}")));
         if slo.needs_faults()
-            && (self.slo.is_some() || self.faults.as_ref().is_none_or(|names| names == "none"))
+            && (self.slo.is_some() || self.run.faults.names.as_ref().is_none_or(|names| names == "none"))
         {
             return refuse("`during-faults` needs --faults and --require".to_owned());
         }
@@ -85,7 +85,7 @@ impl Session<'_> {
             format!("## Assay, bench: {}\n\n{}\n", results.verdict, report::fenced(text.trim_end()));
         tell_ci(&summary);
         secrets::write(self.dir.join(report::SUMMARY), summary)?;
-        match self.args.format {
+        match self.args.run.output.format {
             Format::Text => print(&text)?,
             Format::Json => {
                 let json = serde_json::to_string_pretty(&found).map_err(std::io::Error::from)?;
@@ -109,19 +109,21 @@ impl Session<'_> {
             Arc::make_mut(&mut plan.workload).preload &= route.is_none();
             plan.load = Load::Open { shape: Shape::Constant { per_s: rate }, arrivals };
             if !longer {
-                plan.duration = self.args.warmup + PROBE.max(slo.time_needed(rate)).min(self.args.time_limit);
+                plan.duration =
+                    self.args.warmup + PROBE.max(slo.time_needed(rate)).min(self.args.run.time_limit());
             }
             generator.route = route.get_or_insert(generator.route).clone();
             generator.prepare(started, None)?;
             let files = tempfile::tempdir_in(&self.dir)?;
             let mut measured = generator.generate(Some(files.path()))?;
             if measured.figures.partial {
-                return Err(Failure::Unknown("interrupted before the search had finished".into()));
+                let interrupted = || "interrupted before the search had finished".to_owned();
+                return Err(Failure::Unknown(measured.figures.stopped_for_quota.unwrap_or_else(interrupted)));
             }
             generator.doubt_route(&mut measured);
             Ok(slo.probe(rate, measured.measurement(), files.path())?)
         };
-        let found = search_judged(start, RATE_MAX, |rate, longer| match probe(rate, longer) {
+        let found = search(start, RATE_MAX, |rate, longer| match probe(rate, longer) {
             Ok(probe) => {
                 let kept = if probe.kept { "kept" } else { "broken" };
                 let figures = format!(

@@ -46,7 +46,7 @@ impl<'a> Session<'a> {
         let load = args.load()?;
         args.check_objective(&workload)?;
         let checked_keys = args.check_keys(&workload)?;
-        let site = Site::of(args.on.as_ref(), &args.remote)?;
+        let site = Site::of(args.run.series.on.as_ref(), &args.remote)?;
         let (first, second) = args.setups()?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let is_stopped = Arc::default();
@@ -59,7 +59,7 @@ impl<'a> Session<'a> {
         let metrics = metrics.transpose()?.map(Arc::new);
         let team =
             site.map(|site| Team::start(&site, &is_stopped)).transpose()?.map(|team| Arc::new(team.into()));
-        let dir = out::make(args.out.as_deref(), "bench")?;
+        let dir = out::make(args.run.output.out.as_deref(), "bench")?;
         if let Some(metrics) = &metrics {
             let _ = writeln!(secrets::stderr(), "metrics at http://{}/metrics", metrics.address());
         }
@@ -123,7 +123,7 @@ impl<'a> Session<'a> {
         setup: &Setup,
         cluster: Option<&Cluster>,
     ) -> Result<(), Failure> {
-        let is_local = !self.args.remote.is_named(self.args.cluster);
+        let is_local = !self.args.remote.is_named(self.args.run.hosts.cluster);
         let is_distant = self.args.has_distant_workers();
         let mut urls = setup.guest.clone().unwrap_or_default().0;
         let is_guest = !urls.is_empty();
@@ -142,7 +142,12 @@ impl<'a> Session<'a> {
             Some(team) => {
                 generator.route = Route::Workers(Arc::clone(team), Box::new(self.args.store(urls, is_guest)?))
             }
-            None => generator.bench.plan.endpoints = self.endpoints(&urls, is_guest)?,
+            None => {
+                let plan = &mut generator.bench.plan;
+                plan.endpoints = self.endpoints(&urls, is_guest)?;
+                let budget = || bench::write_budget(&plan.endpoints, self.args.access.quota, 1);
+                plan.budget = is_guest.then(budget).transpose()?;
+            }
         }
         Ok(())
     }
@@ -159,7 +164,7 @@ impl<'a> Session<'a> {
     /// Removes the load's keys from a store that was already running.
     pub(super) fn remove_keys(&self, setup: &Setup) {
         let Some((urls, prefix)) =
-            setup.guest.clone().filter(|_| !self.args.keep_keys && self.args.prefix.is_none())
+            setup.guest.clone().filter(|_| !self.args.run.running.keep_keys && self.args.prefix.is_none())
         else {
             return;
         };
@@ -179,7 +184,7 @@ impl<'a> Session<'a> {
         let is_stopped = Arc::clone(&self.is_stopped);
         let warmup_s = self.args.warmup.as_secs_f64();
         let is_search = self.args.slo.is_some();
-        let status = (!self.args.verbose).then(Mutex::<StatusLine>::default);
+        let status = (!self.args.run.output.verbose).then(Mutex::<StatusLine>::default);
         move |row| {
             metrics.iter().for_each(|metrics| metrics.add(row));
             let is_after_load = row.outside && row.t_s >= warmup_s || is_stopped.load(Ordering::Relaxed);

@@ -6,7 +6,7 @@ use crate::cluster::{Kind, System, etcd_dir};
 use crate::failure::Failure;
 use crate::load::{self, Endpoint};
 use crate::request::bench::{BenchArgs, has_containers};
-use crate::request::{self, Cluster, Flag, Nodes, Request, flags_of};
+use crate::request::{self, Cluster, Flag, Request, flags_of};
 use crate::run::bench::access;
 use crate::run::runner::{Deployment, Member, Recorded, RunSpec, Started, Stop, Store};
 use crate::run::setup::{self, EtcdApi, Run, Setting, StoreUnderTest, greet, open_here};
@@ -70,9 +70,10 @@ impl Setup {
 impl BenchArgs {
     /// The store, and that of `--vs`. The process may move into namespaces, so no thread may have started.
     pub(crate) fn setups(&self) -> Result<(Setup, Option<Setup>), Failure> {
-        let faults = self.faults.as_deref().unwrap_or("none");
-        let site = self.remote.for_faults(faults, self.delays_servers(), None).site(self.cluster)?;
-        if let Some((site, on)) = site.as_ref().zip(self.on.as_ref()) {
+        let faults = self.run.faults.names.as_deref().unwrap_or("none");
+        let site =
+            self.remote.for_faults(faults, self.delays_servers(), None).site(self.run.hosts.cluster)?;
+        if let Some((site, on)) = site.as_ref().zip(self.run.series.on.as_ref()) {
             site.admit(on.hosts());
         }
         let first = if self.store.speaks_protocol() {
@@ -116,7 +117,7 @@ impl BenchArgs {
         request.load.workload = Some(workload.to_owned());
         let setting = Setting { tested: Arc::clone(&tested), notes, baseline: None, program: String::new() };
         let Run { store, mut spec, .. } =
-            setting.run(&tested.runs(&request)?[0], self.seed, PathBuf::new())?;
+            setting.run(&tested.runs(&request)?[0], self.seed(), PathBuf::new())?;
         tested.enter(&request, &spec.faults)?;
         spec.notes.extend_from_slice(&self.notes);
         spec.recorded = if self.check.is_some() { Recorded::Sample } else { Recorded::Nothing };
@@ -140,11 +141,12 @@ impl BenchArgs {
     }
 
     fn behind_protocol(&self, store: request::Store) -> Result<Setup, Failure> {
-        let is_local =
-            self.cluster == Cluster::Auto && !has_containers(&store)? && self.needs_own_network()?;
+        let is_local = self.run.hosts.cluster == Cluster::Auto
+            && !has_containers(&store)?
+            && self.needs_own_network()?;
         let mut request = Request { store, ..self.request() };
-        request.hosts.cluster = if is_local { Cluster::Local } else { self.cluster };
-        request.hosts.nodes = self.nodes.map(Nodes::Count);
+        request.hosts.cluster = if is_local { Cluster::Local } else { self.run.hosts.cluster };
+        request.hosts.nodes = self.run.hosts.nodes.clone();
         let mut notes = Vec::new();
         let subject = open_here(&request, &mut notes)?;
         let variables: String =
@@ -161,7 +163,7 @@ impl BenchArgs {
         }
         let system = self.system_named(flag, text)?;
         let hosts = site.as_ref().and_then(|site| site.size());
-        let nodes = self.nodes.or(hosts).unwrap_or(self.nodes());
+        let nodes = self.run.given_nodes().or(hosts).unwrap_or(self.run.nodes());
         if !(1..=9).contains(&nodes) {
             return Err(Failure::Usage(format!("--nodes {nodes}: choose 1 to 9")));
         }
@@ -171,12 +173,15 @@ impl BenchArgs {
             )));
         }
         // Namespaces take CPU time and add latency, so `auto` uses them only if they are needed.
-        let needs_links = (self.faults.is_some() || self.delays_servers()) && !self.needs_own_network()?;
+        let needs_links =
+            (self.run.faults.names.is_some() || self.delays_servers()) && !self.needs_own_network()?;
         let mut notes = Vec::new();
         let placement = match site {
             Some(site) => Placement::Remote(site),
-            None if self.cluster == Cluster::Auto && needs_links || self.cluster == Cluster::Netns => {
-                Placement::ThisMachine(setup::kind(self.cluster, &mut notes)?)
+            None if self.run.hosts.cluster == Cluster::Auto && needs_links
+                || self.run.hosts.cluster == Cluster::Netns =>
+            {
+                Placement::ThisMachine(setup::kind(self.run.hosts.cluster, &mut notes)?)
             }
             None => Placement::ThisMachine(Kind::Local),
         };
@@ -217,7 +222,9 @@ impl BenchArgs {
         let system = match text.split_once(':').unwrap_or((text, "")) {
             ("assay", "") => System::Assay { program: std::env::current_exe()?, plant: None },
             ("assay", program) => System::Assay { program: PathBuf::from(program), plant: None },
-            ("etcd", "") => System::Etcd { dir: etcd_dir(self.etcd_bin.as_deref().ok_or_else(no_folder)?) },
+            ("etcd", "") => {
+                System::Etcd { dir: etcd_dir(self.run.server.etcd_bin.as_deref().ok_or_else(no_folder)?) }
+            }
             ("etcd", folder) => System::Etcd { dir: etcd_dir(Path::new(folder)) },
             _ => {
                 return Err(Failure::Usage(format!(
@@ -238,7 +245,13 @@ impl BenchArgs {
         let prefix = setup::own_prefix();
         let guest = (!urls.is_empty()).then(|| (urls.to_vec(), prefix.clone()));
         let selection = guest.iter().map(|(urls, _)| ("endpoints".to_owned(), urls.join(","))).collect();
-        let deployment = Deployment::Running { members, prefix, keep_keys: true, may_compact: false };
+        let deployment = Deployment::Running {
+            members,
+            prefix,
+            keep_keys: true,
+            may_compact: false,
+            quota: self.access.quota,
+        };
         Ok(Setup { guest, selection, ..self.deploy(deployment, Vec::new())? })
     }
 

@@ -22,6 +22,8 @@ impl BenchArgs {
                 None => None,
             },
             accept_any_certificate: security.accept_any_certificate,
+            is_guest,
+            quota: self.access.quota,
             user: self.access.credentials()?.filter(|_| is_guest),
         })
     }

@@ -313,7 +313,9 @@ fn ends_the_search(results: &Results, guess: Option<&str>) -> bool {
     let has_not_started = results.workloads.is_empty()
         && !has_doubt(results, DoubtKind::Interrupted)
         && guess.is_none_or(|workload| workload == "echo");
-    has_not_started || guess.is_none() && malformed(results).is_some()
+    has_not_started
+        || has_doubt(results, DoubtKind::StoreFull)
+        || guess.is_none() && malformed(results).is_some()
 }
 
 /// Whether the store speaks the workload of this run, rightly or not.

@@ -1,7 +1,6 @@
-//! Fixed sets of benchmarks that compare systems, or clients, in one run.
+//! Fixed sets of benchmarks that compare systems in one run.
 
 pub(crate) mod etcd;
-pub(crate) mod generator;
 pub(crate) mod large;
 mod measure;
 

@@ -40,7 +40,12 @@ impl Job {
         let Assignment { part, deadline, interval, connections, in_flight_max, seed, .. } = given;
         let runtime = runtime()?;
         let endpoints = runtime.wait_for(reach(&given.store, folder))?;
-        let usual = Plan::new(endpoints, given.workload, given.load, given.duration);
+        let budget =
+            given.store.is_guest.then(|| bench::write_budget(&endpoints, given.store.quota, part.of));
+        let usual = Plan {
+            budget: budget.transpose()?,
+            ..Plan::new(endpoints, given.workload, given.load, given.duration)
+        };
         let plan =
             Plan { deadline, interval, connections, workers: given.threads, in_flight_max, seed, ..usual };
         let mut bench = Bench { plan, warmup: given.warmup, client: Client::Raw, watched: Vec::new() };

@@ -1,6 +1,6 @@
 //! Adds up the intervals of all workers.
 
-use crate::load::Measured;
+use crate::load::Interval;
 use std::collections::VecDeque;
 
 /// Holds each interval until every running worker has reported it.
@@ -8,7 +8,7 @@ pub(super) struct Merge {
     /// Index of the next interval of each worker; `None` after its end.
     next: Vec<Option<u64>>,
     /// The sums that are not passed on yet, without gaps.
-    sums: VecDeque<Measured>,
+    sums: VecDeque<Interval>,
     /// Number of sums that are passed on.
     passed: u64,
     /// Number of kinds of operations.
@@ -21,11 +21,11 @@ impl Merge {
     }
 
     /// Adds a worker's next interval.
-    pub(super) fn add(&mut self, worker: usize, interval: &Measured) {
+    pub(super) fn add(&mut self, worker: usize, interval: &Interval) {
         let Some(index) = &mut self.next[worker] else { return };
         let at = (*index - self.passed) as usize;
         if at == self.sums.len() {
-            self.sums.push_back(Measured::new(*index, self.ops));
+            self.sums.push_back(Interval::new(*index, self.ops));
         }
         self.sums[at].add_part(interval);
         *index += 1;
@@ -37,7 +37,7 @@ impl Merge {
     }
 
     /// The next sum, if it is complete.
-    pub(super) fn pop(&mut self) -> Option<Measured> {
+    pub(super) fn pop(&mut self) -> Option<Interval> {
         if self.next.contains(&Some(self.passed)) {
             return None;
         }
@@ -52,8 +52,8 @@ mod tests {
     use rand::{RngExt, SeedableRng};
 
     /// The interval as it arrives from a worker.
-    fn sent(samples_ns: &[u64]) -> Measured {
-        let mut interval = Measured::new(0, 1);
+    fn sent(samples_ns: &[u64]) -> Interval {
+        let mut interval = Interval::new(0, 1);
         interval.tallies[0].ok = samples_ns.len() as u64;
         samples_ns.iter().for_each(|ns| interval.tallies[0].response.saturating_record(*ns));
         serde_json::from_str(&serde_json::to_string(&interval).unwrap()).unwrap()

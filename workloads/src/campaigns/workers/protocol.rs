@@ -4,7 +4,7 @@
 //! empty: a heartbeat. A worker carries out one order at a time, and ends each with a report that [`Report::is_last`].
 
 use crate::failure::Failure;
-use crate::load::{Load, Measured, Part, PartResults, Workload};
+use crate::load::{Interval, Load, Part, PartResults, Workload};
 use checker::history::event::Header;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
@@ -74,7 +74,7 @@ pub(super) enum Report {
         #[serde(default)]
         moves_end: bool,
     },
-    Interval(Box<Measured>),
+    Interval(Box<Interval>),
     /// The load has ended. It began `late_ns` after its time.
     Generated {
         results: Box<PartResults>,
@@ -150,6 +150,10 @@ pub(crate) struct StoreAccess {
     /// The client's certificate and its key, in PEM.
     pub(crate) identity: Option<(String, String)>,
     pub(crate) accept_any_certificate: bool,
+    /// Whether the store was already running, so that the load must not fill it.
+    pub(crate) is_guest: bool,
+    /// The value of `--quota`.
+    pub(crate) quota: Option<u64>,
     /// Name and password.
     pub(crate) user: Option<(String, String)>,
 }

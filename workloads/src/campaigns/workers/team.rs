@@ -7,7 +7,7 @@ use super::merge::Merge;
 use super::protocol::{Assignment, Order, Report, StoreAccess};
 use super::site::Site;
 use crate::failure::Failure;
-use crate::load::{self, Bench, BenchResults, End, Measured, Part, PartResults, Row};
+use crate::load::{self, Bench, BenchResults, End, Interval, Part, PartResults, Row};
 use crate::usage::cpu_s;
 use checker::history::event::Header;
 use serde_json::json;
@@ -183,7 +183,7 @@ impl Team {
         bench: &Bench,
         end: &End,
         stop: &AtomicBool,
-        take: &mut dyn FnMut(Measured),
+        take: &mut dyn FnMut(Interval),
     ) -> (BTreeMap<usize, (PartResults, Duration)>, Failures) {
         let slowest = self.clocks.values().map(|clock| clock.round_trip).max().unwrap_or_default();
         let start = Instant::now() + LEAD + 2 * slowest;

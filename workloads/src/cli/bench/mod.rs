@@ -39,8 +39,10 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
         (None, Some(slo)) => session.objective(slo),
         (None, None) => {
             let judged = session.measure(&session.first, &session.dir)?;
-            match args.format {
-                Format::Text if args.verbose => print(&report::judged_text(&judged, &session.dir, colour()))?,
+            match args.run.output.format {
+                Format::Text if args.run.output.verbose => {
+                    print(&report::judged_text(&judged, &session.dir, colour()))?
+                }
                 Format::Text => print(&report::judged_screen(&judged, &session.dir, colour()))?,
                 Format::Json => print_json(&judged)?,
             }

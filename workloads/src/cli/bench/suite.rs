@@ -1,7 +1,7 @@
 //! `assay bench --suite`.
 
 use crate::campaigns::bench::stop_on_signals;
-use crate::campaigns::suites::{etcd, generator, large};
+use crate::campaigns::suites::{etcd, large};
 use crate::cli::{Failure, Format, UNKNOWN, print};
 use crate::cluster::{Kind, System};
 use crate::request::bench::{BenchArgs, Suite};
@@ -17,21 +17,19 @@ pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let stop = Arc::new(AtomicBool::new(false));
     let interrupt = runtime.wait_for(stop_on_signals(&stop))?;
-    let measured = match suite {
-        Suite::Generator => generator::run(args.etcd_client.as_deref(), &stop),
-        Suite::Etcd | Suite::Large => {
-            let systems = [args.system_named("--suite", "assay")?, args.system_named("--suite:", "etcd")?];
-            let start = |system: &System, nodes, dir: &Path| {
-                let setup =
-                    args.cluster_of(system.clone(), nodes, Placement::ThisMachine(Kind::Local), Vec::new())?;
-                runtime.wait_for(setup.start(dir, &interrupt))
-            };
-            let dir = out::make(args.out.as_deref(), "suite")?;
-            let run = if suite == Suite::Large { large::run } else { etcd::run };
-            run(&runtime, &systems, &start, &dir, &stop)
-        }
-    }?;
-    match args.format {
+    let systems = [args.system_named("--suite", "assay")?, args.system_named("--suite:", "etcd")?];
+    let start = |system: &System, nodes, dir: &Path| {
+        let setup =
+            args.cluster_of(system.clone(), nodes, Placement::ThisMachine(Kind::Local), Vec::new())?;
+        runtime.wait_for(setup.start(dir, &interrupt))
+    };
+    let dir = out::make(args.run.output.out.as_deref(), "suite")?;
+    let run = match suite {
+        Suite::Etcd => etcd::run,
+        Suite::Large => large::run,
+    };
+    let measured = run(&runtime, &systems, &start, &dir, &stop)?;
+    match args.run.output.format {
         Format::Json => crate::output::print_json_text(&measured.json)?,
         Format::Text => print(&measured.text)?,
     }

@@ -45,7 +45,7 @@ fn invalid_arguments_are_refused_with_a_remedy() {
         (&["--on", "local:2", "--workload", "kubernetes"], "--watch 0x0"),
         (&["--on", "local:2", "--workload", "lease-keepalive"], "another --workload"),
         (&["--on", "local:2", "--keys", "1", "--check"], "raise --keys"),
-        (&["--on", "local:2", "--suite", "generator"], "--suite"),
+        (&["--on", "local:2", "--suite", "etcd"], "--suite"),
         (&["--on", "ssh:a"], "--endpoints"),
         (&["--hosts", "a", "--program", "p"], "only etcd and Assay's server"),
     ] {
@@ -77,7 +77,7 @@ fn every_required_objective_counts() {
 }
 
 /// Stores and modes, each with a letter. No test starts or reaches them.
-const MODES: [(char, &str); 13] = [
+const MODES: [(char, &str); 12] = [
     ('a', "--store assay --workload put"),
     ('e', "--endpoints https://store.invalid:1"),
     ('p', "--program p"),
@@ -89,14 +89,12 @@ const MODES: [(char, &str); 13] = [
     ('h', "--slo p99<1s"),
     ('k', "--workload lease-keepalive"),
     ('m', "--workload mvcc-put"),
-    ('g', "--suite generator"),
     ('x', "--suite etcd"),
 ];
 
 /// Each flag with a value, and the modes in which it has an effect. Modes that have the flag already are not tried.
 const EFFECTS: &[(&str, &str)] = &[
     ("--store etcd", "lvhk"),
-    ("--system etcd", "lvhk"),
     ("--etcd-bin e", "vx"),
     ("--endpoints store.invalid:1", "lvhk"),
     ("--program p", "lvh"),
@@ -139,6 +137,9 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--image i", ""),
     ("--storage-class s", ""),
     ("--storage-class s --context c --image i --cluster kubernetes", "alvhk"),
+    ("--allow-open-ports", ""),
+    ("--allow-open-ports --hosts a", "alvhk"),
+    ("--quota 9", "e"),
     ("--in-flight 9", "aepsocvhk"),
     ("--client raw", "aelvh"),
     ("--target-leader", "aelvhk"),
@@ -167,7 +168,6 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--fail-on-regression 5%", "v"),
     ("--fail-on-undecided", "v"),
     ("--suite large", ""),
-    ("--etcd-client e", "g"),
     ("--faults kill", "apsoclvk"),
     ("--fault-time 1s", ""),
     ("--fault-time 1s --faults kill", "apsoclvk"),
@@ -176,7 +176,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--verbose", "aepsoclvhkm"),
     ("--metrics 127.0.0.1:0", "aepsoclvhkm"),
     ("--out o", "aepsoclvhkmx"),
-    ("--format json", "aepsoclvhkmgx"),
+    ("--format json", "aepsoclvhkmx"),
 ];
 
 #[test]
@@ -211,14 +211,14 @@ const RELEASED: [&str; 22] = [
     // 2f37a6e printed every setting in its repeat command.
     "--txn-ops 1 --arrivals uniform --client raw --compressible 0 --connections 8 --deadline 5s --in-flight 100000 \
      --key-distribution uniform --key-size 16 --keys 10000 --nodes 3 --prefix bench/ --preload false --rate 100 --seed 1 \
-     --system assay --time-limit 4s --value-size 256 --warmup 2s --workers 1 --workload put",
+     --store assay --time-limit 4s --value-size 256 --warmup 2s --threads 1 --workload put",
     "--etcd-bin e",
     "--rounds 0",
     "--keep-keys",
     "--image i",
     "--ssh-config s",
     "--in-flight 9 --clients 8",
-    "--connections 1 --workers 2",
+    "--connections 1 --threads 2",
     "--keys 9 --workload lease-keepalive",
     "--nodes 3 --workload mvcc-put",
     "--preload true --workload mvcc-put",
@@ -226,7 +226,7 @@ const RELEASED: [&str; 22] = [
     "--faults kill --vs endpoints:store.invalid:1",
     "--cacert c --endpoints http://store.invalid:1",
     "--latency 5ms --endpoints store.invalid:1",
-    "--time-limit 5s --suite generator",
+    "--time-limit 5s --suite etcd",
     "--latency 5ms --suite etcd --etcd-bin e",
     "--format json --workload list",
     "--connections 4 --program p --cluster auto",
@@ -242,7 +242,7 @@ fn released_command_lines_run_with_a_note() {
         let args = parse(&words).unwrap().in_effect().unwrap_or_else(|error| panic!("{line}: {error}"));
         let note = format!("{} has no effect", words[0]);
         assert!(args.notes.concat().contains(&note), "{line}: {:?}", args.notes);
-        assert!(args.faults.is_none() && !args.delays_servers(), "{line}");
+        assert!(args.run.faults.names.is_none() && !args.delays_servers(), "{line}");
     }
 }
 
@@ -272,8 +272,8 @@ fn repeat_command_contains_only_changed_settings() {
     );
     let words: Vec<&str> = command.split(' ').skip(2).collect();
     let again = parse(&words).unwrap();
-    assert!(again.target_leader && again.seed == 7 && again.rate == "ramp:10-20:5s", "{command}");
-    assert!(repeated(&["--workers", "2"]).contains("--threads 2"));
+    assert!(again.target_leader && again.seed() == 7 && again.rate == "ramp:10-20:5s", "{command}");
+    assert!(repeated(&["--threads", "2"]).contains("--threads 2"));
     let words = ["--workload", "mix", "--mix", "get=95,put=5", "--clients", "9", "--key-size", "16"];
     let want = "assay bench --clients 9 --endpoints http://127.0.0.1:2379 --mix get=95,put=5 --workload mix";
     assert_eq!(repeated(&words), want);

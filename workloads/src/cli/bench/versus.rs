@@ -16,7 +16,7 @@ impl Session<'_> {
         if let Some(share) = self.args.fail_on_regression {
             config.insert("fail-on-regression".to_owned(), share.to_string());
         }
-        if let Some(path) = self.args.etcd_bin.as_ref()
+        if let Some(path) = self.args.run.server.etcd_bin.as_ref()
             && other == "etcd"
         {
             config.insert("etcd-bin".to_owned(), path.display().to_string());
@@ -41,7 +41,8 @@ impl Session<'_> {
             }
             let results = judged.figures;
             if results.partial {
-                return Err(Failure::Unknown("interrupted before there was anything to compare".into()));
+                let interrupted = || "interrupted before there was anything to compare".to_owned();
+                return Err(Failure::Unknown(results.stopped_for_quota.unwrap_or_else(interrupted)));
             }
             let (run, _) = Run::read(&dir).map_err(Failure::Unknown)?;
             let system = if is_first { &mut before } else { &mut after };
@@ -60,20 +61,20 @@ impl Session<'_> {
             check.verdict = Conclusion::Anomaly;
             check.anomalies.extend(anomalies);
         }
-        self.write_comparison(&compared, &check)?;
-        compare::tell(&compared, &check, self.args.format)?;
-        if self.args.format == Format::Text {
+        self.write_comparison(&compared, &check, gate)?;
+        compare::tell(&compared, &check, gate, self.args.run.output.format)?;
+        if self.args.run.output.format == Format::Text {
             print(&format!("\nagain      {}\n", self.versus_command(other)))?;
         }
         Ok(check.verdict.exit_code())
     }
 
     /// Writes `compare.json`, and the result for CI, which the files of the single runs do not show.
-    fn write_comparison(&self, compared: &[Compared], check: &Check) -> io::Result<()> {
+    fn write_comparison(&self, compared: &[Compared], check: &Check, gate: Gate) -> io::Result<()> {
         secrets::write(self.dir.join("compare.json"), serde_json::to_vec_pretty(compared)?)?;
         let results = Results { verdict: check.verdict, checks: vec![check.clone()], ..Results::default() };
         secrets::write(self.dir.join(report::JUNIT), report::junit(&results).map_err(io::Error::other)?)?;
-        let table = report::fenced(compare::text(compared, check).trim_end());
+        let table = report::fenced(compare::text(compared, check, gate).trim_end());
         let summary = format!("## Assay comparison: {}\n\n{table}\n", check.verdict);
         tell_ci(&summary);
         secrets::write(self.dir.join(report::SUMMARY), summary)

@@ -41,13 +41,15 @@ pub enum DoubtKind {
     MalformedAnswers,
     /// The run was interrupted.
     Interrupted,
+    /// The load was stopped before it could fill a running store.
+    StoreFull,
     /// The harness itself failed.
     HarnessError,
 }
 
 impl DoubtKind {
     /// Every kind.
-    pub const ALL: [DoubtKind; 9] = [
+    pub const ALL: [DoubtKind; 10] = [
         DoubtKind::NoStore,
         DoubtKind::FaultWithoutEffect,
         DoubtKind::NotHealed,
@@ -56,6 +58,7 @@ impl DoubtKind {
         DoubtKind::HardlyServed,
         DoubtKind::MalformedAnswers,
         DoubtKind::Interrupted,
+        DoubtKind::StoreFull,
         DoubtKind::HarnessError,
     ];
 
@@ -70,6 +73,7 @@ impl DoubtKind {
             DoubtKind::HardlyServed => "hardly-served",
             DoubtKind::MalformedAnswers => "malformed-answers",
             DoubtKind::Interrupted => "interrupted",
+            DoubtKind::StoreFull => "store-full",
             DoubtKind::HarnessError => "harness-error",
         }
     }

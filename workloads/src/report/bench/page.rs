@@ -56,7 +56,7 @@ fn page(results: &BenchResults, verdict: Head<'_>, reasons: &[String], notes: &[
         results.invalid.iter().filter(is_new).map(|reason| format!("the figures are invalid: {reason}"));
     let mut all: Vec<_> =
         reasons.iter().filter(|reason| **reason != head.sentence).cloned().chain(invalid).collect();
-    all.extend(results.partial.then(|| "the figures are partial: the run was interrupted".to_owned()));
+    all.extend(results.partial.then(|| "the figures are partial: the load ended early".to_owned()));
     all.extend(results.shortfall());
     for (name, op) in &results.ops {
         all.extend(op.errors.iter().map(|(kind, count)| format!("{count} \u{d7} {name}: {kind}")));

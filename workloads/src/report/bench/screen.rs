@@ -32,7 +32,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
             .take(FLAWS_MAX)
             .map(|flaw| row(label(flaw), flaw)),
     );
-    screen.add(Priority::High, figures.partial.then(|| row("partial", "the run was interrupted")));
+    screen.add(Priority::High, figures.partial.then(|| row("partial", "the load ended early")));
     screen.always("");
     screen.always(visible(&figures.target).to_string());
     screen.always(throughput(figures));

@@ -108,7 +108,7 @@ fn write(
         writeln!(out, "{red}INVALID{plain}    {reason}")?;
     }
     if results.partial {
-        writeln!(out, "{red}partial{plain}    the run was interrupted")?;
+        writeln!(out, "{red}partial{plain}    the load ended early")?;
     }
     if let Some(judged) = judged {
         judged.notes.iter().try_for_each(|note| writeln!(out, "note       {}", inert_line(note)))?;

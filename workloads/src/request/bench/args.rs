@@ -1,19 +1,24 @@
 //! The arguments of `assay bench`, and their validation.
 
+use super::shared::SharedFlags;
 use crate::failure::Failure;
 use crate::load::{
     Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
     Workload,
 };
-use crate::request::{self, Access, Cluster, Format, Given, Guarantee, Network, On, Remote, StoreName};
-use clap::ValueEnum;
+use crate::request::{self, Access, Given, Guarantee, Network, Remote, StoreName};
 use clap::builder::{StringValueParser, TypedValueParser};
+use clap::{ValueEnum, value_parser};
 use harness::duration;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 const STORE: &str = "The store: assay (the default), etcd, or a ready store of `assay list`. Other builds are \
                      assay:PROGRAM and etcd:FOLDER";
+const WORKLOAD: &str = "A name from `--workload list`, or a TOML file. The default is put, or the system file's first workload \
+                        if it has none for lin-kv";
+const FAULTS: &str =
+    "Faults during the load, separated by commas, or `all`. The names are those of `assay run`";
 
 /// For a switch that `assay run` shares with this command.
 fn only_unset(value: &str) -> Result<bool, &'static str> {
@@ -22,41 +27,33 @@ fn only_unset(value: &str) -> Result<bool, &'static str> {
 
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
-#[command(mut_group("subject", |group| group.conflicts_with_all(["system", "endpoints", "suite"])))]
+#[command(mut_group("subject", |group| group.conflicts_with_all(["endpoints", "suite"])))]
 #[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
 #[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreName::named))))]
 #[command(mut_arg("own_client", |arg| arg.hide(true).value_parser(only_unset)))]
+#[command(mut_arg("etcd_bin", |arg| arg.help("Folder with etcd's programs")))]
+#[command(mut_arg("endpoints", |arg| arg.help("Benchmark a running store: the endpoints of its members, separated by commas").conflicts_with_all(["etcd_bin", "nodes"])))]
+#[command(mut_arg("cluster", |arg| arg.help("Where the nodes run, as in `assay run`. Only etcd and Assay's server can run on other machines")))]
+#[command(mut_arg("nodes", |arg| arg.help("Number of nodes to start [default: 3, or as in the system file]").value_parser(value_parser!(usize))))]
+#[command(mut_arg("workload", |arg| arg.help(WORKLOAD).value_name("NAME|FILE")))]
+#[command(mut_arg("time_limit", |arg| arg.help("Duration of the measurement").default_value("10s")))]
+#[command(mut_arg("deadline", |arg| arg.help("Timeout of an operation").default_value("5s")))]
+#[command(mut_arg("seed", |arg| arg.help("Seed of all random choices").default_value("1")))]
+#[command(mut_arg("faults", |arg| arg.help(FAULTS).conflicts_with_all(["endpoints", "slo", "suite"])))]
+#[command(mut_arg("fault_time", |arg| arg.help("Duration of each fault [default: as in `assay run`]")))]
+#[command(mut_arg("verbose", |arg| arg.help("Print the figures of each interval, and all of them at the end").conflicts_with("suite")))]
+#[command(mut_arg("out", |arg| arg.help("Folder for the results; default: store/bench/TIME")))]
 pub(crate) struct BenchArgs {
     #[command(flatten)]
     pub(crate) given: Given,
-    /// The released name of --store.
-    #[arg(long, default_value = "assay", hide = true)]
-    pub(crate) system: String,
-    /// Folder with etcd's programs.
-    #[arg(long, value_name = "PATH")]
-    pub(crate) etcd_bin: Option<PathBuf>,
-    /// Benchmark a running store: the endpoints of its members, separated by commas.
-    #[arg(long, value_name = "URLS", value_delimiter = ',', conflicts_with_all = ["system", "etcd_bin", "nodes"])]
-    pub(crate) endpoints: Vec<String>,
+    #[command(flatten)]
+    pub(crate) run: SharedFlags,
     #[command(flatten)]
     pub(crate) store: request::Store,
     #[command(flatten)]
     pub(crate) network: Network,
     #[command(flatten)]
     pub(crate) guarantee: Guarantee,
-    /// TOML file with a table for each workload that sets its mix of requests, keys, values and rate.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) workload_file: Option<PathBuf>,
-    /// Where the nodes run, as in `assay run`. Only etcd and Assay's server can run on other machines.
-    #[arg(long, value_enum, default_value = "auto")]
-    pub(crate) cluster: Cluster,
-    /// Number of nodes to start [default: 3, or as in the system file].
-    #[arg(long, value_name = "N")]
-    pub(crate) nodes: Option<usize>,
-    /// A name from `--workload list`, or a TOML file. The default is put, or the system file's
-    /// first workload if it has none for lin-kv.
-    #[arg(long, value_name = "NAME|FILE")]
-    pub(crate) workload: Option<String>,
     /// Operations and their weights for --workload mix: get=95,put=5.
     #[arg(long, value_name = "MIX")]
     pub(crate) mix: Option<String>,
@@ -70,29 +67,20 @@ pub(crate) struct BenchArgs {
     /// Closed loop instead, with this number of clients. Each sends its next request after the last response.
     #[arg(long, alias = "concurrency", value_name = "N", conflicts_with = "rate")]
     pub(crate) clients: Option<usize>,
-    /// Duration of the measurement.
-    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration::parse)]
-    pub(crate) time_limit: Duration,
     /// Warm-up before the measurement, in whole seconds. Operations that end within it are ignored.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration::parse)]
     pub(crate) warmup: Duration,
-    /// Timeout of an operation.
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration::parse)]
-    pub(crate) deadline: Duration,
     /// Number of connections, spread over the nodes; with --on, of each worker.
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub(crate) connections: usize,
     /// Number of threads that generate the load; with --on, in each worker.
-    #[arg(long, value_name = "N", default_value_t = 1, alias = "workers")]
+    #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) threads: usize,
-    /// Divide the load or the seeds among workers: local:N processes, one on each host of ssh:A,B,C, or kubernetes:N pods.
-    #[arg(long, value_name = "WORKERS")]
-    pub(crate) on: Option<On>,
     #[command(flatten)]
     pub(crate) remote: Remote,
-    /// Maximum number of in-flight calls in an open loop. Further due operations wait in the backlog.
-    #[arg(long, value_name = "N", default_value_t = 100_000)]
-    pub(crate) in_flight: usize,
+    /// Maximum number of in-flight calls in an open loop. Further due operations wait in the backlog [default: no limit].
+    #[arg(long, value_name = "N")]
+    pub(crate) in_flight: Option<usize>,
     /// Client that sends the requests.
     #[arg(long, value_enum, default_value = "raw")]
     pub(crate) client: ClientArg,
@@ -135,12 +123,6 @@ pub(crate) struct BenchArgs {
     pub(crate) compact_every: Option<Duration>,
     #[command(flatten)]
     pub(crate) access: Access,
-    /// Leave the load's keys in a running store, instead of removing them at the end.
-    #[arg(long)]
-    pub(crate) keep_keys: bool,
-    /// Seed of all random choices.
-    #[arg(long, default_value_t = 1)]
-    pub(crate) seed: u64,
     /// Exit with 1 unless the store keeps up with --rate and meets these objectives. Example: p95<20ms,errors<0.1%. There are also mean,
     /// max, outage<2s and rate>900; and p99{get}, p99{during-faults}, p99{outside-faults}. Without a limit for errors, no operation may fail.
     /// The flag may be repeated.
@@ -156,47 +138,28 @@ pub(crate) struct BenchArgs {
     /// Number of run pairs for --vs.
     #[arg(long, value_name = "N", default_value_t = 5)]
     pub(crate) rounds: usize,
-    /// With --vs: exit with 1 if the second system's throughput, latency or errors are worse by this share, such as 5%.
+    /// With --vs: exit with 1 if the second system's throughput, latency or errors are worse by this share, such as 5%, and with 3
+    /// if that is not ruled out.
     #[arg(long, value_name = "SHARE", value_parser = share, requires = "vs")]
     pub(crate) fail_on_regression: Option<f64>,
     /// With --vs: exit with 3 if anything is undecided, and with 1 if anything is worse.
     #[arg(long, requires = "vs")]
     pub(crate) fail_on_undecided: bool,
-    /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), large (the same with a
-    /// gigabyte of data: memory, stalls, backup, restart), or generator (the cost of this
-    /// program itself, against a server that does nothing).
+    /// Run a fixed set of benchmarks: etcd (this server next to the etcd in --etcd-bin), or large (the same with a
+    /// gigabyte of data: memory, stalls, backup, restart).
     #[arg(long, value_enum, value_name = "SUITE")]
     pub(crate) suite: Option<Suite>,
-    /// Program that measures the cost of the etcd-client crate, for --suite generator; `.ci/etcd-client` builds it.
-    /// Default: etcd-client-bench next to this program.
-    #[arg(long, value_name = "PROGRAM", requires = "suite")]
-    pub(crate) etcd_client: Option<PathBuf>,
-    /// Faults during the load, separated by commas, or `all`. The names are those of `assay run`.
-    #[arg(long, value_name = "NAMES", conflicts_with_all = ["endpoints", "slo", "suite"])]
-    pub(crate) faults: Option<String>,
-    /// Duration of each fault [default: as in `assay run`].
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
-    pub(crate) fault_time: Option<Duration>,
     /// Record the operations on this number of keys, or `all`, and check them like `assay run`. The workload of a --model is
     /// recorded whole.
     #[arg(long, value_name = "KEYS", num_args = 0..=1, default_missing_value = CHECKED_KEYS,
         conflicts_with_all = ["endpoints", "slo", "suite", "vs"])]
     pub(crate) check: Option<String>,
-    /// Print the figures of each interval, and all of them at the end.
-    #[arg(long, short, conflicts_with = "suite")]
-    pub(crate) verbose: bool,
     /// Show live charts; needs a terminal.
     #[arg(long, conflicts_with = "suite")]
     pub(crate) tui: bool,
     /// Serve live metrics in Prometheus' text format at HOST:PORT.
     #[arg(long, value_name = "ADDRESS", conflicts_with = "suite")]
     pub(crate) metrics: Option<String>,
-    /// Folder for the results; default: store/bench/TIME.
-    #[arg(long, value_name = "DIR")]
-    pub(crate) out: Option<PathBuf>,
-    /// Output format.
-    #[arg(long, value_enum, default_value_t)]
-    pub(crate) format: Format,
     /// On the flags that have no effect.
     #[arg(skip)]
     pub(crate) notes: Vec<String>,
@@ -205,7 +168,6 @@ pub(crate) struct BenchArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {
     Etcd,
-    Generator,
     Large,
 }
 
@@ -238,15 +200,15 @@ const CLIENTS_MAX: usize = 1_000_000;
 const CHECKED_KEYS: &str = "100";
 
 impl BenchArgs {
-    pub(crate) fn nodes(&self) -> usize {
-        self.nodes.unwrap_or(3)
+    pub(crate) fn seed(&self) -> u64 {
+        self.run.seed.expect("the flag has a default")
     }
 
     pub(crate) fn first_system(&self) -> String {
-        if self.endpoints.is_empty() {
-            self.store.store_with_etcd_api().unwrap_or(&self.system).to_owned()
+        if self.run.running.endpoints.is_empty() {
+            self.store.store_with_etcd_api().unwrap_or("assay").to_owned()
         } else {
-            format!("endpoints:{}", self.endpoints.join(","))
+            format!("endpoints:{}", self.run.running.endpoints.join(","))
         }
     }
 
@@ -276,7 +238,7 @@ impl BenchArgs {
     }
 
     pub(crate) fn workload_name(&self) -> &str {
-        self.workload.as_deref().unwrap_or("put")
+        self.run.load.workload.as_deref().unwrap_or("put")
     }
 
     pub(crate) fn workload(&self) -> Result<Workload, Failure> {
@@ -392,10 +354,10 @@ impl BenchArgs {
 
     pub(crate) fn bounds(&self) -> Result<(), Failure> {
         let refuse = |text: String| Err(Failure::Usage(text));
-        if self.time_limit < Duration::from_secs(1) || self.deadline.is_zero() {
+        if self.run.time_limit() < Duration::from_secs(1) || self.run.deadline().is_zero() {
             return refuse("--time-limit must be at least 1s, and --deadline longer than 0".into());
         }
-        if self.warmup.subsec_nanos() != 0 || self.time_limit.subsec_nanos() != 0 {
+        if self.warmup.subsec_nanos() != 0 || self.run.time_limit().subsec_nanos() != 0 {
             return refuse("--warmup and --time-limit are whole seconds".into());
         }
         if !(1..=CONNECTIONS_MAX).contains(&self.connections) || !(1..=THREADS_MAX).contains(&self.threads) {
@@ -403,7 +365,7 @@ impl BenchArgs {
                 "--connections: choose 1 to {CONNECTIONS_MAX}; --threads: choose 1 to {THREADS_MAX}"
             ));
         }
-        if self.in_flight == 0 {
+        if self.in_flight == Some(0) {
             return refuse("--in-flight 0 would never do anything: choose 1 or more".into());
         }
         if self.client == ClientArg::Tonic && self.threads > 1 {
@@ -412,7 +374,7 @@ impl BenchArgs {
         if self.vs.is_some() && !(1..=100).contains(&self.rounds) {
             return refuse("--rounds: choose 1 to 100".into());
         }
-        if self.fault_time.is_some_and(|time| time.is_zero() || time > self.time_limit) {
+        if self.run.faults.fault_time.is_some_and(|time| time.is_zero() || time > self.run.time_limit()) {
             return refuse("--fault-time must be longer than 0, and fit into --time-limit".into());
         }
         Ok(())
@@ -430,12 +392,12 @@ impl BenchArgs {
 
     /// The benchmark, still without its servers.
     pub(crate) fn bench(&self, workload: Workload, load: Load) -> Bench {
-        let mut plan = Plan::new(Vec::new(), workload, load, self.warmup + self.time_limit);
-        plan.deadline = self.deadline;
+        let mut plan = Plan::new(Vec::new(), workload, load, self.warmup + self.run.time_limit());
+        plan.deadline = self.run.deadline();
         plan.connections = self.connections;
         plan.workers = self.threads;
-        plan.in_flight_max = self.in_flight;
-        plan.seed = self.seed;
+        plan.in_flight_max = self.in_flight.unwrap_or(plan.in_flight_max);
+        plan.seed = self.seed();
         let client = match self.client {
             ClientArg::Raw => Client::Raw,
             ClientArg::Tonic => Client::Tonic,

@@ -24,7 +24,8 @@ impl BenchArgs {
             (self.target_leader, "--target-leader"),
             (self.access.insecure_skip_tls_verify, "--insecure-skip-tls-verify"),
             (self.guarantee.keep_checks, "--keep-checks"),
-            (self.keep_keys, "--keep-keys"),
+            (self.run.running.keep_keys, "--keep-keys"),
+            (self.remote.allow_open_ports, "--allow-open-ports"),
         ];
         all.into_iter().filter(|(given, _)| *given).map(|(_, flag)| flag).collect()
     }
@@ -46,13 +47,13 @@ impl BenchArgs {
                 set("rate", shape.to_string());
                 let arrivals = self.arrivals.to_possible_value();
                 set("arrivals", arrivals.map(|value| value.get_name().to_owned()).unwrap_or_default());
-                set("in-flight", self.in_flight.to_string());
+                self.in_flight.iter().for_each(|calls| set("in-flight", calls.to_string()));
             }
             Load::Closed { clients, .. } => set("clients", clients.to_string()),
         }
-        set("time-limit", duration::format(self.time_limit));
+        set("time-limit", duration::format(self.run.time_limit()));
         set("warmup", duration::format(self.warmup));
-        set("deadline", duration::format(self.deadline));
+        set("deadline", duration::format(self.run.deadline()));
         set("connections", self.connections.to_string());
         set("workers", self.threads.to_string());
         set("client", if self.client == ClientArg::Raw { "raw" } else { "tonic" }.to_owned());
@@ -67,7 +68,7 @@ impl BenchArgs {
         let optional = [
             ("watch", workload.watching.map(|watching| watching.to_string())),
             ("compact-every", workload.compact_every.map(duration::format)),
-            ("faults", self.faults.clone()),
+            ("faults", self.run.faults.names.clone()),
             (
                 "latency",
                 self.network.other_latency().filter(|_| self.delays_servers()).map(ToString::to_string),
@@ -75,16 +76,16 @@ impl BenchArgs {
             ("model", self.guarantee.model.as_ref().map(|model| model.text().to_owned())),
             ("generator", self.guarantee.generator.as_ref().map(|model| model.text().to_owned())),
             ("check", self.check.clone()),
-            ("on", self.on.as_ref().map(ToString::to_string)),
-            ("fault-time", self.fault_time.map(duration::format)),
+            ("on", self.run.series.on.as_ref().map(ToString::to_string)),
+            ("fault-time", self.run.faults.fault_time.map(duration::format)),
             ("require", self.required().map(|slo| slo.to_string())),
         ];
         optional
             .into_iter()
             .filter_map(|(name, value)| Some((name, value?)))
             .for_each(|(name, value)| set(name, value));
-        if let Some(cluster) = self.cluster.to_possible_value()
-            && self.cluster != Cluster::Auto
+        if let Some(cluster) = self.run.hosts.cluster.to_possible_value()
+            && self.run.hosts.cluster != Cluster::Auto
         {
             set("cluster", cluster.get_name().to_owned());
         }
@@ -94,7 +95,7 @@ impl BenchArgs {
             // The switches have a list of their own.
             value.into_iter().for_each(|value| set(&name, value));
         }
-        set("seed", self.seed.to_string());
+        set("seed", self.seed().to_string());
         if self.own_workload().is_some() {
             config.retain(|name, _| !OF_MIX.contains(&name.as_str()));
         }
@@ -145,7 +146,7 @@ impl BenchArgs {
         }
         let args = Alone::try_parse_from(words).ok()?.args;
         let store =
-            [("system".to_owned(), args.system.clone()), ("nodes".to_owned(), args.nodes().to_string())];
+            [("system".to_owned(), args.first_system()), ("nodes".to_owned(), args.run.nodes().to_string())];
         let (workload, load) = (args.workload().ok()?, args.load().ok()?);
         Some(args.config(store.into(), &workload, &load))
     }

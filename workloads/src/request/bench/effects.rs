@@ -31,12 +31,12 @@ impl BenchArgs {
             match flag {
                 "tui" => args.tui = false,
                 "target-leader" => args.target_leader = false,
-                "faults" => args.faults = None,
+                "faults" => args.run.faults.names = None,
                 "latency" => args.network.latency = None,
                 _ => {}
             }
         }
-        if args.on.is_some() {
+        if args.run.series.on.is_some() {
             args.refuse_for_workers(&args.workload()?)?;
         }
         Ok(args)
@@ -45,7 +45,6 @@ impl BenchArgs {
     fn unused_flags(&self) -> Result<Reasons<'_>, Failure> {
         self.refuse(&[(self.suite.is_some(), "on hosts model workload-file", FIXED)])?;
         let (used, why) = match self.suite {
-            Some(Suite::Generator) => ("suite format etcd-client", FIXED),
             Some(Suite::Etcd | Suite::Large) => ("suite format etcd-bin out", FIXED),
             None if self.workload_name() == "list" => ("workload", "--workload list only prints the names"),
             None => {
@@ -79,10 +78,10 @@ impl BenchArgs {
     fn refusals_of_store(&self) -> Result<Vec<Rule>, Failure> {
         let adapters = self.has_adapters();
         let systems = self.systems_with_etcd_api()?;
-        let is_remote = self.remote.is_named(self.cluster);
+        let is_remote = self.remote.is_named(self.run.hosts.cluster);
         let starts_server = systems.iter().any(|text| !text.starts_with("endpoints:"));
         let places_server =
-            self.cluster != Cluster::Auto && !self.any_store(request::Store::has_system_file)?;
+            self.run.hosts.cluster != Cluster::Auto && !self.any_store(request::Store::has_system_file)?;
         Ok(vec![
             (adapters && self.check.is_none(), "level", "it belongs to --check"),
             (
@@ -101,12 +100,12 @@ impl BenchArgs {
                 "a benchmark starts only etcd and Assay's server on other machines; leave it out",
             ),
             (
-                places_server && (!starts_server || self.cluster == Cluster::Compose),
+                places_server && (!starts_server || self.run.hosts.cluster == Cluster::Compose),
                 "cluster",
                 "it is for a --system-file, or for etcd and Assay's server outside of compose",
             ),
             (
-                places_server && self.cluster == Cluster::Netns && self.needs_own_network()?,
+                places_server && self.run.hosts.cluster == Cluster::Netns && self.needs_own_network()?,
                 "cluster",
                 "network namespaces would hide --endpoints, --metrics and containers; use local",
             ),
@@ -159,29 +158,38 @@ impl BenchArgs {
         let systems = self.systems_with_etcd_api()?;
         let has_running = systems.iter().any(|text| text.starts_with("endpoints:"));
         let has_tls = systems.iter().any(|text| text.contains("https://"));
-        let has_ssh = !self.remote.hosts.is_empty() || matches!(self.on, Some(On::Ssh(_)));
-        let in_pods = self.cluster == Cluster::Kubernetes;
-        let has_pods = in_pods || matches!(self.on, Some(On::Kubernetes(_)));
-        let lacks_faults = self.faults.as_deref().is_none_or(|names| names == "none");
+        let has_ssh = !self.remote.hosts.is_empty() || matches!(self.run.series.on, Some(On::Ssh(_)));
+        let in_pods = self.run.hosts.cluster == Cluster::Kubernetes;
+        let has_pods = in_pods || matches!(self.run.series.on, Some(On::Kubernetes(_)));
+        let lacks_faults = self.run.faults.names.as_deref().is_none_or(|names| names == "none");
         Ok(vec![
             (!self.has_adapters(), "level", "it belongs to --check of a program or an adapter"),
-            (true, "etcd-client", "it belongs to --suite generator"),
             (self.vs.is_none(), "rounds fail-on-regression fail-on-undecided", "it belongs to --vs"),
             (lacks_faults, "fault-time", "it belongs to --faults"),
             (!std::io::stderr().is_terminal(), "tui", "standard error is not a terminal"),
             (!systems.iter().any(|text| text == "etcd"), "etcd-bin", "it belongs to --store etcd; add that"),
-            (!has_running, "user keep-keys", "it belongs to --endpoints"),
+            (!has_running, "user keep-keys quota", "it belongs to --endpoints"),
             (!has_tls, "cacert cert key insecure-skip-tls-verify", "no endpoint begins with https://"),
             (has_running, "faults", "the running store cannot get them, and both stores need the same"),
             (!self.starts_store(), "nodes", "the store is already running"),
-            (self.cluster == Cluster::Netns, "metrics", "network namespaces hide it; use --cluster local"),
             (
-                self.delays_servers() && (self.remote.is_named(self.cluster) || self.needs_own_network()?),
+                self.run.hosts.cluster == Cluster::Netns,
+                "metrics",
+                "network namespaces hide it; use --cluster local",
+            ),
+            (
+                self.delays_servers()
+                    && (self.remote.is_named(self.run.hosts.cluster) || self.needs_own_network()?),
                 "latency",
                 "it needs network namespaces, which exclude --endpoints, --metrics, containers and other hosts",
             ),
             (!has_ssh, "ssh-config", "it belongs to --hosts or --on ssh"),
             (!has_pods, "context image", "it belongs to --cluster kubernetes or --on kubernetes"),
+            (
+                !self.remote.is_named(self.run.hosts.cluster),
+                "allow-open-ports",
+                "it belongs to --hosts or --cluster kubernetes",
+            ),
             (!in_pods, "storage-class", "it belongs to --cluster kubernetes"),
             (
                 self.store.compose_file.is_empty(),
@@ -195,7 +203,7 @@ impl BenchArgs {
                 "it belongs to --program",
             ),
             (
-                self.nodes == Some(1) && !self.has_adapters(),
+                self.run.given_nodes() == Some(1) && !self.has_adapters(),
                 "latency",
                 "a single node has no links; raise --nodes",
             ),

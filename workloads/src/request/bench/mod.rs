@@ -4,6 +4,7 @@ mod args;
 mod config;
 mod effects;
 mod protocol;
+mod shared;
 mod workers;
 
 pub(crate) use args::{BenchArgs, Suite, share};

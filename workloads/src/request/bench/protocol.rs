@@ -16,11 +16,9 @@ impl BenchArgs {
             request.store.clone_from(&self.store);
             request.network.clone_from(&self.network);
             request.guarantee.clone_from(&self.guarantee);
-            request.load.workload_file.clone_from(&self.workload_file);
-            request.load.time_limit = Some(self.time_limit);
-            request.load.deadline = Some(self.deadline);
-            request.faults.names = Some(self.faults.clone().unwrap_or_else(|| "none".to_owned()));
-            request.faults.fault_time = self.fault_time;
+            request.load = request::Load { workload: None, ..self.run.load.clone() };
+            request.faults.clone_from(&self.run.faults);
+            request.faults.names.get_or_insert_with(|| "none".to_owned());
         })
     }
 
@@ -67,12 +65,12 @@ impl BenchArgs {
     /// Without `--workload`, chooses the first workload of a file that has none for `lin-kv`.
     pub(crate) fn with_workload_of_file(&self) -> Result<BenchArgs, Failure> {
         let mut args = self.clone();
-        if args.workload.is_none() && args.store.speaks_protocol() {
+        if args.run.load.workload.is_none() && args.store.speaks_protocol() {
             let file = system_file(&args.store)?;
             let mut names = self.request().tables(file.as_ref())?.names();
             names.extend(file.iter().flat_map(|file| file.promises.keys()).map(|name| name.name()));
             let of_file = names.first().copied().filter(|_| !names.contains(&WorkloadName::LinKv.name()));
-            args.workload = self.request().workload_of_model()?.or(of_file).map(str::to_owned);
+            args.run.load.workload = self.request().workload_of_model()?.or(of_file).map(str::to_owned);
         }
         Ok(args)
     }

@@ -8,12 +8,12 @@ use crate::request::On;
 impl BenchArgs {
     /// Whether the load comes from other machines. Then this one need not reach a running store.
     pub(crate) fn has_distant_workers(&self) -> bool {
-        self.on.as_ref().is_some_and(|on| !on.is_local())
+        self.run.series.on.as_ref().is_some_and(|on| !on.is_local())
     }
 
     /// Refuses the loads that cannot be divided.
     pub(crate) fn refuse_for_workers(&self, workload: &Workload) -> Result<(), Failure> {
-        let Some(count) = self.on.as_ref().map(On::count) else { return Ok(()) };
+        let Some(count) = self.run.series.on.as_ref().map(On::count) else { return Ok(()) };
         let refusals = [
             (self.has_adapters(), "workers speak only etcd's API, and start no adapters; leave it out"),
             (self.client == ClientArg::Tonic, "workers have only --client raw"),
@@ -34,7 +34,9 @@ impl BenchArgs {
                 "every worker needs a client; raise --clients",
             ),
             (
-                self.has_distant_workers() && self.starts_store() && !self.remote.is_named(self.cluster),
+                self.has_distant_workers()
+                    && self.starts_store()
+                    && !self.remote.is_named(self.run.hosts.cluster),
                 "other hosts cannot reach a store that starts on this machine; name a running one with --endpoints, or hosts with --cluster",
             ),
         ];

@@ -2,8 +2,9 @@
 
 use crate::driver::{Access, Token};
 use crate::failure::Failure;
-use crate::load::Endpoint;
-use crate::run::runner::{self, Member};
+use crate::load::{Endpoint, WriteBudget};
+use crate::run::runner::{self, Member, QuotaGuard};
+use std::sync::Arc;
 
 /// The driver's access settings for an endpoint of the load generator.
 pub(crate) fn access(endpoint: &Endpoint) -> Result<Access, Failure> {
@@ -41,9 +42,20 @@ pub(crate) async fn log_in(
     Ok(endpoints)
 }
 
-pub(crate) async fn remove_keys(endpoints: &[Endpoint], prefix: &str) -> Result<(), Failure> {
+fn members(endpoints: &[Endpoint]) -> Result<Vec<Member>, Failure> {
     let reached = endpoints.iter().map(|one| Ok((one.url.clone(), access(one)?)));
-    let members =
-        Member::with_access(reached.collect::<Result<Vec<_>, Failure>>()?).map_err(Failure::Unknown)?;
-    runner::remove_keys(&members, prefix).await.map(drop).map_err(Failure::Unknown)
+    Member::with_access(reached.collect::<Result<Vec<_>, Failure>>()?).map_err(Failure::Unknown)
+}
+
+/// The budget for one of the `parts` of a load. `quota` is the value of `--quota`.
+pub(crate) fn write_budget(
+    endpoints: &[Endpoint],
+    quota: Option<u64>,
+    parts: usize,
+) -> Result<Arc<WriteBudget>, Failure> {
+    Ok(QuotaGuard::start(members(endpoints)?, quota, parts)?.budget)
+}
+
+pub(crate) async fn remove_keys(endpoints: &[Endpoint], prefix: &str) -> Result<(), Failure> {
+    runner::remove_keys(&members(endpoints)?, prefix).await.map(drop).map_err(Failure::Unknown)
 }

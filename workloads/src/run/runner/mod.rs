@@ -33,7 +33,7 @@ mod wind_up;
 
 pub(crate) use assertions::CHECK as ASSERTIONS;
 pub(crate) use checks::{conclude, draw, report_as_run};
-pub(crate) use etcd::{Deployment, EtcdStore, Member, remove_keys};
+pub(crate) use etcd::{Deployment, EtcdStore, Member, QuotaGuard, remove_keys};
 pub(crate) use identity::may_be_secret;
 pub(crate) use kept::Kept;
 pub(crate) use observed::amend;

@@ -36,6 +36,8 @@ pub(crate) struct Started {
 #[derive(Default)]
 pub(crate) struct Evidence {
     pub bench: Bench,
+    /// Why the load was stopped before it could fill a running store.
+    pub store_full: Option<String>,
     /// The name of each history, with its file or the reason why it is missing.
     pub histories: Vec<(String, Result<PathBuf, Failure>)>,
 }
@@ -164,11 +166,12 @@ fn verdict(
     spec: &RunSpec,
     collected: Collected,
     stop: &Stop,
-    Evidence { bench, histories }: Evidence,
+    Evidence { bench, store_full, histories }: Evidence,
 ) -> Results {
     let mut results = skeleton(store, spec, &collected, SystemTime::now());
     let mut observed = collected.observed;
     observed.bench = Some(bench);
+    observed.incidents.extend(store_full.map(Incident::StoreFull));
     if stop.is_stopped() && !observed.has_lost_host() {
         observed.incidents.push(Incident::Interrupted);
     }

@@ -69,6 +69,7 @@ fn with_etcd_api(request: &Request, notes: &mut Vec<String>) -> Result<EtcdApi, 
             prefix: own_prefix(),
             keep_keys: request.running.keep_keys,
             may_compact: request.running.allow_compaction,
+            quota: request.running.access.quota,
         }
     };
     Ok(EtcdApi { deployment, upgrade_from: system_before_upgrade(request)? })

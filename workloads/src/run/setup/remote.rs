@@ -31,12 +31,16 @@ impl Remote {
         match (cluster, self.hosts.is_empty()) {
             (Cluster::Ssh, true) => usage("--cluster ssh needs --hosts, such as --hosts db1,db2,db3"),
             (Cluster::Ssh | Cluster::Auto, false) => {
-                survey(SshHosts::survey(&self.hosts, self.ssh_config.as_deref()))
+                survey(SshHosts::survey(&self.hosts, self.ssh_config.as_deref(), self.allow_open_ports))
             }
             (_, false) => usage("--hosts belongs to --cluster ssh; leave out --hosts or --cluster"),
-            (Cluster::Kubernetes, true) => match &self.image {
-                Some(image) => survey(self.pods(image)),
-                None => usage(
+            (Cluster::Kubernetes, true) => match (&self.context, &self.image) {
+                (Some(context), Some(image)) => survey(self.pods(context, image)),
+                (None, _) => usage(
+                    "--cluster kubernetes needs --context, so that it cannot hit a cluster by accident; \
+                     `kubectl config get-contexts` lists the names for --context",
+                ),
+                (_, None) => usage(
                     "--cluster kubernetes needs --image, with a shell, iptables and the store's programs",
                 ),
             },
@@ -44,22 +48,24 @@ impl Remote {
         }
     }
 
-    async fn pods(&self, image: &str) -> Result<Pods, ClusterError> {
-        let context = match &self.context {
-            Some(context) => context.clone(),
-            None => Kubectl::current_context().await?,
-        };
+    async fn pods(&self, context: &str, image: &str) -> Result<Pods, ClusterError> {
         let pods =
-            Pods::survey(&Kubectl::connect(&context).await?, image, self.storage_class.clone(), self.rights)
+            Pods::survey(&Kubectl::connect(context).await?, image, self.storage_class.clone(), self.rights)
                 .await?;
         let _ = writeln!(
             secrets::stderr(),
             "pods in the namespace {} of the context {}",
             pods.namespace(),
-            visible(&context)
+            visible(context)
         );
         if let Err(error) = pods.isolate().await {
             let reason = error.to_string();
+            if !self.allow_open_ports {
+                return Err(ClusterError::Spec(format!(
+                    "other pods could reach the servers, since their NetworkPolicy was not created: {reason}; get the right to \
+                     create networkpolicies, or accept that with --allow-open-ports"
+                )));
+            }
             let _ =
                 writeln!(secrets::stderr(), "note: other pods may reach the servers: {}", visible(&reason));
         }

@@ -113,6 +113,7 @@ impl Child {
         results.map_err(|error| {
             let log = fs::read_to_string(log_path(&self.out)).unwrap_or_default();
             Failure::of_child(status, &log, || {
+                let error = crate::run::out::why_unwritable(&self.out).unwrap_or_else(|| error.to_string());
                 format!("the run into {} ended ({status}) without results: {error}", self.out.display())
             })
         })

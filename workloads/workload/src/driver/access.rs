@@ -15,7 +15,10 @@ pub struct Access {
     tls: Option<Tls>,
     token: Option<Token>,
     operator: Option<Token>,
+    gate: Option<Arc<Gate>>,
 }
+
+type Gate = dyn Fn(&str, &[u8]) -> Result<(), String> + Send + Sync;
 
 #[derive(Clone)]
 pub(super) struct Tls {
@@ -67,6 +70,20 @@ impl Access {
     #[must_use]
     pub fn with_operator(self, token: Token) -> Access {
         Access { operator: Some(token), ..self }
+    }
+
+    /// Asks `gate` before each call with a single request. It gets the gRPC path and the encoded request, and may hold the call
+    /// back with a reason.
+    #[must_use]
+    pub fn with_gate(self, gate: Arc<Gate>) -> Access {
+        Access { gate: Some(gate), ..self }
+    }
+
+    pub(super) fn admit(&self, method: &str, message: &[u8]) -> Result<(), DriverError> {
+        self.gate
+            .as_ref()
+            .map_or(Ok(()), |gate| gate(method, message))
+            .map_err(|text| DriverError::NotSent { text })
     }
 
     /// The user's token, if there is one.

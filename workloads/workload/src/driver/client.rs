@@ -255,6 +255,14 @@ impl Client {
         self.unary("/etcdserverpb.Maintenance/Status", StatusRequest {}).await
     }
 
+    /// The member's page `/metrics`; `None` if it sends none within the deadline.
+    pub async fn metrics(&mut self) -> Option<String> {
+        tokio::time::timeout(self.deadline, super::metrics::page(&self.authority, &self.access))
+            .await
+            .ok()?
+            .ok()
+    }
+
     /// Requests the hash of the member's key-value data at `revision`; 0 for the latest.
     pub async fn hash_kv(&mut self, revision: i64) -> Result<HashKvResponse, DriverError> {
         self.unary("/etcdserverpb.Maintenance/HashKV", HashKvRequest { revision }).await
@@ -325,6 +333,9 @@ impl Client {
         method: &'static str,
         request: Request<Bytes>,
     ) -> Pin<Box<dyn Future<Output = Result<Bytes, DriverError>> + Send + '_>> {
+        if let Err(error) = self.access.admit(method, request.get_ref()) {
+            return Box::pin(std::future::ready(Err(error)));
+        }
         Box::pin(self.call(request, move |mut grpc, request| async move {
             grpc.unary(request, PathAndQuery::from_static(method), BytesCodec::default())
                 .await

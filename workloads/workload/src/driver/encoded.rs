@@ -85,6 +85,9 @@ impl Client {
         let Some((connection, access)) = self.open_connection() else {
             return not_sent("the connection is closed");
         };
+        if let Err(error) = access.admit(method, &message) {
+            return Box::pin(std::future::ready(Err(error)));
+        }
         let mut request = Request::new(message);
         let deadline = self.deadline().max(DEADLINE_MIN);
         request.set_timeout(deadline);

@@ -12,6 +12,7 @@ mod connection;
 mod encoded;
 mod error;
 mod lease;
+mod metrics;
 mod padding;
 mod range_stream;
 mod status;

@@ -99,6 +99,13 @@ impl Watch {
                 return Ok(seen);
             }
         }
+        if let StopReason::Compacted(revision) = seen.stopped
+            && self.others_compact
+        {
+            let mut known = lock(&self.known);
+            known.compacted = known.compacted.max(revision);
+            return Ok(seen);
+        }
         match until {
             Until::Revision(goal) => Err(not_reached(goal, seen.stopped)),
             Until::Time(_) if seen.created == 0 && seen.stopped == StopReason::Enough => {

@@ -92,6 +92,7 @@ pub struct WatchGenerator {
     invalid_due: u32,
     /// Number of operations until the next compaction.
     compact_in: u64,
+    pub(super) others_compact: bool,
     /// The next operations, chosen before.
     planned: VecDeque<Planned>,
 }
@@ -157,6 +158,12 @@ impl Generator for WatchGenerator {
         }
     }
 
+    /// A watch from the first revision tells where other clients have compacted the store, and so where the final watch can begin.
+    fn last_looks(&self) -> Vec<WatchOp> {
+        let asked = WatchRequest { from: self.base + 1, ..everything() };
+        Vec::from_iter(self.others_compact.then_some(WatchOp::Final(asked)))
+    }
+
     fn final_reads(&self) -> Vec<WatchOp> {
         // The compacted revision itself is still available.
         let from = self.known.lock().compacted.max(self.base + 1);
@@ -177,6 +184,7 @@ impl WatchGenerator {
             draws_invalid,
             invalid_due: if draws_invalid { INVALID_FIRST } else { 0 },
             compact_in: 0,
+            others_compact: false,
             planned: VecDeque::new(),
         };
         // Short runs have compactions too.

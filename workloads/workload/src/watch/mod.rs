@@ -42,7 +42,8 @@ pub(crate) const DEFINITION: Definition = Definition {
     processes_min: 1,
     online: None,
     operations: |setup| {
-        let watch = Watch::new(setup.space, setup.base, setup.pace);
+        let watch =
+            Watch { others_compact: !setup.own_store, ..Watch::new(setup.space, setup.base, setup.pace) };
         operations(if setup.may_compact { watch } else { watch.without_compaction() }, setup.seed)
     },
 };
@@ -54,6 +55,7 @@ pub struct Watch {
     known: Arc<Mutex<Known>>,
     pace: WatchPace,
     compacts: bool,
+    others_compact: bool,
     /// Set when watches must end.
     ending: Arc<watch::Sender<bool>>,
 }
@@ -81,7 +83,14 @@ impl Watch {
     pub fn new(space: Space, base: i64, pace: WatchPace) -> Watch {
         let known = Known::at(base);
         let ending = Arc::new(watch::Sender::new(false));
-        Watch { space, known: Arc::new(Mutex::new(known)), pace, compacts: true, ending }
+        Watch {
+            space,
+            known: Arc::new(Mutex::new(known)),
+            pace,
+            compacts: true,
+            others_compact: false,
+            ending,
+        }
     }
 
     /// Disables compactions, for a store with other users.
@@ -100,7 +109,9 @@ impl Workload for Watch {
     type Generator = WatchGenerator;
 
     fn generator(&self, seed: u64) -> WatchGenerator {
-        let generator = WatchGenerator::new(rng(seed, Purpose::Watch), Arc::clone(&self.known), self.pace);
+        let mut generator =
+            WatchGenerator::new(rng(seed, Purpose::Watch), Arc::clone(&self.known), self.pace);
+        generator.others_compact = self.others_compact;
         if self.compacts { generator } else { generator.without_compaction() }
     }
 

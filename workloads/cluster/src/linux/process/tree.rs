@@ -74,6 +74,7 @@ impl Tree {
 
     /// Sends SIGKILL or SIGTERM to all processes, and waits until all have ended.
     pub(crate) async fn end(&mut self, signal: Signal, limit: Duration) -> io::Result<ExitStatus> {
+        let is_visible = check_proc();
         let all = if signal == Signal::SIGKILL { self.kill_all() } else { self.signal_all(signal) };
         let begun = Instant::now();
         loop {
@@ -85,6 +86,7 @@ impl Tree {
                 return Ok(status);
             }
             if begun.elapsed() > limit {
+                is_visible?;
                 let text = format!("it still runs {:.0} s after {signal}", limit.as_secs_f64());
                 return Err(io::Error::new(io::ErrorKind::TimedOut, text));
             }
@@ -94,6 +96,9 @@ impl Tree {
 
     /// Stops or continues all processes, and waits for the effect.
     pub(crate) async fn pause(&self, pause: bool) -> io::Result<()> {
+        if pause {
+            check_proc()?;
+        }
         let all = if pause { self.stop_all() } else { self.signal_all(Signal::SIGCONT) };
         let begun = Instant::now();
         // A parent of `vfork` waits in the state `D` for its child, which is stopped too.
@@ -175,6 +180,10 @@ impl Tree {
     fn kill_all(&self) -> BTreeSet<Pid> {
         let all = self.stop_all();
         all.iter().for_each(|pid| send(*pid, Signal::SIGKILL));
+        if self.status.is_none() {
+            // Without a free file descriptor, the list is empty, and the stopped group would stay for ever.
+            let _ = killpg(self.pid, Signal::SIGKILL);
+        }
         watchdog::forget(self.pid);
         all
     }
@@ -186,6 +195,16 @@ impl Drop for Tree {
             self.kill_all();
         }
     }
+}
+
+/// Fails if the processes cannot be listed. That takes two file descriptors.
+fn check_proc() -> io::Result<()> {
+    let opened = std::fs::read_dir("/proc").and_then(|_list| std::fs::File::open("/proc/self/stat"));
+    opened.map(drop).map_err(|error| {
+        let remedy =
+            if error.raw_os_error() == Some(Errno::EMFILE as i32) { "; raise `ulimit -n`" } else { "" };
+        io::Error::new(error.kind(), format!("its processes cannot be listed: {error}{remedy}"))
+    })
 }
 
 pub(super) fn to_pid(id: u32) -> Pid {

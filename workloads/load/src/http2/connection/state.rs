@@ -98,7 +98,7 @@ impl<T> Connection<T> {
     }
 
     /// Whether another call can be sent now.
-    pub fn has_capacity(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         self.open < self.streams_max && !self.shutting_down
     }
 
@@ -108,17 +108,17 @@ impl<T> Connection<T> {
     }
 
     /// Whether the server's settings have arrived, so that the connection is established.
-    pub fn is_established(&self) -> bool {
+    pub(crate) fn is_established(&self) -> bool {
         self.established
     }
 
     /// Whether no more calls can be sent, because the server is shutting down or the stream ids run out.
-    pub fn is_shutting_down(&self) -> bool {
+    pub(crate) fn is_shutting_down(&self) -> bool {
         self.shutting_down
     }
 
     /// Takes the text of the last error that the server sent, with a gRPC status or at its shutdown.
-    pub fn take_error(&mut self) -> Option<String> {
+    pub(crate) fn take_error(&mut self) -> Option<String> {
         self.last_error.take()
     }
 
@@ -161,7 +161,7 @@ impl<T> Connection<T> {
     }
 
     /// Ends every call after the connection was lost.
-    pub fn fail_all(&mut self, mut each: impl FnMut(T)) {
+    pub(crate) fn fail_all(&mut self, mut each: impl FnMut(T)) {
         self.shutting_down = true;
         self.pending_data.clear();
         self.first = self.next_id();

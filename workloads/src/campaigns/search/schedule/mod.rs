@@ -179,6 +179,9 @@ impl<'a> Schedule<'a> {
             self.outcome.duration_s = start.elapsed().as_secs_f64();
             if let Ok(trial) = &trial {
                 self.account(job, &request, trial, &out);
+                if has_doubt(&trial.results, DoubtKind::StoreFull) {
+                    self.failure = Some(Failure::Unknown(trial.results.sentence()));
+                }
             }
             self.is_winding_up = pool.is_stopped();
             let is_cut_off = self.is_winding_up

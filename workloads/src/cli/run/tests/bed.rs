@@ -168,6 +168,7 @@ impl Bed {
                 prefix: String::new(),
                 keep_keys: request.running.keep_keys,
                 may_compact: request.running.allow_compaction,
+                quota: request.running.access.quota,
             };
             return Ok(Arc::new(EtcdApi { deployment, upgrade_from: None }));
         } else {
@@ -184,9 +185,9 @@ fn open_started(request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn Stor
         return open(request, &mut Vec::new());
     }
     if remote.hosts.is_empty() {
-        outcome.add((&remote.context, &remote.image, &remote.storage_class));
+        outcome.add((&remote.context, &remote.image, &remote.storage_class, remote.allow_open_ports));
     } else if request.hosts.cluster == Cluster::Ssh {
-        outcome.add((&remote.hosts, &remote.ssh_config));
+        outcome.add((&remote.hosts, &remote.ssh_config, remote.allow_open_ports));
     } else {
         return Err(remote.site(Cluster::Local).expect_err("--hosts with another cluster"));
     }
@@ -282,9 +283,10 @@ impl Outcome {
                     &store.upgrade_from,
                 ));
             }
-            Deployment::Running { members, keep_keys, may_compact, .. } => {
+            Deployment::Running { members, keep_keys, may_compact, quota, .. } => {
                 self.add((
                     members,
+                    quota,
                     keep_keys,
                     *may_compact && (names.contains(&Watch) || names.contains(&Api)),
                 ));

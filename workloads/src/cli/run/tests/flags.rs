@@ -34,7 +34,7 @@ const VALUES: &str = "
     rough 900ms; fault-at log:x; settings heartbeat=50ms; settings batch-limit=7; settings swarm; value-padding 9; replay @;
     scenario power; profile soak; on local:2; time-limit 77s; rate 7; concurrency 17; deadline 7s; impatient 7ms; seed 7;
     out o; baseline @; baseline-tolerance 7; format json; plant local-read; endpoints b:1|http://b; cacert f; cert f --key f;
-    key f --cert f; user u:p; hosts d; ssh-config f; context x; image x; storage-class x; statefulset x; namespace x;
+    key f --cert f; user u:p; quota 7; hosts d; ssh-config f; context x; image x; storage-class x; statefulset x; namespace x;
     container x; ports 7; program /bin/cat; bin /bin/cat; store mongodb --cluster ssh --hosts d;
     system-file @/image.toml|@/store.toml;
     compose-file x; nodes-from x; targets x; data-folder /x; workload-file @/load.toml; adapter /bin/cat; env A=2;

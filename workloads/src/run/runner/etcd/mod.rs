@@ -5,6 +5,7 @@ mod identity;
 mod load;
 mod member;
 mod permissions;
+mod quota;
 mod roles;
 mod running;
 mod settle;
@@ -14,5 +15,6 @@ mod users;
 
 pub(crate) use guest::remove_keys;
 pub(crate) use member::Member;
+pub(crate) use quota::Guard as QuotaGuard;
 pub(crate) use store::EtcdStore;
 pub(crate) use target::Deployment;

@@ -153,7 +153,12 @@ impl Running for RunningEtcd {
         self.seen().phase = phase;
         // If a workload runs alone on its own store, it creates every revision after the base.
         let alone = workloads == 1 && self.cluster.is_some();
-        Ok(json!({ "revision": newest_revision(&self.members, BASE_LIMIT).await?, "alone": alone }))
+        let mut base =
+            json!({ "revision": newest_revision(&self.members, BASE_LIMIT).await?, "alone": alone });
+        if self.cluster.is_none() {
+            base["others_compact"] = true.into();
+        }
+        Ok(base)
     }
 
     fn online(

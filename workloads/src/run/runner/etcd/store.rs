@@ -1,12 +1,13 @@
 //! A store with etcd's API before its start: its phases, its fault plans, and its known bugs.
 
+use super::quota::Guard;
 use super::running::RunningEtcd;
 use super::settle::refusal;
 use super::users::Users;
 use super::{Deployment, Member};
 use crate::cluster::faults::{self, Plan, Planned};
 use crate::cluster::{Cluster, Spec, System, Tuning, etcd};
-use crate::judge::StoreTerms;
+use crate::judge::{Incident, StoreTerms};
 use crate::report::{NodeResult, Progress};
 use crate::request::RATE_PER_S;
 use crate::run::runner::Stop;
@@ -101,6 +102,7 @@ impl Store for EtcdStore {
     ) -> Option<Box<dyn Running>> {
         let (cluster, members) = stop.run_until_cancelled(self.reach(spec, collected, progress)).await??;
         super::identity::state(cluster.as_deref(), &members, spec.model.as_ref(), collected).await;
+        let members = self.guarded(members, spec, collected, stop).await?;
         let mut users = None;
         if let Some(started) = cluster.as_ref()
             && self.auth
@@ -135,6 +137,48 @@ impl Store for EtcdStore {
 impl EtcdStore {
     pub(super) fn mix(&self, name: WorkloadName) -> Option<(&program::WorkloadName, &Mix)> {
         self.mixes.get_key_value(&name.protocol_name()?.parse().ok()?)
+    }
+
+    /// The members, with clients that stop the run before it fills a running store. `None` if the store has no room; the reason is
+    /// then in `collected`. The load of a benchmark has its own guard.
+    async fn guarded(
+        &self,
+        members: Vec<Member>,
+        spec: &RunSpec,
+        collected: &SharedCollected,
+        stop: &Flag,
+    ) -> Option<Vec<Member>> {
+        let quota = match self.deployment {
+            Deployment::Running { quota, .. } if spec.recorded == Recorded::All => quota,
+            Deployment::Running { .. } | Deployment::Start { .. } => return Some(members),
+        };
+        let watched = members.clone();
+        let started = tokio::task::spawn_blocking(move || Guard::start(watched, quota, 1)).await;
+        let budget = match started.unwrap_or_else(|error| Err(error.into())) {
+            Ok(Guard { budget, refusal: None }) => budget,
+            Ok(Guard { refusal: Some(reason), .. }) => {
+                lock(collected).usage = Some(format!("--endpoints: {reason}"));
+                return None;
+            }
+            Err(error) => {
+                lock(collected).no_store(format!("the size of the store cannot be watched: {error}"));
+                return None;
+            }
+        };
+        let (collected, stop) = (Arc::clone(collected), stop.clone());
+        let gate = Arc::new(move |method: &str, message: &[u8]| {
+            budget.admit(method, message).map_err(|reason| {
+                let incidents = &mut lock(&collected).observed.incidents;
+                if !stop.is_cancelled() {
+                    incidents.push(Incident::StoreFull(reason.to_owned()));
+                    stop.cancel();
+                }
+                reason.to_owned()
+            })
+        });
+        let guard =
+            |member: Member| Member { access: member.access.with_gate(Arc::clone(&gate) as _), ..member };
+        Some(members.into_iter().map(guard).collect())
     }
 
     /// Starts the cluster, or connects to the existing store. `None` on failure; the reason is then in `collected`.

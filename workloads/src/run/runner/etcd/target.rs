@@ -11,7 +11,7 @@ pub(crate) enum Deployment {
     /// A cluster that the run starts and stops.
     Start { placement: Placement, system: System, nodes: usize },
     /// An existing store that may hold other data. The run injects no faults, and does not stop it.
-    Running { members: Vec<Member>, prefix: String, keep_keys: bool, may_compact: bool },
+    Running { members: Vec<Member>, prefix: String, keep_keys: bool, may_compact: bool, quota: Option<u64> },
 }
 
 impl Deployment {

@@ -76,6 +76,9 @@ const BEHIND_PROTOCOL: &[Rule] = &[
     Rule::impossible("--cacert --cert --key --insecure-skip-tls-verify --allow-compaction")
         .when(|request| !request.running.endpoints.is_empty())
         .because("only etcd's API has compaction, and TLS by --cacert, --cert and --key; leave it out"),
+    Rule::impossible("--quota")
+        .when(|request| !request.running.endpoints.is_empty())
+        .because("only a store with etcd's API tells its size; leave it out"),
     Rule::impossible("--etcd-bin").because("another flag names the store; leave out one of them"),
     Rule::impossible("--txn-revisions --txn-rewrites --value-padding --auth")
         .because("it is for stores with etcd's API; leave it out"),
@@ -128,9 +131,11 @@ const STORE: &[Rule] = &[
     Rule::impossible("--namespace --container --ports --dry-run")
         .when(|request| request.pods.statefulset.is_none())
         .because("it is for a --statefulset; leave it out"),
-    Rule::harmless("--user --cacert --cert --key --insecure-skip-tls-verify --keep-keys --allow-compaction")
-        .when(|request| request.running.endpoints.is_empty())
-        .because("it is only for --endpoints"),
+    Rule::harmless(
+        "--user --cacert --cert --key --insecure-skip-tls-verify --keep-keys --allow-compaction --quota",
+    )
+    .when(|request| request.running.endpoints.is_empty())
+    .because("it is only for --endpoints"),
     Rule::harmless("--cacert --cert --key --insecure-skip-tls-verify")
         .when(|request| {
             !request.running.endpoints.is_empty()
@@ -186,6 +191,9 @@ const HOSTS: &[Rule] = &[
     Rule::harmless("--image")
         .when(|request| !uses_kubernetes(request))
         .because("the run has no pods; add --cluster kubernetes, or set `image` in a system file"),
+    Rule::harmless("--allow-open-ports")
+        .when(|request| !request.hosts.remote.is_named(request.hosts.cluster))
+        .because("it is for --hosts and --cluster kubernetes; leave it out"),
     Rule::harmless("--storage-class")
         .when(|request| request.hosts.cluster != Cluster::Kubernetes)
         .because("only --cluster kubernetes creates volumes; leave it out"),
