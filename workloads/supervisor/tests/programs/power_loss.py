@@ -131,6 +131,18 @@ def check_row(number, calls, names, allowed):
     return seen == allowed or print(f"WRONG: row {number}, `{names}` is {sorted(seen)} instead of {sorted(allowed)}")
 
 
+def check_first_loss_after_rename():
+    """A short run has only one power loss, which must reveal a rename without a sync."""
+    mount("first-loss")
+    fill("old", "oo")
+    os.sync()
+    fill("new", "n")
+    os.rename("new", "old")
+    sync(".")
+    lose_power()
+    return state("old") in ("_", "empty") or print(f"WRONG: the first power loss leaves {state('old')} after a rename")
+
+
 def check_generated(seed):
     """The first power loss restores the synced files. Later ones must leave a folder that can be read."""
 
@@ -160,6 +172,7 @@ if sys.argv[1] == "inside":
         check_row(number, calls, names, {*on_ext4.split(), *(on_posix.split() if sys.argv[2] == "posix" else only_ext4)})
         for number, (calls, names, on_ext4, on_posix, *only_ext4) in enumerate(TABLE, 1)
     ]
+    results.append(check_first_loss_after_rename())
     if all(results):
         results += [check_generated(seed) for seed in range(0, 2 * GENERATED, 2)]
     print(f"{sum(map(bool, results))} of {len(results)} rows and generated programs are right")

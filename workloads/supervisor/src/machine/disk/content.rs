@@ -264,13 +264,14 @@ impl Content {
         Ok(takes_blocks)
     }
 
-    /// Turns the unwritten pages from some place on into zeros, or none of them.
-    pub fn lose_unwritten(&mut self, rng: &mut impl Rng) -> io::Result<()> {
-        if self.unwritten.is_empty() || rng.random() {
+    /// Turns the unwritten pages into zeros: all in a total loss, and else those from some place on, or none.
+    pub fn lose_unwritten(&mut self, is_total: bool, rng: &mut impl Rng) -> io::Result<()> {
+        if self.unwritten.is_empty() || !is_total && rng.random() {
             return Ok(());
         }
+        let kept = if is_total { 0 } else { rng.random_range(0..self.unwritten.len()) };
         let present_length = self.present_length()?;
-        for number in self.unwritten.iter().skip(rng.random_range(0..self.unwritten.len())) {
+        for number in self.unwritten.iter().skip(kept) {
             let size = present_length.saturating_sub(number * PAGE).min(PAGE);
             self.file.write_all_at(&vec![0; size as usize], number * PAGE)?;
             self.pages.remove(number);

@@ -243,9 +243,7 @@ impl Disk {
         let mut contents: Vec<Content> = std::mem::take(&mut self.contents).into_values().collect();
         contents.sort_by_key(|content| content.order);
         for mut content in contents {
-            if !is_total {
-                content.lose_unwritten(&mut self.rng)?;
-            }
+            content.lose_unwritten(is_total, &mut self.rng)?;
             let (fate, growth) = if is_total { (Fate::Lost, Growth::Lost) } else { self.draw(&mut content) };
             content.lose_power(fate, growth, &mut self.rng)?;
         }
