@@ -1,6 +1,6 @@
 """Installs the packages for users' tests from this repository's last commit, and tries tests with people's mistakes on them.
 
-    ASSAY=target/debug/assay python3 tests/own_tests.py [Python] [Go] [Rust] [PythonForms] [ReleasedCopies] [GoForms] [RustForms]
+    ASSAY=target/debug/assay python3 tests/own_tests.py [Python] [Go] [Rust] [PythonForms] [ScriptForms] [ReleasedCopies] [GoForms] [RustForms]
 
 The classes for forms and copies take the libraries from the working tree. The forms run on a stand-in for Assay, or with REAL_CLUSTERS=1 on
 real clusters. $PYTESTS replaces the versions of pytest: requirements for pip, with `;` between the environments.
@@ -389,6 +389,18 @@ class ReleasedCopies(PytestForms):
         self.for_each_pytest(check)
 
 
+class ScriptForms(Forms):
+    def test_ignored_verdict_fails_without_pytest(self):
+        self.begin_with("assay_cluster.py")
+        start = """from assay_cluster import Cluster
+c = Cluster("--system-file", "store.toml", "--own-client")
+c.record("write", "x", 1, "n1", lambda: None)
+c.record("read", "x", None, "n1", lambda: 2)
+"""
+        self.succeeds(sys.executable, "-c", f"{start}assert c.verdict().verdict == 'anomaly'")
+        self.fails(["has not looked"], sys.executable, "-c", f"{start}kept = c.verdict()")
+
+
 class GoForms(Forms):
     def test_forms(self):
         self.begin_with("go.mod")
@@ -405,6 +417,8 @@ class GoForms(Forms):
                 self.fails_once(*command, MODE="fail")
                 self.fails_once(*command, MODE="panic")
         self.variables["FORM"] = ""
+        self.succeeds("./forms", "-test.run=ExpectsAnomaly", MODE="stale")
+        self.fails(['expects the verdict "anomaly"'], "./forms", "-test.run=ExpectsAnomaly")
         self.succeeds("./forms", "-test.run=^TestSubtests$/none")
         self.fails(["has ended with TestFirstOwner"], "./forms", "-test.run=FirstOwner|LaterUser")
         # Go caches no result that depends on a new file anyway.

@@ -159,10 +159,12 @@ func TestMain(m *testing.M) {
 }
 
 func TestFirstOwner(t *testing.T) { first = Start(t, flags...); work(t, first) }
+func TestExpectsAnomaly(t *testing.T) { c := Start(t, flags...); work(t, c); c.AssertVerdict("anomaly") }
 func TestLaterUser(t *testing.T) { work(t, first) }
 """
 GO = {
     "Body": "work(t, Start(t, flags...))",
+    "IgnoredVerdict": "c := Start(t, flags...); work(t, c); c.Verdict()",
     "Deferred": "c := Start(t, flags...); defer c.AssertValid(); work(t, c)",
     "Cleanup": "c := Start(t, flags...); t.Cleanup(c.AssertValid); work(t, c)",
     "EarlierCleanup": "var c *Cluster; t.Cleanup(func() { read(c, 2) }); c = Start(t, flags...); work(t, c)",
@@ -200,6 +202,7 @@ fn work(c: &Cluster) {
 #[test] fn expects_anomaly() { let c = start(); work(&c); assert_eq!(c.verdict().verdict, "anomaly") }
 """
 RUST = {
+    "ignored_verdict": "let c = start(); work(&c); let _ = c.verdict();",
     "dropped": "work(&start())",
     "early_return": "let c = start(); work(&c); if c.nodes().count() > 0 { return } c.assert_valid()",
     "run_test": "start().run_test(|c| Ok::<_, ()>(work(c))).unwrap()",

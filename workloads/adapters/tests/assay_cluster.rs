@@ -11,6 +11,7 @@ use std::ffi::c_int;
 use std::fmt::{self, Display};
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -18,14 +19,41 @@ use std::sync::{Arc, Condvar, Mutex, Once};
 use std::thread::{self, ThreadId};
 
 const VERSION: u64 = 1;
-/// In this version, a fault that misses the store makes the verdict `unknown`. Older releases refuse it, which is harmless.
-const STRICT_VERSION: u64 = 2;
 const MISTAKE: &str = "a step or an operation of the test has panicked";
 const NO_VERDICT: &str = "assay has ended; its message is on standard error";
 const UNPOISONED: &str = "no thread panics while it holds a lock of the cluster";
 
+/// The result of [`Cluster::verdict`]. Unless it is `valid`, dropping it panics if the test has read none of its fields.
 #[derive(Debug)]
-#[must_use = "a verdict that is not looked at fails no test"]
+#[must_use = "compare its field `verdict`"]
+pub struct CheckedVerdict {
+    verdict: Verdict,
+    is_read: AtomicBool,
+}
+
+impl Deref for CheckedVerdict {
+    type Target = Verdict;
+
+    fn deref(&self) -> &Verdict {
+        self.is_read.store(true, Relaxed);
+        &self.verdict
+    }
+}
+
+impl Display for CheckedVerdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.verdict.fmt(f)
+    }
+}
+
+impl Drop for CheckedVerdict {
+    fn drop(&mut self) {
+        let is_excused = self.is_read.load(Relaxed) || self.verdict.verdict == "valid" || thread::panicking();
+        assert!(is_excused, "the test has not looked at this verdict; compare its field `verdict`\n\n{self}");
+    }
+}
+
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Verdict {
     /// `valid`, `anomaly` or `unknown`.
@@ -283,8 +311,6 @@ impl Cluster {
         thread::spawn(move || run.answers.read(output));
         let greeting = cluster.run.answers.take(None).unwrap_or_else(|verdict| ended(verdict));
         assert_eq!(greeting["version"], VERSION, "the cluster did not start: {greeting}");
-        cluster.run.send(&json!({"version": STRICT_VERSION}));
-        cluster.run.answers.take(None).unwrap_or_else(|verdict| ended(verdict));
         cluster.nodes = greeting["nodes"].as_array().cloned().unwrap_or_default();
         cluster.is_judged = false;
         judge_at_exit(&cluster.run);
@@ -337,10 +363,10 @@ impl Cluster {
 
     /// Ends all faults and the cluster, and checks the history.
     #[track_caller]
-    pub fn verdict(mut self) -> Verdict {
+    pub fn verdict(mut self) -> CheckedVerdict {
         self.is_judged = true;
         self.run.settle();
-        self.judge()
+        CheckedVerdict { verdict: self.judge(), is_read: AtomicBool::default() }
     }
 
     #[track_caller]

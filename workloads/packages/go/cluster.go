@@ -1,6 +1,6 @@
 // Package assay drives a cluster of Assay from a test. `assay` must be on $PATH, or in $ASSAY.
 //
-// A test that has started a cluster passes only if the verdict is "valid", or if it has asked for the verdict itself.
+// A test that has started a cluster passes only if the verdict is "valid", or the one that it expects with AssertVerdict.
 package assay
 
 import (
@@ -24,8 +24,6 @@ import (
 
 const (
 	protocolVersion = 1
-	// In this version, a fault that misses the store makes the verdict `unknown`. Older releases refuse it, which is harmless.
-	strictVersion = 2
 	// The answer to a step has no tag.
 	noTag = 0
 )
@@ -90,6 +88,7 @@ type Cluster struct {
 	lastTag  uint64
 	waiting  map[uint64]chan []byte
 	mistake  error
+	// Whether the verdict has been compared with the one that the test expects.
 	isJudged bool
 	isUsed   bool
 	// A testing.TB panics if it is used after its test.
@@ -206,14 +205,6 @@ func launchCluster(t clusterOwner, flags []string) (*Cluster, error) {
 	if err == nil && greeting.Version != protocolVersion {
 		err = fmt.Errorf("the cluster did not start with version %d of the protocol", protocolVersion)
 	}
-	if err == nil {
-		reply := make(chan []byte, 1)
-		c.lock.Lock()
-		c.waiting[noTag] = reply
-		c.lock.Unlock()
-		c.send([]byte(fmt.Sprintf(`{"version":%d}`, strictVersion)))
-		err = c.receive(reply, &Answer{})
-	}
 	if err != nil {
 		c.stop()
 		return nil, err
@@ -302,13 +293,25 @@ func (s Session) Record(f, key string, value any, node string, call func() (any,
 	return result, err
 }
 
-// Verdict ends all faults and the cluster, and checks the history. The caller must look at the verdict.
+// Verdict ends all faults and the cluster, and checks the history. It does not replace the check at the end of the test, which
+// demands "valid". To expect another verdict, call AssertVerdict.
 func (c *Cluster) Verdict() Verdict {
 	c.t.Helper()
 	c.checkOwner()
 	verdict := c.judge()
 	if verdict.Verdict == "" {
 		_ = c.fail(c.ending())
+	}
+	return verdict
+}
+
+// AssertVerdict is Verdict for a test that expects this verdict, such as "anomaly". Any other one fails the test.
+func (c *Cluster) AssertVerdict(expected string) Verdict {
+	c.t.Helper()
+	verdict := c.Verdict()
+	c.setJudged()
+	if verdict.Verdict != expected {
+		_ = c.fail(fmt.Errorf("the test expects the verdict %q, but it is:\n%v", expected, verdict))
 	}
 	return verdict
 }
@@ -323,12 +326,15 @@ func (c *Cluster) AssertValid() {
 	}
 }
 
+func (c *Cluster) setJudged() {
+	c.lock.Lock()
+	defer c.lock.Unlock()
+	c.isJudged = true
+}
+
 func (c *Cluster) judge() Verdict {
 	c.stepLock.Lock()
 	defer c.stepLock.Unlock()
-	c.lock.Lock()
-	c.isJudged = true
-	c.lock.Unlock()
 	c.send([]byte(`{"verdict":true}`))
 	<-c.ended
 	return c.verdict
@@ -344,6 +350,7 @@ func (c *Cluster) objection() error {
 	c.lock.Unlock()
 	// The history of a failed test may lack its last reads. A shared cluster has none if all its tests were skipped or not selected.
 	needsValid := !c.t.Failed() && (isUsed || !c.isShared())
+	c.setJudged()
 	switch verdict := c.judge(); {
 	case verdict.Verdict == "valid" || (verdict.Verdict != "anomaly" && !needsValid):
 		return nil
