@@ -111,31 +111,28 @@ const SPREADING: &str = "run --program @broadcast.py --workload broadcast --seed
 const PRECAUTION: &str = r#"{ drop = "spread", where = { urgent = true } }"#;
 
 #[test]
-fn precaution_may_miss_only_in_version_1() {
+fn fault_that_misses_is_unknown_in_every_version() {
     if without_python() {
         return;
     }
     let dir = Folder::new();
     let pause = r#"{ pause = "n3", for = "10ms" }"#;
+    let optional = PRECAUTION.replace("where", "optional = true, where");
     for (key, steps, status, text) in [
-        ("", format!("{pause}, {PRECAUTION}"), 0, "which missed the store"),
-        ("version = 2", format!("{pause}, {PRECAUTION}"), 3, "it missed the store"),
-        ("", format!(r#"{pause}, {{ drop = "spraed" }}"#), 3, "no node sent the type `spraed`"),
-        ("", PRECAUTION.to_owned(), 3, "no fault of the steps took effect"),
+        ("", format!("{pause}, {PRECAUTION}"), 3, "it missed the store"),
+        ("version = 1", format!(r#"{pause}, {{ drop = "spraed" }}"#), 3, "no node sent the type `spraed`"),
+        ("", format!("{pause}, {optional}"), 0, "which missed the store"),
+        ("", optional, 3, "no fault of the steps took effect"),
     ] {
         dir.write("s.toml", &format!("{key}\nsteps = [{steps}]"));
         dir.run(&format!("{SPREADING} s.toml --verbose")).exits(status).prints(text);
     }
-    for (version, verdict) in [(None, "valid"), (Some(2), "unknown")] {
-        let mut session = Session::begin(&dir, &format!("{SPREADING} -"));
-        if let Some(version) = version {
-            assert_eq!(session.ask(json!({"version": version})), json!({"ok": true}));
-        }
-        let steps = json!([{"pause": "n3", "for": "10ms"}, {"drop": "spread", "where": {"urgent": true}}]);
-        assert_eq!(session.ask(steps)["ok"], true);
-        assert_eq!(session.ask(json!({"verdict": true}))["verdict"], verdict);
-        session.assay.wait().unwrap();
-    }
+    let mut session = Session::begin(&dir, &format!("{SPREADING} -"));
+    assert_eq!(session.ask(json!({"version": 1})), json!({"ok": true}));
+    let steps = json!([{"pause": "n3", "for": "10ms"}, {"drop": "spread", "where": {"urgent": true}}]);
+    assert_eq!(session.ask(steps)["ok"], true);
+    assert_eq!(session.ask(json!({"verdict": true}))["verdict"], "unknown");
+    session.assay.wait().unwrap();
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The lines of a test on standard input, and the answers to them on standard output. `docs/own-tests.md` has the protocol.
 
 use super::fields::Mistake;
-use super::version::Version;
+use super::version::check_version;
 use crate::Flag;
 use cluster::netns::Forwarding;
 use cluster::testbed::Testbed;
@@ -13,8 +13,10 @@ use tokio::sync::mpsc;
 const LINE_BYTES_MAX: u64 = 1 << 20;
 /// A line with this field overtakes the steps in progress. Its answer has the same field.
 const TAG: &str = "tag";
-/// The field of the first line, and of a line with which a test asks for a later version.
+/// The field of the first line, and of a line with which a test names its version.
 const VERSION: &str = "version";
+/// The libraries that users have copied into their tests accept only this number in the first line.
+const GREETING_VERSION: u64 = 1;
 /// Number of lines that are read ahead.
 const BACKLOG: usize = 1024;
 
@@ -22,8 +24,6 @@ pub(super) enum Input {
     /// They act as one: no message travels between an event and the actions after it.
     Steps(Vec<Value>),
     Verdict,
-    /// It holds for the steps of later lines.
-    Version(Version),
     Malformed(Mistake),
     /// A line with a tag was answered, so the test is alive.
     Recorded,
@@ -80,7 +80,7 @@ fn parse(line: &[u8], record: impl Fn(Value) -> Value) -> Option<Input> {
             Input::Recorded
         }
         Ok(Value::Object(fields)) if fields.len() == 1 && fields.contains_key(VERSION) => {
-            Version::parse("the test", &fields[VERSION]).map_or_else(Input::Malformed, Input::Version)
+            check_version("the test", &fields[VERSION]).map_or_else(Input::Malformed, |()| Input::Steps(Vec::new()))
         }
         Ok(Value::Array(steps)) => Input::Steps(steps),
         Ok(step) => Input::Steps(vec![step]),
@@ -101,8 +101,7 @@ pub(super) fn greeting(testbed: &Testbed, mut forwarding: Option<&mut Forwarding
         let address = forwarding.as_mut().zip(server).map(|(forwarding, server)| forwarding.open(server));
         nodes.push(json!({"name": node.name, "address": address.transpose()?}));
     }
-    // Released libraries accept only this number, so every test begins with it.
-    Ok(json!({VERSION: Version::One.number(), "nodes": nodes}))
+    Ok(json!({VERSION: GREETING_VERSION, "nodes": nodes}))
 }
 
 #[cfg(test)]
@@ -110,12 +109,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn test_may_ask_for_a_known_version() {
+    fn test_may_name_a_known_version() {
         let input = |line: &str| parse(line.as_bytes(), |_| Value::Null).unwrap();
-        assert!(matches!(input(r#"{"version":2}"#), Input::Version(Version::Two)));
+        assert!(matches!(input(r#"{"version":2}"#), Input::Steps(steps) if steps.is_empty()));
         assert!(
             matches!(input(r#"{"version":3}"#), Input::Malformed(Mistake(why)) if why.contains("version 3"))
         );
-        assert!(matches!(input(r#"{"version":2,"kill":"n1"}"#), Input::Steps(_)), "no step may be lost");
+        assert!(matches!(input(r#"{"version":2,"kill":"n1"}"#), Input::Steps(steps) if steps.len() == 1), "no step may be lost");
     }
 }

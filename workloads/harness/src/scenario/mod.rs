@@ -38,4 +38,4 @@ pub use play::{Line, Scenario, Source};
 pub use print::toml_text;
 pub use step::{Await, Break, Request, Step};
 pub use trail::{Executed, Reach};
-pub use version::Version;
+pub use version::{VERSION, check_version};

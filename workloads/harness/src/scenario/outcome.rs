@@ -3,11 +3,9 @@
 use super::fields::Mistake;
 use super::step::{Break, Damage};
 use super::trail::{self, Executed, Reach};
-use super::version::Version;
 use crate::Impossible;
 use cluster::ClusterError;
 use cluster::events::Kinds;
-use cluster::faults::Family;
 use cluster::faults::ordered::NoEffect;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,31 +101,16 @@ pub(super) struct FaultStep {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Necessity {
+    /// The alias is in the observations of stored runs.
+    #[serde(alias = "optional-if-sent")]
     Required,
-    /// The step is optional if the store sends messages of its type at all. Otherwise the type is a mistake.
-    OptionalIfSent,
     OptionalStep,
     OptionalFile,
 }
 
 impl Necessity {
-    /// `has_messages` says whether the hosts see single messages.
-    pub(super) fn of(step: &Break, version: Version, has_messages: bool) -> Necessity {
-        if step.is_optional {
-            return Necessity::OptionalStep;
-        }
-        if version != Version::One {
-            return Necessity::Required;
-        }
-        match (&step.damage, step.damage.fault(has_messages).family()) {
-            (Damage::Intercept { .. }, Family::Message) => Necessity::OptionalIfSent,
-            // These miss by chance, if the store happens to be idle meanwhile.
-            (_, Family::Message | Family::Partition | Family::Packet | Family::Client | Family::Memory) => {
-                Necessity::OptionalStep
-            }
-            // Any other miss shows that the run has the wrong process or the wrong data folder.
-            _ => Necessity::Required,
-        }
+    pub(super) fn of(step: &Break) -> Necessity {
+        if step.is_optional { Necessity::OptionalStep } else { Necessity::Required }
     }
 }
 
@@ -184,11 +167,7 @@ impl Played {
                     .replace("time or --rate", "time and requests"),
             };
             founded = founded.min(step.violations_before);
-            let is_required = match step.need {
-                Necessity::Required => true,
-                Necessity::OptionalIfSent => unsent_type.is_some() || self.sent_types.is_empty(),
-                Necessity::OptionalStep | Necessity::OptionalFile => false,
-            };
+            let is_required = matches!(step.need, Necessity::Required);
             self.trail.push(trail::of_missed_fault(&place, is_required, &why));
             let result = if is_required { Reach::Unreached } else { Reach::Skipped };
             self.executed.extend(step.line.map(|line| Executed { line, ended_s: None, result }));
@@ -223,54 +202,48 @@ mod tests {
     use serde_json::{Value, json};
 
     /// A step of a program that sends messages of these types, whose fault has the number 0.
-    fn played(step: &Value, version: Version, sent_types: &[&str]) -> Played {
+    fn played(step: &Value, sent_types: &[&str]) -> Played {
         let Ok(Step::Break(step)) = Step::parse(step.clone()) else { panic!("{step} is no fault") };
         let sent_types = sent_types.iter().map(ToString::to_string).collect();
         let mut played = Played { sent_types, ..Played::default() };
-        played.add_faults("the step", None, &step, &[0], Necessity::of(&step, version, true));
+        played.add_faults("the step", None, &step, &[0], Necessity::of(&step));
         played
     }
 
     #[test]
-    fn version_decides_which_faults_may_miss() {
-        for (step, sent_types, may_miss) in [
-            (json!({"drop": "vote"}), &["vote"][..], [true, false]),
-            (json!({"hold": "vote", "where": {"granted": true}}), &["vote"], [true, false]),
-            (json!({"copy": "*"}), &["vote"], [true, false]),
-            (json!({"drop": "vote"}), &["append"], [false, false]),
-            (json!({"drop": "*"}), &[], [false, false]),
-            (json!({"drop": "vote", "optional": true}), &[], [true, true]),
-            (json!({"cut": "n1", "from": "n2"}), &[], [true, false]),
-            (json!({"fault": "memory"}), &[], [true, false]),
-            (json!({"kill": "all"}), &["vote"], [false, false]),
-            (json!({"fault": "disk-power-loss"}), &["vote"], [false, false]),
+    fn only_optional_faults_may_miss() {
+        for mut step in [
+            json!({"drop": "vote"}),
+            json!({"copy": "*"}),
+            json!({"cut": "n1", "from": "n2"}),
+            json!({"fault": "memory"}),
+            json!({"kill": "all"}),
         ] {
-            for (version, may_miss) in [Version::One, Version::Two].into_iter().zip(may_miss) {
-                let played = played(&step, version, sent_types);
+            for is_optional in [false, true] {
+                step["optional"] = is_optional.into();
+                let played = played(&step, &["vote"]);
                 let hit = played.clone().with_misses(|_| None);
-                assert!(hit.is_complete() && hit.skipped.is_empty(), "{step} in {version:?}: {hit:?}");
+                assert!(hit.is_complete() && hit.skipped.is_empty(), "{step}: {hit:?}");
                 let missed = played.with_misses(|_| Some("it met nothing"));
-                assert_eq!(missed.is_complete(), may_miss, "{step} in {version:?}: {missed:?}");
-                assert_eq!(missed.skipped.len(), usize::from(may_miss), "{step} in {version:?}: {missed:?}");
+                assert_eq!(missed.is_complete(), is_optional, "{step}: {missed:?}");
+                assert_eq!(missed.skipped.len(), usize::from(is_optional), "{step}: {missed:?}");
             }
         }
     }
 
     #[test]
     fn type_that_was_never_sent_is_named() {
-        for version in [Version::One, Version::Two] {
-            for is_optional in [false, true] {
-                let step = json!({"drop": "veto", "optional": is_optional});
-                let missed = played(&step, version, &["vote"]).with_misses(|_| Some(""));
-                let text = missed.doubts.iter().chain(&missed.skipped).next();
-                assert!(text.is_some_and(|text| text.contains("no node sent the type `veto`")), "{missed:?}");
-            }
+        for is_optional in [false, true] {
+            let step = json!({"drop": "veto", "optional": is_optional});
+            let missed = played(&step, &["vote"]).with_misses(|_| Some(""));
+            let text = missed.doubts.iter().chain(&missed.skipped).next();
+            assert!(text.is_some_and(|text| text.contains("no node sent the type `veto`")), "{missed:?}");
         }
     }
 
     #[test]
     fn failed_assert_after_an_allowed_miss_is_a_doubt() {
-        let mut played = played(&json!({"drop": "vote"}), Version::One, &["vote"]);
+        let mut played = played(&json!({"drop": "vote", "optional": true}), &["vote"]);
         played.add_miss("the next step", Miss::Violated("it failed".to_owned()));
         let missed = played.with_misses(|_| Some("it met nothing"));
         assert!(missed.violations.is_empty() && missed.doubts.len() == 1, "{missed:?}");

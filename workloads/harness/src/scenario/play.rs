@@ -13,7 +13,6 @@ use super::patience::Patience;
 use super::requests::Recovery;
 use super::step::{Invocation, Step};
 use super::trail::{self, Executed, Reach, SKIPPED};
-use super::version::Version;
 use crate::ordered::Orders;
 use crate::{Flag, duration};
 use checker::history::recorder::Recorder;
@@ -40,7 +39,6 @@ const TRAIL_LINES: usize = 10_000;
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub source: Source,
-    pub version: Version,
     pub vocabulary: Vocabulary,
     /// The faults for which the hosts are prepared.
     pub faults: FaultSet,
@@ -90,8 +88,6 @@ pub(crate) struct Stage<'a> {
 /// A scenario that has begun.
 struct Play<'a> {
     scenario: &'a Scenario,
-    /// A test may ask for another one than the scenario has.
-    version: Version,
     recovery: Recovery<'a>,
     director: Director<'a>,
     /// Shared with the thread that reads the lines of a test.
@@ -142,7 +138,6 @@ impl Scenario {
         };
         let mut play = Play {
             scenario: self,
-            version: self.version,
             recovery,
             director,
             own_client: Arc::new(Mutex::new(OwnClient::new(
@@ -229,10 +224,6 @@ impl Play<'_> {
                 }
                 Some(Input::Verdict) => return Ok(()),
                 Some(Input::Steps(values)) => self.checked(values, &mut check),
-                Some(Input::Version(version)) => {
-                    self.version = version;
-                    Ok(Vec::new())
-                }
                 Some(Input::Malformed(mistake)) => Err(mistake),
                 Some(Input::Recorded) => continue,
                 None => {
@@ -315,9 +306,7 @@ impl Play<'_> {
         self.played.steps += u64::from(result.is_ok());
         let begun = std::mem::take(&mut self.director.begun);
         if let Step::Break(step) = step {
-            let has_messages = self.director.testbed.hosts().traffic().is_some();
-            let of_step = Necessity::of(step, self.version, has_messages);
-            let need = if self.scenario.is_optional { Necessity::OptionalFile } else { of_step };
+            let need = if self.scenario.is_optional { Necessity::OptionalFile } else { Necessity::of(step) };
             self.played.add_faults(place, line, step, &begun, need);
         }
         // Further faults before a recovery could exceed the store's promise.

@@ -1,6 +1,6 @@
 //! Writes the text of a scenario file.
 
-use harness::scenario::{Step, Version, toml_text};
+use harness::scenario::{Step, VERSION, toml_text};
 use serde_json::Value;
 
 /// The name of a scenario that a search has drawn.
@@ -21,7 +21,7 @@ impl ScenarioDraft {
             self.0.iter().map(|(key, value)| format!("{key} = {}\n", toml_text(value))).collect();
         let lines = |steps: &[Step]| steps.iter().map(|step| format!("  {step},\n")).collect::<String>();
         let steps = paragraphs.into_iter().map(lines).collect::<Vec<_>>().join("\n");
-        format!("version = {}\n{keys}steps = [\n{steps}]\n", Version::LATEST.number())
+        format!("version = {VERSION}\n{keys}steps = [\n{steps}]\n")
     }
 }
 
@@ -33,16 +33,6 @@ mod tests {
 
     fn steps(text: &str) -> Vec<Step> {
         ScenarioFile::parse("f", text).expect(text).paragraphs().flatten().collect()
-    }
-
-    #[test]
-    fn written_and_built_in_files_have_the_latest_version() {
-        let written = ScenarioDraft::default().text([&[Step::sleep_ms(1)][..]]);
-        let mut files: Vec<(&str, &str)> = STORES.iter().flat_map(Entry::scenarios).collect();
-        files.push(("a draft", &written));
-        for (name, text) in files {
-            assert_eq!(ScenarioFile::parse(name, text).unwrap().version, Version::LATEST, "{name}");
-        }
     }
 
     #[test]

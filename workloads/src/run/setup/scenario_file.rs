@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::request::Flag;
-use harness::scenario::{Line, Mistake, Step, Version};
+use harness::scenario::{Line, Mistake, Step, check_version};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -31,7 +31,6 @@ pub(crate) const SETTINGS: [&str; 14] = [
 
 #[derive(Debug)]
 pub(crate) struct ScenarioFile {
-    pub(super) version: Version,
     pub(crate) flags: Vec<Flag>,
     pub(crate) lines: Vec<Line>,
     pub(crate) repeat: u32,
@@ -63,7 +62,6 @@ impl ScenarioFile {
         let line_at = |offset: usize| 1 + text[..offset].matches('\n').count();
         let keys: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(malformed)?;
         let mut file = ScenarioFile {
-            version: Version::default(),
             flags: Vec::new(),
             lines: Vec::new(),
             repeat: 1,
@@ -102,7 +100,7 @@ impl ScenarioFile {
         let mut flag = |value: Option<String>| self.flags.push(Flag { name: key.to_owned(), value });
         match (key, value) {
             ("about" | "steps", _) => {}
-            ("version", number) => self.version = Version::parse("the file", &number)?,
+            ("version", number) => check_version("the file", &number)?,
             ("repeat", count) => {
                 let count = count.as_u64().filter(|count| (1..=REPEAT_MAX).contains(count));
                 self.repeat = count
@@ -171,12 +169,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn file_without_a_version_has_the_first() {
-        for (key, version) in
-            [("", Version::One), ("version = 1", Version::One), ("version = 2", Version::Two)]
-        {
-            let file = ScenarioFile::parse("f", &format!("{key}\nsteps = [{{ sleep = 1 }}]")).unwrap();
-            assert_eq!(file.version, version);
+    fn known_versions_are_accepted() {
+        for key in ["", "version = 1", "version = 2"] {
+            assert!(ScenarioFile::parse("f", &format!("{key}\nsteps = [{{ sleep = 1 }}]")).is_ok(), "{key}");
         }
     }
 

@@ -10,7 +10,7 @@ use crate::cluster::testbed::Need;
 use crate::failure::Failure;
 use crate::request::{Flag, Given, Request, ScenarioName, flags_of};
 use checker::text_file;
-use harness::scenario::{Check, Mistake, Promise, Scenario, Source, Version, Vocabulary};
+use harness::scenario::{Check, Mistake, Promise, Scenario, Source, Vocabulary};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -140,7 +140,6 @@ pub(crate) fn steps_of(
         let faults = named.iter().chain(can_cut.then_some(Fault::Partition(Shape::One))).collect();
         return Ok(Some(Scenario {
             source: Source::Test,
-            version: Version::default(),
             vocabulary,
             faults,
             has_load: false,
@@ -160,7 +159,6 @@ pub(crate) fn steps_of(
     let source = Source::File { lines: file.lines, repeat: file.repeat };
     Ok(Some(Scenario {
         source,
-        version: file.version,
         vocabulary,
         faults,
         has_load,
