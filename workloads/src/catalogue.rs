@@ -132,7 +132,7 @@ mod tests {
     fn every_store_describes_itself() {
         for store in STORES {
             let file = store.system_file();
-            assert!(!file.about.is_empty() && !file.workloads.0.is_empty(), "{}", store.name);
+            assert!(!file.about.is_empty() && !file.tables().names().is_empty(), "{}", store.name);
             assert!(file.default_faults().is_some(), "{}", store.name);
             // A library runs behind our own server, so users have no server, configuration or cluster of it.
             let is_library = store.files.iter().any(|(name, _)| name.starts_with("server."));

@@ -74,7 +74,7 @@ impl CheckAdapterArgs {
     }
 
     fn workloads(&self, subject: &Subject) -> Result<BTreeMap<WorkloadName, Mix>, Failure> {
-        let mut tables = subject.system_file().map(|(file, _)| file.workloads.0.clone()).unwrap_or_default();
+        let mut tables = subject.system_file().map(|(file, _)| file.tables().built_in.0).unwrap_or_default();
         if let Some(name) = self.workload.iter().find(|name| !adapter_check::has_writes(**name)) {
             return Err(Failure::Usage(format!("--workload: {name} has no write to check; name another")));
         }

@@ -167,9 +167,9 @@ impl Example<'_> {
             return (TESTED_SYSTEM_FILE.to_owned(), [vec![TESTED_SERVER], self.language.test().0].concat());
         }
         let mut programs = match self.store.to_ascii_lowercase().as_str() {
-            "etcd" => return (with_promise(program::TEMPLATE_ETCD), templates(&["etcd.py", "maelstrom.py"])),
+            "etcd" => return (program::TEMPLATE_ETCD.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
             "assay" => {
-                return (with_promise(program::TEMPLATE_ASSAY), templates(&["etcd.py", "maelstrom.py"]));
+                return (program::TEMPLATE_ASSAY.to_owned(), templates(&["etcd.py", "maelstrom.py"]));
             }
             _ if self.model => [MODEL_STORE.to_vec(), templates(&["maelstrom.py"])].concat(),
             _ => templates(&["server.py"]),
@@ -185,13 +185,13 @@ impl Example<'_> {
             }
             Some(adapter) => {
                 programs.extend(adapter.files);
-                with_promise(program::TEMPLATE).replace("python3 adapter.py", adapter.program)
+                program::TEMPLATE.replace("python3 adapter.py", adapter.program)
             }
             None => {
                 programs.extend(templates(&["adapter.py", "maelstrom.py"]));
                 // Scripts for compose files rely on it.
                 programs.extend(templates(&["etcd.py"]));
-                with_promise(program::TEMPLATE)
+                program::TEMPLATE.to_owned()
             }
         };
         (text, programs)
@@ -220,21 +220,6 @@ impl Example<'_> {
             _ => "helps to build, start or query this store",
         }
     }
-}
-
-/// Replaces the line with `faults`. The public templates must lack power losses and `overlap`, since the released type `System` reads
-/// them, and refuses both.
-fn with_promise(template: &str) -> String {
-    const PROMISE: &str = r#"# Remove the power losses if the store may answer a write before it has synced it.
-faults = ["kill", "kill-all", "pause", "partition", "disk-power-loss", "disk-power-loss-all"]
-
-# The most faults at a time in a search. Write 1 if the store must recover from each fault before the next one.
-overlap = 3
-"#;
-    template
-        .split_inclusive('\n')
-        .map(|line| if line.starts_with("faults = ") { PROMISE } else { line })
-        .collect()
 }
 
 fn templates(names: &[&str]) -> Vec<(&'static str, &'static str)> {

@@ -39,10 +39,10 @@ impl SystemFile {
         self.ready.is_some() || self.recovered.is_some()
     }
 
-    /// The faults of a run that names none, as a value of `--faults`.
+    /// The faults of a run that names none, as a value of `--faults`; `None` without the key `faults`.
     pub fn default_faults(&self) -> Option<String> {
-        let names: Vec<&str> = self.faults.iter().map(|name| &*name.0).collect();
-        (!names.is_empty()).then(|| names.join(","))
+        let names: Vec<&str> = self.faults.as_ref()?.iter().map(|name| &*name.0).collect();
+        Some(if names.is_empty() { "none".to_owned() } else { names.join(",") })
     }
 
     /// The duration of each fault in a run that names none.

@@ -21,7 +21,7 @@ pub(crate) use faults::OwnScripts;
 pub(crate) use roles::Role;
 
 use crate::toml_file::SystemError;
-use crate::workload::{Tables, WorkloadName, Workloads};
+use crate::workload::{Tables, WorkloadName};
 use endpoints::{EndpointScripts, Endpoints};
 use faults::Upgrade;
 use requirements::Requirement;
@@ -33,7 +33,7 @@ use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use system_keys::{
-    FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, list, vary,
+    FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, given_list, list, vary,
 };
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the file.
@@ -47,12 +47,7 @@ pub struct SystemFile {
     /// Name and text of each file of a store that is built in. They are written into the folder of each run.
     #[serde(skip)]
     pub(crate) built_in: &'static [(&'static str, &'static str)],
-    /// Default number of nodes.
-    #[serde(default = "three")]
-    pub nodes: usize,
-    /// Whether the file has no key `nodes`.
-    #[serde(skip)]
-    pub(crate) is_size_open: bool,
+    nodes: Option<usize>,
     pub(crate) port: u16,
     pub(crate) ready: Option<String>,
     pub(crate) user: Option<String>,
@@ -89,17 +84,15 @@ pub struct SystemFile {
     /// The consistency level that the store promises, by workload.
     #[serde(default)]
     pub promises: BTreeMap<WorkloadName, Level>,
-    #[serde(default, deserialize_with = "list")]
-    pub(crate) faults: Vec<FaultName>,
+    /// `None` without the key. An empty list promises nothing.
+    #[serde(default, deserialize_with = "given_list")]
+    pub(crate) faults: Option<Vec<FaultName>>,
     #[serde(default, deserialize_with = "duration")]
     pub(crate) fault_time: Option<Duration>,
     pub(crate) failover: Option<bool>,
     pub(crate) overlap: Option<NonZeroU8>,
-    /// The workloads of a run that names none, and their settings.
     #[serde(default)]
-    pub workloads: Workloads,
-    #[serde(skip)]
-    pub(crate) tables: Tables,
+    workloads: Tables,
     #[serde(default)]
     pub(crate) groups: BTreeMap<GroupName, Group>,
     #[serde(default)]
@@ -124,10 +117,6 @@ pub struct SystemFile {
     /// Set if the cluster is already up.
     #[serde(skip)]
     pub(crate) running: Option<Endpoints>,
-}
-
-pub(crate) fn three() -> usize {
-    3
 }
 
 /// The verdict after a crash of a server.
@@ -164,14 +153,14 @@ impl SystemFile {
             let why = "the adapter might change your data; make it use $NAMESPACE, and add [endpoints] to the system file";
             return Err(SystemError(why.to_owned()));
         }
-        if self.nodes == 1 && endpoints.addresses.len() > 1 {
+        if self.nodes() == 1 && endpoints.addresses.len() > 1 {
             return Err(SystemError("this store is a single server; name only its primary".to_owned()));
         }
-        self.nodes = endpoints.addresses.len();
+        self.nodes = Some(endpoints.addresses.len());
         self.running = Some(endpoints);
-        self.is_size_open = false;
         (self.user, self.image, self.memory, self.fault_time) = Default::default();
-        (self.faults, self.groups, self.vary, self.recovered) = Default::default();
+        (self.groups, self.vary, self.recovered) = Default::default();
+        self.faults = Some(Vec::new());
         self.requires.retain(|requirement| !requirement.server_only);
         Ok(())
     }
@@ -181,19 +170,21 @@ impl SystemFile {
         self.server.as_ref().filter(|_| self.running.is_none())
     }
 
-    /// [`SystemFile::workloads`] with those of models.
+    /// The number of nodes of a run that names none.
+    pub fn nodes(&self) -> usize {
+        self.nodes.unwrap_or(3)
+    }
+
+    /// The workloads of a run that names none, and their settings.
     pub fn tables(&self) -> Tables {
-        Tables {
-            built_in: self.workloads.clone(),
-            folder: self.path.with_file_name(""),
-            ..self.tables.clone()
-        }
+        Tables { folder: self.path.with_file_name(""), ..self.workloads.clone() }
     }
 
     /// Whether the file names a workload with the same requests, or lists none.
     pub fn serves(&self, workload: WorkloadName) -> bool {
-        let mut named = self.workloads.0.keys().chain(self.promises.keys());
-        self.workloads.0.is_empty() || named.any(|other| other.shares_requests(workload))
+        let listed = &self.workloads.built_in.0;
+        let mut named = listed.keys().chain(self.promises.keys());
+        listed.is_empty() || named.any(|other| other.shares_requests(workload))
     }
 
     /// The memory that one node needs, if the file says so.
@@ -203,7 +194,7 @@ impl SystemFile {
 
     /// Whether a search may choose the number of nodes.
     pub fn leaves_size_open(&self) -> bool {
-        self.is_size_open
+        self.nodes.is_none() && self.built_in.is_empty()
     }
 
     /// Everything that can name a file on the host of a server.

@@ -3,20 +3,10 @@
 use super::SystemFile;
 use super::server_choice::{CONFIG, PROGRAMS, VERSION};
 use crate::toml_file::{self, SystemError, suggestion, unknown};
-use crate::workload::Tables;
-use serde::Deserialize;
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-
-/// The keys that the released fields of [`SystemFile`] cannot hold.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct SecondPass {
-    nodes: Option<usize>,
-    workloads: Tables,
-}
 
 impl SystemFile {
     /// Reads a system file.
@@ -36,9 +26,6 @@ impl SystemFile {
     pub fn read_for_own_client(path: &Path) -> Result<SystemFile, SystemError> {
         let error = |why: &dyn std::fmt::Display| SystemError(format!("{}: {why}", path.display()));
         let mut file: SystemFile = toml_file::read(path, "`assay init FILE` writes a system file")?;
-        let SecondPass { nodes, workloads } = toml_file::read(path, "")?;
-        file.is_size_open = nodes.is_none();
-        file.tables = workloads;
         file.path = fs::canonicalize(path).map_err(|why| error(&why))?;
         file.add_choices().map_err(|why| error(&why))?;
         file.contradiction().map_or(Ok(file), |why| Err(error(&why)))
@@ -51,8 +38,7 @@ impl SystemFile {
     pub fn built_in(files: &'static [(&'static str, &'static str)]) -> Result<SystemFile, SystemError> {
         let (name, text) = files.first().copied().unwrap_or_default();
         let file: SystemFile = toml::from_str(text).map_err(|why| SystemError(format!("{name}: {why}")))?;
-        let tables = toml::from_str::<SecondPass>(text).unwrap_or_default().workloads;
-        let mut file = SystemFile { path: Path::new(".").join(name), built_in: files, tables, ..file };
+        let mut file = SystemFile { path: Path::new(".").join(name), built_in: files, ..file };
         file.add_choices().map_err(|why| SystemError(format!("{name}: {why}")))?;
         file.contradiction().map_or(Ok(file), |why| Err(SystemError(format!("{name}: {why}"))))
     }

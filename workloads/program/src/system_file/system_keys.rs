@@ -186,6 +186,15 @@ where
     all.into_iter().map(|one| T::try_from(one).map_err(D::Error::custom)).collect()
 }
 
+/// The same for a key whose absence differs from an empty list.
+pub(crate) fn given_list<'de, D, T>(deserializer: D) -> Result<Option<Vec<T>>, D::Error>
+where
+    D: Deserializer<'de>,
+    T: TryFrom<String, Error = String>,
+{
+    list(deserializer).map(Some)
+}
+
 /// Reads `"90s"`, `"2m"`, or a number of seconds.
 pub(crate) fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
     #[derive(Deserialize)]

@@ -77,7 +77,7 @@ fn varied_variables_need_a_default_and_keep_it() {
 #[test]
 fn only_variables_of_the_file_can_be_set() {
     let mut system = read(&format!("{LEAST}[environment]\nSYNC = 'no'")).unwrap();
-    assert_eq!((system.nodes, system.set("SYNC", "yes")), (3, Ok(())));
+    assert_eq!((system.nodes(), system.set("SYNC", "yes")), (3, Ok(())));
     assert_eq!(system.environment["SYNC"], "yes");
     assert!(system.set("SINC", "yes").unwrap_err().to_string().ends_with("did you mean `SYNC`?"));
     assert!(read(LEAST).unwrap().set("SYNC", "yes").unwrap_err().to_string().contains("has no"));

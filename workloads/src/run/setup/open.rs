@@ -164,7 +164,7 @@ pub(crate) fn open_on(request: &Request, site: Arc<dyn Site>) -> Result<Subject,
         || Failure::Usage(format!("--cluster {} does not apply to {}", site.name(), request.store.flag()));
     let (mut file, name) = request.store.read_system_file()?.ok_or_else(refusal)?;
     set_variables(&mut file, &request.store.env)?;
-    let nodes = request.given_nodes().unwrap_or(file.nodes);
+    let nodes = request.given_nodes().unwrap_or(file.nodes());
     Subject::system_on(name, file, site, nodes)
         .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
 }
@@ -228,7 +228,7 @@ pub(crate) fn system(
     } else {
         kind(cluster, notes)?
     };
-    let nodes = nodes.unwrap_or(file.nodes);
+    let nodes = nodes.unwrap_or(file.nodes());
     Subject::system(name, file, kind, nodes)
         .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
 }
