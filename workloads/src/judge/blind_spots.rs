@@ -171,11 +171,6 @@ pub(super) fn of_faults(Case { observed, faults, workloads, .. }: &Case<'_>, fin
         findings.untested.push(format!("`kill` never hits all nodes at once; {remedy}"));
     }
     let has = |family: &str| faults.iter().any(|fault| fault.f == family && fault.is_proved());
-    if terms.store.lacks_data_files && (has("disk") || has("file")) {
-        findings.untested.push(
-            "whether the faults of disks hit the data, and not only a text log; name the `data-files` in the system file".to_owned(),
-        );
-    }
     let is_lost = workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly);
     if terms.store.has_adapters && is_lost && has("stop") {
         findings.notes.push(

@@ -68,9 +68,16 @@ impl DataFolders {
             let Some(now) = list(testbed, node).await else { continue };
             let before = files.get_or_insert_with(|| now.clone());
             // Both lists begin with the latest files.
-            match now.into_iter().take(LATEST_FILES).find(|file| !before.contains(file)) {
-                Some(file) => *folder = Folder::Written(file.path),
-                None => *elsewhere = testbed.on_files(node, OnFiles::FindOutside).await.unwrap_or_default(),
+            let changed = now.into_iter().take(LATEST_FILES).filter(|file| !before.contains(file));
+            let (doubtful, data): (Vec<_>, Vec<_>) =
+                changed.map(|file| file.path).partition(|file| testbed.database().may_be_text_log(file));
+            if data.is_empty() {
+                *elsewhere = testbed.on_files(node, OnFiles::FindOutside).await.unwrap_or_default();
+            }
+            // If the server also writes outside the folder, its data may be there.
+            let doubtful = doubtful.into_iter().filter(|_| elsewhere.is_none());
+            if let Some(file) = data.into_iter().chain(doubtful).next() {
+                *folder = Folder::Written(file);
             }
         }
     }
@@ -88,7 +95,8 @@ fn reach(hit: &[(NodeIndex, &Folder)]) -> Option<Reach> {
     let missed = |node: NodeIndex, instead: String| {
         Reach::Missed(format!(
             "{node} changed no data file in its data folder under load{instead}; make it keep its data in $DATA (a \
-             program: $ASSAY_DATA_DIR; a compose service: the folder of --data-folder)"
+             program: $ASSAY_DATA_DIR; a compose service: the folder of --data-folder), or name a file such as \
+             `wal.log` under `data-files`"
         ))
     };
     let mut written = None;

@@ -57,6 +57,11 @@ pub trait Database: Send + Sync + Debug {
         true
     }
 
+    /// Whether a file that passes for data may as well hold only the server's messages.
+    fn may_be_text_log(&self, _file: &Path) -> bool {
+        false
+    }
+
     /// Whether [`Database::repair`] does anything.
     fn can_repair(&self) -> bool {
         false

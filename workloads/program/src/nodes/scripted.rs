@@ -1,5 +1,6 @@
 //! The servers of a system file as a store. Each call of the nemesis runs one of the file's scripts.
 
+use crate::system_file::text_log;
 use super::scripts::Scripts;
 use crate::SystemFile;
 use crate::system_file::OwnScripts;
@@ -134,7 +135,11 @@ impl Database for Scripted {
     fn is_data(&self, file: &Path) -> bool {
         self.is_log(file)
             || self.file().data_files.iter().any(|pattern| pattern.matches(file))
-            || !self.file().names_files()
+            || !self.file().names_files() && !text_log::is_certain(file)
+    }
+
+    fn may_be_text_log(&self, file: &Path) -> bool {
+        !self.file().names_files() && text_log::is_possible(file)
     }
 
     fn can_repair(&self) -> bool {

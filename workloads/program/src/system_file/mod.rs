@@ -15,6 +15,7 @@ pub(crate) mod system_keys;
 pub(crate) mod template;
 #[cfg(test)]
 mod tests;
+pub(crate) mod text_log;
 mod variables;
 
 pub(crate) use faults::OwnScripts;
@@ -194,7 +195,12 @@ impl SystemFile {
 
     /// Whether a search may choose the number of nodes.
     pub fn leaves_size_open(&self) -> bool {
-        self.nodes.is_none() && self.built_in.is_empty()
+        self.nodes.is_none() && !self.is_built_in()
+    }
+
+    /// Whether it is the file of a ready store.
+    pub fn is_built_in(&self) -> bool {
+        !self.built_in.is_empty()
     }
 
     /// Everything that can name a file on the host of a server.
@@ -221,7 +227,7 @@ impl SystemFile {
     }
 
     /// Whether the file tells data from settings.
-    pub fn names_files(&self) -> bool {
+    pub(crate) fn names_files(&self) -> bool {
         !self.data_files.is_empty() || !self.log_files.is_empty()
     }
 

@@ -157,7 +157,6 @@ impl Store for ProtocolStore {
             log: self.subject.channel().log.to_owned(),
             has_system_file: file.is_some(),
             lacks_ready_script: file.is_some_and(|file| !file.asks_servers()),
-            lacks_data_files: file.is_some_and(|file| !file.names_files()),
             kills_some: spec.faults.iter().any(|fault| self.fault_name(fault) == "kill"),
             ..StoreTerms::default()
         }
