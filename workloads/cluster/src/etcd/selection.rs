@@ -1,6 +1,6 @@
 //! The faults that a cluster of etcd or of our server can have.
 
-use crate::faults::{Call, CrashPoint, Fault};
+use crate::faults::{Call, CrashPoint, Family, Fault};
 use crate::linux::clocks;
 use crate::testbed::Need;
 use crate::{Kind, Lack, Spec, System, virtual_time};
@@ -8,15 +8,27 @@ use crate::{Kind, Lack, Spec, System, virtual_time};
 /// Number of log entries between two images, whose files get their names by a rename.
 const SNAPSHOT_COUNT: u64 = 100;
 
-/// The names that select fewer faults than there are, so that their seeds keep their meaning. The others, such as damaged
-/// files, go beyond what etcd promises.
+/// The families that etcd promises to survive. It may serve the contents of a damaged file.
+const PROMISED: [Family; 14] = [
+    Family::Kill,
+    Family::Stop,
+    Family::Pause,
+    Family::Vanish,
+    Family::Partition,
+    Family::Client,
+    Family::Packet,
+    Family::Syscall,
+    Family::Disk,
+    Family::Cpu,
+    Family::Memory,
+    Family::Clock,
+    Family::Member,
+    Family::Admin,
+];
+
+/// For a store with etcd's API, `all` stands for all faults of its promise.
 pub fn fault_names(name: &str) -> Option<Vec<Fault>> {
-    let classic = Fault::all().filter(|fault| fault.is_classic());
-    match name {
-        "all" => Some(classic.collect()),
-        "disk" | "syscall" => Some(classic.filter(|fault| fault.family().name() == name).collect()),
-        _ => None,
-    }
+    (name == "all").then(|| Fault::all().filter(|fault| PROMISED.contains(&fault.family())).collect())
 }
 
 /// Why a cluster cannot meet a need on this machine. For a `netns` cluster, the process must have entered its namespaces.

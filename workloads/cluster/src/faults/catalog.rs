@@ -92,7 +92,6 @@ macro_rules! faults {
     };
 }
 
-// The order is part of the meaning of seeds: new kinds go below `Admin`.
 faults! {
     /// Kills processes.
     Kill(target: Target) = kill::Kill,
@@ -150,27 +149,6 @@ impl Fault {
     /// Whether the fault needs a disk for each node.
     pub fn needs_disks(self) -> bool {
         self.needs().iter().any(|need| matches!(need, Need::Disks | Need::SlowDisks))
-    }
-
-    /// Whether the fault is one of those that `all` selects for etcd. New kinds of faults are not.
-    pub(crate) fn is_classic(self) -> bool {
-        self <= Fault::Admin(Task::Compact)
-            && !matches!(
-                self,
-                Fault::Syscall(
-                    Call::KillAtSend | Call::KillAtUnlink | Call::KillAtTruncate | Call::KillAtCreate
-                )
-            )
-    }
-
-    /// Whether `all` and the bare name of its family leave it out, so that released seeds keep their faults.
-    pub(super) fn needs_star(self) -> bool {
-        matches!(
-            self,
-            Fault::Syscall(Call::KillAtTruncate | Call::KillAtCreate)
-                | Fault::PowerLossAt(CrashPoint::Truncate | CrashPoint::Create)
-                | Fault::Rude(_)
-        )
     }
 
     /// Whether no other fault may be active at the same time.

@@ -26,7 +26,7 @@ impl FaultSet {
                 Some(start) => {
                     (start.is_empty() || start.ends_with('-')) && fault.to_string().starts_with(start)
                 }
-                None => (name == "all" || name == fault.family().name()) && !fault.needs_star(),
+                None => name == "all" || name == fault.family().name(),
             };
             let mut found: Vec<Fault> = special(name)
                 .unwrap_or_else(|| Fault::all().chain(own.iter().copied()).filter(matches).collect());
@@ -123,10 +123,12 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn released_names_of_etcd_keep_their_faults() {
-        let count = |text| FaultSet::parse(text, &[], etcd::fault_names).unwrap().iter().count();
-        assert_eq!((count("all"), count("disk")), (69, 5));
-        assert_eq!(count("*"), Fault::all().count());
+    fn all_hides_only_what_etcd_does_not_promise() {
+        assert_eq!(set("all"), set("*"));
+        let of_etcd = |text| FaultSet::parse(text, &[], etcd::fault_names).unwrap();
+        assert_eq!(of_etcd("disk,syscall,client"), set("disk-*,syscall-*,client-*"));
+        assert_eq!(of_etcd("all,file,upgrade,delete,message"), set("*"));
+        assert!(!of_etcd("all").families().contains(&Family::File));
     }
 
     #[test]
