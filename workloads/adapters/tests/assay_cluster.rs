@@ -27,7 +27,7 @@ const UNPOISONED: &str = "no thread panics while it holds a lock of the cluster"
 #[derive(Debug)]
 #[must_use = "compare its field `verdict`"]
 pub struct CheckedVerdict {
-    verdict: Verdict,
+    fields: Verdict,
     is_read: AtomicBool,
 }
 
@@ -36,19 +36,19 @@ impl Deref for CheckedVerdict {
 
     fn deref(&self) -> &Verdict {
         self.is_read.store(true, Relaxed);
-        &self.verdict
+        &self.fields
     }
 }
 
 impl Display for CheckedVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.verdict.fmt(f)
+        self.fields.fmt(f)
     }
 }
 
 impl Drop for CheckedVerdict {
     fn drop(&mut self) {
-        let is_excused = self.is_read.load(Relaxed) || self.verdict.verdict == "valid" || thread::panicking();
+        let is_excused = self.is_read.load(Relaxed) || self.fields.verdict == "valid" || thread::panicking();
         assert!(is_excused, "the test has not looked at this verdict; compare its field `verdict`\n\n{self}");
     }
 }
@@ -366,7 +366,7 @@ impl Cluster {
     pub fn verdict(mut self) -> CheckedVerdict {
         self.is_judged = true;
         self.run.settle();
-        CheckedVerdict { verdict: self.judge(), is_read: AtomicBool::default() }
+        CheckedVerdict { fields: self.judge(), is_read: AtomicBool::default() }
     }
 
     #[track_caller]

@@ -84,10 +84,10 @@ type Cluster struct {
 	ended   chan struct{}
 	verdict Verdict
 
-	lock     sync.Mutex
-	lastTag  uint64
-	waiting  map[uint64]chan []byte
-	mistake  error
+	lock    sync.Mutex
+	lastTag uint64
+	waiting map[uint64]chan []byte
+	mistake error
 	// Whether the verdict has been compared with the one that the test expects.
 	isJudged bool
 	isUsed   bool

@@ -1,5 +1,7 @@
 //! `assay init`: writes a system file with a small example.
 
+mod promise;
+
 use super::{Failure, print};
 use crate::catalogue::{Entry, STORES};
 use crate::request::stores;
@@ -243,7 +245,8 @@ impl Found {
         let found = if path.is_file() { fs::read_to_string(path).unwrap_or_default() } else { String::new() };
         let writes_it = |example: Example<'_>| {
             let (system_file, programs) = example.texts();
-            found == system_file || programs.iter().any(|(_, program)| found == *program)
+            found == promise::for_this_machine(&system_file).0
+                || programs.iter().any(|(_, program)| found == *program)
         };
         if found == text {
             Found::Same
@@ -321,6 +324,7 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
         Example { store: &args.store, model: args.model, tests: args.tests, language: args.language };
     let folder = args.file.parent().unwrap_or(Path::new(""));
     let (text, programs) = example.texts();
+    let (text, left_out) = promise::for_this_machine(&text);
     let purpose = "the system file: how the servers start, and which faults they must survive";
     let mut files = vec![File::new(args.file.clone(), &text, purpose)];
     files.extend(
@@ -337,6 +341,9 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
     }
     if files.iter().any(|file| file.found == Found::UsersOwn) {
         output += "The kept files differ from the example. To get the example's, delete them and repeat this command.\n";
+    }
+    if files[0].found != Found::UsersOwn {
+        output += &left_out;
     }
     output += &next_steps(example, &args.file);
     print(&output)?;

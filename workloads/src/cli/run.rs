@@ -57,7 +57,7 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
     secrets::conceal(&request.command());
     end_with_steps(&mut request);
     check_bounds(&request)?;
-    choose_rights_of_pods(&mut request, false)?;
+    choose_rights_of_pods(&mut request)?;
     if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
         print_notes(&unused);
         return series::soak_on_workers(&request, &site, program);

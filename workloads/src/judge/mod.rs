@@ -13,11 +13,12 @@ mod early_timeout;
 mod failovers;
 mod faults;
 mod findings;
-mod handover;
 mod harness;
+mod known_bugs;
 mod observations;
 mod old_data;
 mod overload;
+mod promise;
 mod protocol;
 mod reach;
 mod results;
@@ -41,10 +42,9 @@ use checker::History;
 use findings::Findings;
 
 /// The rules for each history that was checked.
-const HISTORY_RULES: [fn(&mut Checked<'_>, &mut Findings); 8] = [
+const HISTORY_RULES: [fn(&mut Checked<'_>, &mut Findings); 7] = [
     workload::online_check_counts,
     workload::availability_was_met,
-    handover::known_bug_is_left_out,
     workload::rewrites_are_distrusted,
     writes::each_function_succeeded,
     dead_keys::no_key_is_dead,
@@ -53,7 +53,7 @@ const HISTORY_RULES: [fn(&mut Checked<'_>, &mut Findings); 8] = [
 ];
 
 /// The rules for the run as a whole. Some ask what the earlier ones have found.
-const RUN_RULES: [fn(&Case<'_>, &mut Findings); 16] = [
+const RUN_RULES: [fn(&Case<'_>, &mut Findings); 18] = [
     harness::run_was_completed,
     protocol::answers_followed_it,
     protocol::answers_came_in_time,
@@ -67,6 +67,8 @@ const RUN_RULES: [fn(&Case<'_>, &mut Findings); 16] = [
     faults::each_had_its_turn,
     served::enough_was_served,
     harness::figures_are_the_stores,
+    promise::was_testable,
+    known_bugs::are_named,
     failovers::are_told,
     blind_spots::of_faults,
     blind_spots::of_bench,

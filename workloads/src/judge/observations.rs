@@ -48,6 +48,7 @@ pub(crate) struct Terms {
     pub planned: FaultSet,
     pub required: FaultSet,
     pub faults_named: bool,
+    pub unmet_promise: Option<String>,
     pub prepares_disks: bool,
     pub has_overlap: bool,
     pub has_trigger: bool,
@@ -86,8 +87,6 @@ pub(crate) struct StoreTerms {
     pub log: String,
     /// Whether only requests show that a server serves, and no script of a system file.
     pub lacks_ready_script: bool,
-    /// Whether a system file leaves it open which files hold the data.
-    pub lacks_data_files: bool,
     /// Whether the fault named `kill` hits only some nodes.
     pub kills_some: bool,
     /// Whether transactions of `kv` may delete a key and put it again.

@@ -100,10 +100,17 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     let mut screen = Screen::default();
     screen.always("");
     let impossible = Vec::from_iter(results.impossible_faults()).join(", ");
-    let gap = if impossible.is_empty() { impossible } else { format!("; {UNTESTED}{impossible}") };
+    let unmet = results.doubts.iter().find(|doubt| doubt.kind == super::DoubtKind::FaultUnavailable);
+    let unmet = unmet.map(|doubt| doubt.sentence.as_str()).filter(|_| results.verdict == Conclusion::Unknown);
+    let gap = match unmet {
+        Some(sentence) => format!("; {sentence}"),
+        None if impossible.is_empty() => impossible,
+        None => format!("; {UNTESTED}{impossible}"),
+    };
     screen.always(verdict_line(results, colour) + &gap);
     let indented = |line: String| format!("  {line}");
-    let mut reasons = reasons(results).into_iter().map(indented);
+    let is_new = |reason: &String| unmet.is_none_or(|sentence| !reason.ends_with(sentence));
+    let mut reasons = reasons(results).into_iter().filter(is_new).map(indented);
     let story = super::story(results, dir);
     match results.verdict {
         Conclusion::Valid => screen.add(Priority::High, untested(results).map(indented)),
@@ -136,7 +143,10 @@ pub(crate) fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     for note in &results.notes {
         match results.facts.iter().find(|fact| fact.to_string() == *note) {
             Some(Fact::Tested { .. } | Fact::Files { .. } | Fact::Model { .. }) => tested.push(note),
-            Some(Fact::Known { name }) => screen.always(format!("known     {name}; see docs/findings.md")),
+            Some(Fact::Known { name }) => {
+                let page = if name.starts_with("etcd/") { "known-bugs" } else { "findings" };
+                screen.always(format!("known     {name}; see docs/{page}.md"))
+            }
             Some(Fact::Similar { name }) => {
                 screen.always(format!("similar   to {name}, but it may be another bug; see docs/findings.md"))
             }

@@ -21,12 +21,13 @@ pub struct Server {
     #[arg(long, value_name = "PATH", conflicts_with = "endpoints")]
     #[serde(with = "text")]
     pub upgrade_from: Option<PathBuf>,
-    /// Which transactions of `kv` may read ranges at past, compacted and future revisions; default: any, but only
-    /// read-only ones for etcd, whose members differ after some others (etcd-io/etcd#18667).
+    /// Which transactions of `kv` may read ranges at past, compacted and future revisions; default: any. The members of etcd
+    /// differ after some (etcd-io/etcd#18667), so it gets those only in a further run, if no --workload is named.
     #[arg(long, value_enum, value_name = "WHICH")]
     pub txn_revisions: Option<Transactions>,
     /// Whether a transaction of `kv` may delete a key and put it again. etcd can lose such a key (etcd-io/etcd#22376).
-    /// If any may, only crashes and differences between members count as anomalies of `kv`; default: none.
+    /// If any may, only crashes and differences between members count as anomalies of `kv`; default: none, but
+    /// etcd gets them in a further run, if no --workload is named.
     #[arg(long, value_enum, value_name = "WHICH")]
     pub txn_rewrites: Option<Rewrites>,
     /// Settings of the nodes: `default`, `swarm` for random ones from the seed, or NAME=VALUE,... with the names

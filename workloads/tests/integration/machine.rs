@@ -6,13 +6,16 @@ use nix::libc;
 use std::os::unix::process::CommandExt;
 
 const RUN: &str = "run --system-file store.toml --seed 1 --rate 40";
+const PROMISE: &str = r#"faults = ["partition", "disk-power-loss", "disk-power-loss-all"]"#;
 
-/// The example of `assay init` on its own port. All nodes ask the first one, so it is sound with several.
+/// The example of `assay init` on its own port. All nodes ask the first one, so it is sound with several. `faults` replaces
+/// the line of that key.
 fn example(port: u16, faults: &str) -> Folder {
     let folder = Folder::new();
     folder.run("init").exits(0);
     let file = folder.read("store.toml").replace("port = 7000", &format!("port = {port}"));
-    folder.write("store.toml", &file.replace(r#""kill", "kill-all", "pause", "partition""#, faults));
+    let promise = file.lines().find(|line| line.starts_with("faults = ")).unwrap();
+    folder.write("store.toml", &file.replace(promise, faults));
     let adapter = folder.read("adapter.py").replace(r#"environ["IP"]"#, r#"environ["IPS"].split()[0]"#);
     folder.write("adapter.py", &adapter);
     folder
@@ -63,23 +66,30 @@ fn without_virtual_time() -> bool {
 }
 
 #[test]
-fn first_line_and_junit_name_the_promised_faults_that_need_namespaces() {
+fn promise_that_needs_namespaces_is_unknown_until_the_user_accepts_less() {
     if without_python() {
         return;
     }
-    let folder = example(27521, r#""partition""#);
-    let run = without_namespaces(&folder, &format!("{RUN} --nodes 3 --time-limit 2s --out out")).exits(0);
-    assert!(
-        first_line(&run).ends_with("not tested: disk-power-loss, disk-power-loss-all, partition"),
-        "{}",
-        run.text
-    );
-    assert!(
-        folder
-            .read("out/junit.xml")
-            .contains("partition left out: a partition needs network namespaces, but")
-    );
+    let folder = example(27521, &PROMISE.replace('[', r#"["pause", "#));
+    let command = format!("{RUN} --nodes 3 --time-limit 2s --fault-time 200ms");
+    let run = without_namespaces(&folder, &format!("{command} --out out")).exits(3);
+    let (cause, flag) = first_line(&run).split_once("; to accept less, run with ").expect(&run.text);
+    assert!(cause.contains("partition left out: a partition needs network namespaces, but"), "{cause}");
+    assert_eq!(flag, "--faults pause");
+    assert!(folder.read("out/junit.xml").contains("fault-unavailable"));
     assert!(!run.text.contains("--cluster netns") && !run.text.contains("--virtual-time"), "{}", run.text);
+    folder.run("check out").exits(3);
+    without_namespaces(&folder, &format!("{command} --faults none")).exits(0);
+}
+
+#[test]
+fn init_promises_only_what_the_machine_can_inject() {
+    let folder = Folder::new();
+    without_namespaces(&folder, "init")
+        .exits(0)
+        .prints("left out of the promise: partition, disk-power-loss, disk-power-loss-all, since");
+    assert!(folder.read("store.toml").contains(r#"faults = ["kill", "kill-all", "pause"]"#));
+    without_namespaces(&folder, "init --model").exits(0).prints("replaced:  store.toml");
 }
 
 #[test]
@@ -102,7 +112,7 @@ fn promised_power_losses_take_virtual_time_without_root() {
     if without_virtual_time() {
         return;
     }
-    let folder = example(27522, r#""partition""#);
+    let folder = example(27522, PROMISE);
     without_root(&folder, &format!("{RUN} --env SYNC=no --time-limit 3s"))
         .exits(1)
         .prints("on virtual time")
@@ -111,15 +121,15 @@ fn promised_power_losses_take_virtual_time_without_root() {
 }
 
 #[test]
-fn store_that_fails_on_virtual_time_runs_without_power_losses() {
+fn store_that_fails_on_virtual_time_leaves_its_promise_untested() {
     if without_virtual_time() {
         return;
     }
-    let folder = example(27523, r#""partition""#);
+    let folder = example(27523, PROMISE);
     // Only a supervised run has this folder.
     folder.write("store.toml", &format!("prepare = 'test ! -d /run/tmp'\n{}", folder.read("store.toml")));
     let run = without_root(&folder, &format!("{RUN} --time-limit 2s"))
-        .exits(0)
+        .exits(3)
         .prints("does not run on virtual time");
-    assert!(first_line(&run).contains("not tested: disk-power-loss"), "{}", run.text);
+    assert!(first_line(&run).contains("disk-power-loss-all left out"), "{}", run.text);
 }

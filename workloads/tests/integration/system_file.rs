@@ -254,7 +254,7 @@ fn results_have_the_version_and_the_fault_time_of_the_file() {
 
 #[test]
 fn test_count_repeats_the_run() {
-    let Some((dir, output)) = run(SERVER, "--time-limit 1s --test-count 2") else { return };
+    let Some((dir, output)) = run(SERVER, "--faults none --time-limit 1s --test-count 2") else { return };
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert!(dir.path().join("out/2/results.json").is_file());
 }

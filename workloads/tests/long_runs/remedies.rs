@@ -68,6 +68,8 @@ fn situation(kind: DoubtKind) -> Option<Situation> {
             "--rate 60 --faults pause --fault-at log:stored --deadline 20s",
             0,
         ),
+        // `integration/machine.rs` follows its advice.
+        DoubtKind::FaultUnavailable => return None,
         DoubtKind::Interrupted | DoubtKind::StoreFull | DoubtKind::HarnessError => return None,
     };
     Some(Situation { flags, advice, mended, status })

@@ -75,8 +75,8 @@ impl DataFolders {
                 *elsewhere = testbed.on_files(node, OnFiles::FindOutside).await.unwrap_or_default();
             }
             // If the server also writes outside the folder, its data may be there.
-            let doubtful = doubtful.into_iter().filter(|_| elsewhere.is_none());
-            if let Some(file) = data.into_iter().chain(doubtful).next() {
+            let doubtful = doubtful.into_iter().next().filter(|_| elsewhere.is_none());
+            if let Some(file) = data.into_iter().next().or(doubtful) {
                 *folder = Folder::Written(file);
             }
         }

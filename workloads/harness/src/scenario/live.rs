@@ -80,7 +80,8 @@ fn parse(line: &[u8], record: impl Fn(Value) -> Value) -> Option<Input> {
             Input::Recorded
         }
         Ok(Value::Object(fields)) if fields.len() == 1 && fields.contains_key(VERSION) => {
-            check_version("the test", &fields[VERSION]).map_or_else(Input::Malformed, |()| Input::Steps(Vec::new()))
+            check_version("the test", &fields[VERSION])
+                .map_or_else(Input::Malformed, |()| Input::Steps(Vec::new()))
         }
         Ok(Value::Array(steps)) => Input::Steps(steps),
         Ok(step) => Input::Steps(vec![step]),
@@ -115,6 +116,9 @@ mod tests {
         assert!(
             matches!(input(r#"{"version":3}"#), Input::Malformed(Mistake(why)) if why.contains("version 3"))
         );
-        assert!(matches!(input(r#"{"version":2,"kill":"n1"}"#), Input::Steps(steps) if steps.len() == 1), "no step may be lost");
+        assert!(
+            matches!(input(r#"{"version":2,"kill":"n1"}"#), Input::Steps(steps) if steps.len() == 1),
+            "no step may be lost"
+        );
     }
 }

@@ -1,9 +1,9 @@
 //! The servers of a system file as a store. Each call of the nemesis runs one of the file's scripts.
 
-use crate::system_file::text_log;
 use super::scripts::Scripts;
 use crate::SystemFile;
 use crate::system_file::OwnScripts;
+use crate::system_file::text_log;
 use crate::transport::sdk_files::SdkFiles;
 use async_trait::async_trait;
 use cluster::faults::CustomName;

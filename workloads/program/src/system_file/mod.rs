@@ -34,7 +34,8 @@ use std::num::NonZeroU8;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use system_keys::{
-    FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, given_list, list, vary,
+    FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, given_list,
+    list, vary,
 };
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the file.

@@ -5,8 +5,8 @@ use std::path::Path;
 
 const EXTENSIONS: [&str; 4] = ["log", "txt", "out", "err"];
 const STEMS: [&str; 12] = [
-    "access", "app", "console", "debug", "error", "info", "output", "requests", "server", "stderr",
-    "stdout", "trace",
+    "access", "app", "console", "debug", "error", "info", "output", "requests", "server", "stderr", "stdout",
+    "trace",
 ];
 
 /// Many stores give their write-ahead log such a name too. LevelDB and RocksDB number theirs.

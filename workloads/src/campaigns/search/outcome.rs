@@ -23,6 +23,9 @@ pub(crate) struct Outcome {
     /// Those of the reasons that do not follow from other fields. Early releases did not tell them apart.
     #[serde(default)]
     doubts: Option<Vec<String>>,
+    /// The one of the doubts that says which promised faults the hosts cannot inject.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unmet_promise: Option<String>,
     /// Repeats the search.
     pub(super) command: String,
     pub(crate) seed: u64,
@@ -94,6 +97,11 @@ impl Outcome {
         let reason = reason.into();
         self.doubts.get_or_insert_default().push(reason.clone());
         self.reasons.push(reason);
+    }
+
+    pub(crate) fn doubt_promise(&mut self, reason: String) {
+        self.doubt(&reason);
+        self.unmet_promise = Some(reason);
     }
 
     /// Adds a round with a verdict that has just ended. Returns whether it has the first anomaly of its kind.
@@ -202,6 +210,7 @@ impl Outcome {
         if other.verdict == Conclusion::Unknown && !doubts.is_empty() {
             self.doubt(format!("{}: {}", below.display(), doubts.join("; ")));
         }
+        self.unmet_promise = self.unmet_promise.take().or(other.unmet_promise);
         self.coverage.add(other.coverage);
         self.named.add(other.named);
         self.tour.add(other.tour);

@@ -51,7 +51,8 @@ impl Outcome {
         screen.always(format!("{}  {}", report::paint(self.verdict, colour), self.headline()));
         let page = row(("search", out.join(report::PAGE).display().to_string()));
         let Some((finding, others)) = self.findings.split_first() else {
-            let reasons = self.reasons.iter().flat_map(|reason| reason.lines());
+            let is_new = |reason: &&String| self.unmet_promise.as_ref() != Some(*reason);
+            let reasons = self.reasons.iter().filter(is_new).flat_map(|reason| reason.lines());
             let mut reasons = reasons.map(|line| format!("  {}", visible(line)));
             screen.add(Priority::Always, reasons.next());
             screen.add(Priority::High, reasons);
@@ -119,7 +120,10 @@ impl Outcome {
                 format!("{}; it was found before the first round", self.totals())
             }
             Some(_) => self.totals() + &self.tour.shortcomings(),
-            None => self.totals() + &self.tour.shortcomings() + &self.missing_families(),
+            None => {
+                let unmet = self.unmet_promise.as_ref().map(|reason| format!("; {}", visible(reason)));
+                self.totals() + &self.tour.shortcomings() + &unmet.unwrap_or_else(|| self.missing_families())
+            }
         }
     }
 

@@ -102,7 +102,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     let start = Instant::now();
     let (mut request, given) = args.request()?;
     check_bounds(&request)?;
-    choose_rights_of_pods(&mut request, true)?;
+    choose_rights_of_pods(&mut request)?;
     let request = &request;
     let unused = setup::check_search(request, &given)?;
     let seed = request.seed.unwrap_or_else(setup::fresh_seed);
@@ -148,6 +148,9 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             stop,
         }
         .run(&mut outcome)?;
+        if let Some(sentence) = setup::unmet_in_search(request, &*tested, args.without.as_deref()) {
+            outcome.doubt_promise(sentence);
+        }
     }
     outcome.duration_s = start.elapsed().as_secs_f64();
     outcome.conclude();

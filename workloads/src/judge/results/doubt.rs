@@ -29,6 +29,8 @@ pub enum DoubtKind {
     NoStore,
     /// A planned fault did not take effect, or there is no evidence that it did.
     FaultWithoutEffect,
+    /// The hosts cannot inject a fault that the user has promised.
+    FaultUnavailable,
     /// A fault could not be undone, or there is no evidence that it was.
     NotHealed,
     /// After healing, the members did not agree in time.
@@ -49,9 +51,10 @@ pub enum DoubtKind {
 
 impl DoubtKind {
     /// Every kind.
-    pub const ALL: [DoubtKind; 10] = [
+    pub const ALL: [DoubtKind; 11] = [
         DoubtKind::NoStore,
         DoubtKind::FaultWithoutEffect,
+        DoubtKind::FaultUnavailable,
         DoubtKind::NotHealed,
         DoubtKind::NotSettled,
         DoubtKind::HardlyAnyWrite,
@@ -67,6 +70,7 @@ impl DoubtKind {
         match self {
             DoubtKind::NoStore => "no-store",
             DoubtKind::FaultWithoutEffect => "fault-without-effect",
+            DoubtKind::FaultUnavailable => "fault-unavailable",
             DoubtKind::NotHealed => "not-healed",
             DoubtKind::NotSettled => "not-settled",
             DoubtKind::HardlyAnyWrite => "hardly-any-write",

@@ -28,6 +28,8 @@ pub(crate) struct RunSpec {
     pub faults: FaultSet,
     /// Whether the user named faults or families. If so, each family must take effect. Otherwise a short run may skip some.
     pub faults_named: bool,
+    /// Why the hosts cannot inject all faults that the user has promised, with the flag that accepts less.
+    pub unmet_promise: Option<String>,
     /// The faults that the user named one by one.
     pub required: FaultSet,
     /// Maximum number of faults that are active at the same time, at least 1.
@@ -114,6 +116,7 @@ impl RunSpec {
             planned: self.faults_to_inject().into_iter().collect(),
             required: self.required.clone(),
             faults_named: self.faults_named,
+            unmet_promise: self.unmet_promise.clone(),
             prepares_disks: self.faults_to_prepare().into_iter().any(Fault::needs_disks),
             has_overlap: self.overlap > 1,
             has_trigger: self.fault_at.is_some(),

@@ -1,5 +1,6 @@
 //! The runs of stores with etcd's API.
 
+use super::known_bugs::with_runs_for_known_bugs;
 use super::store::{Draft, Instead, Properties, Scope, StoreUnderTest};
 use super::system::txn_revisions_of;
 use super::workloads::{mixes_of, rate_of, workloads_of};
@@ -172,7 +173,15 @@ impl StoreUnderTest for EtcdApi {
 
     fn runs(&self, request: &Request) -> Result<Vec<Request>, Failure> {
         let rate = rate_of(request, mixes_of(request)?.values());
-        Ok(vec![request.with(|run| run.load.rate = rate)])
+        let run = request.with(|run| run.load.rate = rate);
+        Ok(match &self.deployment {
+            // An upgrade is a fault, which the further runs do not have.
+            Deployment::Start { system: System::Etcd { .. }, .. } if self.upgrade_from.is_none() => {
+                with_runs_for_known_bugs(run)
+            }
+            // The known bugs would damage a store that was not started here.
+            Deployment::Start { .. } | Deployment::Running { .. } => vec![run],
+        })
     }
 
     fn folder_name(&self, request: &Request) -> Result<String, Failure> {
@@ -180,11 +189,15 @@ impl StoreUnderTest for EtcdApi {
         Ok(match request.built_in_scenario() {
             Some(scenario) => scenario.name.to_string(),
             None if workloads == WorkloadName::ALL.into() => "all".to_string(),
+            None if request.workload() == "kv" && request.server.txn_rewrites == Some(Rewrites::Any) => {
+                "kv-rewrites".to_string()
+            }
             None => workloads.iter().map(|workload| workload.name()).collect::<Vec<_>>().join("+"),
         })
     }
 
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn Store>, Failure> {
+        draft.baseline.take_if(|_| draft.request.checks.baseline.is_none());
         let guarantee = &draft.request.guarantee;
         draft.model =
             guarantee.model.clone().map(|model| model.over_built_in().keeping_checks(guarantee.keep_checks));
@@ -206,6 +219,6 @@ impl StoreUnderTest for EtcdApi {
         if placement.is(Kind::Netns) || placement.is(Kind::Local) {
             space.sizes = vec![3, 3, 5];
         }
-        Ok("all,disk-power-loss-all")
+        Ok("all")
     }
 }

@@ -1,7 +1,7 @@
 //! The faults of a run: those that its request names, as far as the store can have them.
 
 use super::power_loss::explain;
-use super::store::{Remark, StoreUnderTest};
+use super::store::{Origin, Remark, StoreUnderTest};
 use crate::cluster::Lack;
 use crate::cluster::faults::{Fault, FaultSet, Trigger};
 use crate::cluster::testbed::Need;
@@ -43,7 +43,9 @@ pub(crate) fn names_faults(request: &Request, tested: &dyn StoreUnderTest) -> bo
 /// Each name in `--faults` or in the system file, with the faults that it stands for. A file serves many machines and
 /// numbers of nodes, so its names count only if they are possible here.
 pub(crate) fn named_faults_of(request: &Request, tested: &dyn StoreUnderTest) -> BTreeMap<String, FaultSet> {
-    let names = request.faults.names.clone().or_else(|| defaults_in_force(tested)).unwrap_or_default();
+    let is_assumed = tested.properties().origin_of_faults == Origin::Assumed;
+    let of_file = || defaults_in_force(tested).filter(|_| !is_assumed);
+    let names = request.faults.names.clone().or_else(of_file).unwrap_or_default();
     split(&names)
         .filter(|name| !matches!(*name, "all" | "*" | "none"))
         .filter_map(|name| Some((name.to_owned(), tested.parse_faults(name).ok()?)))
@@ -77,7 +79,7 @@ pub(crate) fn faults_of(
     tested.check_faults(request, &asked)?;
     let fitting = for_nodes(request, tested, &asked, &single, notes)?;
     let (possible, left_out) = tested.possible(fitting);
-    // A system file serves many machines, so the hosts may lack a part of its promise.
+    // The hosts may lack a part of a file's promise. The other faults may still find an anomaly.
     let in_pods = request.hosts.cluster == Cluster::Kubernetes;
     let is_remote = in_pods || !request.hosts.remote.hosts.is_empty();
     let is_essential = |(fault, lack): &&(Fault, Lack)| {
@@ -108,7 +110,7 @@ pub(crate) fn faults_of(
 }
 
 /// The parts of a promise that the hosts cannot give the store: whole families, and faults that were named one by one. The first line
-/// of the result names them.
+/// of the result names them. If the promise is the user's, they rule out `valid`.
 #[derive(Default)]
 pub(super) struct Gaps {
     pub(super) faults: FaultSet,
@@ -125,8 +127,12 @@ impl Gaps {
         let (possible, mut left_out) =
             tested.possible(asked.iter().filter(|fault| tested.too_small(*fault).is_none()).collect());
         let is_named = |fault: Fault| split(names).any(|name| name == fault.to_string());
-        left_out.retain(|(fault, lack)| {
-            is_of_hosts(tested, *fault, lack) && (is_named(*fault) || !has_similar(&possible, *fault))
+        left_out.retain(|(fault, lack)| match is_of_hosts(tested, *fault, lack) {
+            true => is_named(*fault) || !has_similar(&possible, *fault),
+            false => {
+                is_users_promise(request, tested)
+                    && (is_named(*fault) || !possible.families().contains(&fault.family()))
+            }
         });
         let name =
             |fault: Fault| if is_named(fault) { fault.to_string() } else { fault.family().to_string() };
@@ -140,6 +146,13 @@ impl Gaps {
             names: told.into_iter().collect(),
         }
     }
+}
+
+/// Whether the user has named the faults, by a flag or in a system file. `all` stands only for those that are possible.
+pub(super) fn is_users_promise(request: &Request, tested: &dyn StoreUnderTest) -> bool {
+    let is_of_file =
+        fault_names(request).is_none() && tested.properties().origin_of_faults == Origin::UsersFile;
+    (request.faults.names.is_some() || is_of_file) && names_faults(request, tested)
 }
 
 /// Whether one of the faults is of the same family. The loss of a whole disk is no substitute for a power loss.
@@ -161,7 +174,7 @@ fn is_of_hosts(tested: &dyn StoreUnderTest, fault: Fault, lack: &Lack) -> bool {
     fault.needs().into_iter().all(|need| is_up_to_hosts(need) || tested.lack(need).is_none())
 }
 
-fn names_in_force(request: &Request, tested: &dyn StoreUnderTest) -> String {
+pub(super) fn names_in_force(request: &Request, tested: &dyn StoreUnderTest) -> String {
     fault_names(request).map_or_else(|| tested.properties().default_faults, str::to_owned)
 }
 
@@ -196,21 +209,29 @@ fn for_nodes(
 
 pub(super) fn promised(tested: &dyn StoreUnderTest) -> Option<String> {
     let properties = tested.properties();
-    properties.promises_faults.then_some(properties.default_faults)
+    (properties.origin_of_faults != Origin::Sample).then_some(properties.default_faults)
 }
 
 /// The faults that a store promises to survive, without those that it cannot have here.
 pub(crate) fn defaults_in_force(tested: &dyn StoreUnderTest) -> Option<String> {
     let names = promised(tested)?;
+    Some(possible_names(tested, split(&names)))
+}
+
+/// The names that stand for a fault which the store can have here, as a value of `--faults`.
+pub(super) fn possible_names<'a>(
+    tested: &dyn StoreUnderTest,
+    names: impl Iterator<Item = &'a str>,
+) -> String {
     let fits = |name: &&str| {
         let possible = tested.parse_faults(name).map(|all| tested.possible(all).0);
         possible.is_ok_and(|all| all.iter().any(|fault| tested.too_small(fault).is_none()))
     };
-    let names: Vec<&str> = names.split(',').filter(fits).collect();
-    Some(if names.is_empty() { "none".to_owned() } else { names.join(",") })
+    let names: Vec<&str> = names.filter(fits).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(",") }
 }
 
-fn split(names: &str) -> impl Iterator<Item = &str> {
+pub(super) fn split(names: &str) -> impl Iterator<Item = &str> {
     names.split(',').map(str::trim).filter(|name| !name.is_empty())
 }
 

@@ -6,6 +6,7 @@ mod bounds;
 mod effects;
 mod etcd;
 mod faults;
+mod known_bugs;
 mod open;
 mod power_loss;
 mod program;
@@ -24,6 +25,7 @@ mod steps;
 mod store;
 mod swarm;
 mod system;
+mod unmet;
 mod workloads;
 
 pub(crate) use access::greet;
@@ -50,3 +52,4 @@ pub(crate) use store::Draft;
 pub(crate) use store::{Instead, StoreUnderTest};
 #[cfg(test)]
 pub(crate) use system::{system_before_upgrade, system_of};
+pub(crate) use unmet::unmet_in_search;

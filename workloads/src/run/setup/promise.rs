@@ -7,6 +7,9 @@ use crate::cluster::faults::{Fault, FaultSet};
 pub(crate) const USUAL: &str = "kill-*,pause-leader,pause-one,pause-minority,partition-*,packet-*,message-*,stop-one,\
     member-shrink,member-replace,custom-*,delete-one,disk-power-loss,disk-power-loss-all,disk-torn-write";
 
+/// The part of [`USUAL`] that has room in a single run. Only faults on all nodes show that a replicated store keeps its data on disk.
+pub(super) const BASIC: &str = "kill,kill-all,pause,partition,disk-power-loss,disk-power-loss-all";
+
 /// Part of every promise, since no store chooses its clients or its neighbours.
 pub(crate) const ALWAYS: &str = "client-slow,client-cut,cpu-one";
 

@@ -4,7 +4,7 @@ use super::faults::{fault_names, faults_of};
 use super::program::{protocol_workloads, why_unserved};
 use super::space::latencies;
 use super::statefulset;
-use super::store::{Draft, Instead, Properties, Remark, Scope, StoreUnderTest};
+use super::store::{Draft, Instead, Origin, Properties, Remark, Scope, StoreUnderTest};
 use super::workloads::rate_of;
 use crate::cluster::faults::{Fault, FaultSet, UnknownFault};
 use crate::cluster::testbed::Need;
@@ -42,12 +42,21 @@ impl StoreUnderTest for Subject {
     fn properties(&self) -> Properties<'_> {
         let file = self.system_file().map(|(file, _)| file);
         let is_routed = self.is_program();
+        let (default_faults, origin_of_faults) = match file.map(|file| (file.default_faults(), file)) {
+            Some((Some(names), file)) if file.is_built_in() => (names, Origin::ReadyStore),
+            Some((Some(names), _)) => (names, Origin::UsersFile),
+            Some((None, _)) if self.faults("custom").is_ok() => {
+                (format!("{},custom", promise::BASIC), Origin::Assumed)
+            }
+            Some((None, _)) => (promise::BASIC.to_owned(), Origin::Assumed),
+            None => ("none".to_owned(), Origin::Assumed),
+        };
         Properties {
             file,
             takes_any_variable: is_routed,
             is_routed,
-            default_faults: file.and_then(|file| file.default_faults()).unwrap_or_else(|| "none".to_owned()),
-            promises_faults: true,
+            default_faults,
+            origin_of_faults,
             fault_time: self.default_fault_time(),
             plans_by_turns: true,
             takes_heavy_load: false,

@@ -5,16 +5,15 @@ use crate::failure::Failure;
 use crate::request::{Cluster, Profile, Request};
 use program::SystemFile;
 
-/// The default faults of a search and of etcd include partitions.
-pub(crate) fn choose_rights_of_pods(request: &mut Request, is_search: bool) -> Result<(), Failure> {
+/// The faults of a store that names none include partitions.
+pub(crate) fn choose_rights_of_pods(request: &mut Request) -> Result<(), Failure> {
     if request.hosts.cluster != Cluster::Kubernetes {
         return Ok(());
     }
     let file = request.store.read_system_file()?.map(|(file, _)| file);
-    let usual = if file.is_none() || is_search { "partition" } else { "none" };
     let of_file = file.as_ref().and_then(SystemFile::default_faults);
     let named = fault_names(request).filter(|_| request.series.profile != Some(Profile::Regression));
-    let names = named.or(of_file.as_deref()).unwrap_or(usual);
+    let names = named.or(of_file.as_deref()).unwrap_or("partition");
     request.hosts.remote =
         request.hosts.remote.for_faults(names, request.network.other_latency().is_some(), file.as_ref());
     Ok(())

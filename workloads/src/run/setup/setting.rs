@@ -6,6 +6,7 @@ use super::repeat::{command, with_pinned_defaults};
 use super::steps::steps_of;
 use super::store::{Draft, Remark, StoreUnderTest};
 use super::swarm::{drawn_note, draws_load, with_drawn_load};
+use super::unmet::unmet_in_run;
 use crate::cluster::faults::{Family, FaultSet, PlanFile};
 use crate::failure::Failure;
 use crate::report::{Fact, Results, Tolerance};
@@ -65,6 +66,7 @@ impl Setting {
     fn run_as_given(&self, request: &Request, seed: u64, out: PathBuf) -> Result<Run, Failure> {
         let tested = &*self.tested;
         let gaps = gaps_of(request, tested);
+        let unmet_promise = unmet_in_run(request, tested);
         let mut draft = Draft {
             request: request.clone(),
             notes: self.notes.clone(),
@@ -97,6 +99,7 @@ impl Setting {
             faults,
             required,
             faults_named: names_faults(request, tested),
+            unmet_promise,
             overlap: request.overlap(),
             fault_time: request.faults.fault_time,
             rough: request.faults.rough,

@@ -73,8 +73,7 @@ pub(crate) struct Properties<'a> {
     /// Whether the harness carries the messages of the nodes, which then need no network.
     pub is_routed: bool,
     pub default_faults: String,
-    /// Whether the default faults are the store's promise, and count as named by the user.
-    pub promises_faults: bool,
+    pub origin_of_faults: Origin,
     /// Set if the store needs another length of faults than the usual one.
     pub fault_time: Option<Duration>,
     /// Whether a replay draws its faults anew under another seed, other nodes or another timing.
@@ -83,6 +82,20 @@ pub(crate) struct Properties<'a> {
     pub takes_heavy_load: bool,
     /// Whether each run has its own network.
     pub runs_side_by_side: bool,
+}
+
+/// Where the default faults of a store come from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// Assay's choice among many faults, of which a short run may skip some.
+    #[default]
+    Sample,
+    /// The promise of a ready store.
+    ReadyStore,
+    /// The promise that Assay assumes for a system file that names no faults.
+    Assumed,
+    /// The promise in the user's system file. The verdict `valid` needs all of it.
+    UsersFile,
 }
 
 /// The nodes and workloads of a command. One of the two sets of workloads is empty.

@@ -14,7 +14,7 @@ mod stop_at;
 mod supervise;
 
 use crate::failure::Failure;
-use crate::report::{Conclusion, Results};
+use crate::report::{Conclusion, Doubt, DoubtKind, Results};
 use crate::request::DiskModel;
 use crate::run::runner::{self, RunSpec, Stop, Store};
 use execution::Execution;
@@ -33,6 +33,13 @@ pub(crate) async fn run(
     let plan = runner::plan_file(spec, &runner::plans(store, spec).map_err(Failure::Usage)?);
     let execution = Execution { spec, plan: &plan, folder: &spec.out, stop };
     let (mut results, record) = execution.complete().await?;
+    // The supervised run may have been asked only for the possible faults.
+    if let Some(sentence) = &spec.unmet_promise
+        && results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::FaultUnavailable)
+    {
+        results.doubt(Doubt::new(DoubtKind::FaultUnavailable, sentence));
+        runner::amend(&spec.out, |observed| observed.terms.unmet_promise = Some(sentence.clone()));
+    }
     // A smaller version of a finding. Only the result of the shrinking is examined.
     let is_candidate = spec.is_round && replayed.is_some();
     if !is_candidate {

@@ -65,8 +65,8 @@ impl Site for OtherMachines {
 impl Bed {
     pub(crate) fn new() -> Bed {
         let bed = Bed { folder: tempfile::tempdir().unwrap(), command: definition() };
-        bed.write("store.toml", &format!("{LEAST}[environment]\nA = 1"));
-        bed.write("image.toml", &format!("{LEAST}image = 'i'"));
+        bed.write("store.toml", &format!("{LEAST}faults = []\n[environment]\nA = 1"));
+        bed.write("image.toml", &format!("{LEAST}faults = []\nimage = 'i'"));
         bed.write("running.toml", &format!("{LEAST}endpoints = {{ setup = 's', cleanup = 'c' }}"));
         bed.write("load.toml", "[lin-kv]\nkeys = 2");
         bed.write("names", "a\nb");

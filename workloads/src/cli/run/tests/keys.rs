@@ -39,7 +39,7 @@ fn keys(bed: &mut Bed, line: &str, samples: &'static str) -> Vec<(String, &'stat
 #[test]
 fn system_keys_have_an_effect_or_a_note() {
     let mut bed = Bed::new();
-    let least = format!("{LEAST}image = 'i'\n");
+    let least = format!("{LEAST}faults = []\nimage = 'i'\n");
     for (hosts, unused) in HOSTS {
         let line = format!("run --system-file @/s.toml -w txn-list-append {hosts}");
         bed.write("s.toml", &least);
