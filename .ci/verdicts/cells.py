@@ -31,6 +31,9 @@ def is_possible(cell: Cell) -> bool:
         # A known limit, see docs/verdicts.md: it takes 20 failures between faults. A short round has fewer, and so has a log of
         # Maelstrom, which is replaced after 16 messages.
         return False
+    if str(cell) in ("test-recent-writes-lost-pn-counter", "test-recent-writes-lost-txn-rw-register"):
+        # With Maelstrom's load, lost additions may cancel each other, and a lost value may be overwritten.
+        return False
     # As Maelstrom does, `test` demands an answer to each `echo`.
     return (cell.mode, cell.workload) != ("test", "echo") or not (cell.row.kills or cell.row.flags)
 

@@ -5,7 +5,7 @@
 use serde_json::Value;
 
 use crate::budget::Budget;
-use crate::checks::Context;
+use crate::checks::{Context, STALE_LISTINGS};
 use crate::history::event::{Event, What};
 use crate::history::recorder::Recorder;
 use crate::history::{Builder, History, Reader};
@@ -63,7 +63,9 @@ pub fn of_recorded(recorder: &Recorder, workload: Option<&str>, more: Vec<What>,
         proved: first(false),
         pending: first(true),
         doubt: doubt.map(Why::to_string),
-        lacks_writes: results.iter().any(CheckResult::lacks_writes),
+        lacks_writes: results
+            .iter()
+            .any(|result| result.lacks_writes() || result.counts.contains_key(STALE_LISTINGS)),
     }
 }
 

@@ -207,8 +207,8 @@ CHANGES = {
     "addition-refused": Change("g-counter", "wrong-total", "add", often, refuse(11, True)),
     "subtraction-lost": Change(
         "pn-counter", "wrong-total", "add", always, change_request(lambda add: {"delta": max(add["delta"], 0)})),
-    "sum-too-high": Change("g-counter", "wrong-total", "read", once, change_answer(lambda total: total + 1000)),
-    "sum-too-low": Change("pn-counter", "wrong-total", "read", once, change_answer(lambda total: total - 1000)),
+    "sum-too-high": Change("g-counter", "wrong-total", "read", once, change_answer(lambda total: total + 10**9)),
+    "sum-too-low": Change("pn-counter", "wrong-total", "read", once, change_answer(lambda total: total - 10**9)),
 
     "read-stale": Change("lin-kv", "not-linearizable", "read", often, stale()),
     "read-untrue-20": Change("lin-kv", "not-linearizable", "read", often, refuse(20)),

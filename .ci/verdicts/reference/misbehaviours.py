@@ -70,6 +70,25 @@ def read_only_shard(server: Server, request: Json) -> Reply | Json:
     return Reply(error(11)) if is_addition(request) and int(request["key"]) % 5 == 1 else server.serve(request)
 
 
+def written_keys(request: Json) -> set[int]:
+    if request["type"] == "txn":
+        return {key for step, key, _ in request["txn"] if step != "r"}
+    return set() if is_read(request) else {request["key"]}
+
+
+def old_keys_read_only(server: Server, request: Json) -> Reply | Json:
+    """The older half of the keys takes no write after the first restart."""
+    if not server.replica.restarts:
+        return server.serve(request)
+    newest = max(frozen(server).state.registers, default=0)
+    return Reply(error(11)) if any(key < max(5, newest // 2) for key in written_keys(request)) else server.serve(request)
+
+
+def always_empty_node(server: Server, request: Json) -> Reply | Json:
+    is_starved = request["type"] == "dequeue" and server.id == server.nodes[-1]
+    return Reply({"type": "dequeue_ok", "element": None}) if is_starved else server.serve(request)
+
+
 def unavailable_node(server: Server, request: Json) -> Reply | Json:
     return Reply(error(11)) if server.is_victim() else server.serve(request)
 
@@ -169,6 +188,21 @@ def commits_lost(server: Server, request: Json) -> Reply | Json:
     """Keeps only the early commits."""
     is_lost = request["type"] == "commit_offsets" and len(server.replica.entries) > 60
     return Reply(server.replica.pretend(request)) if is_lost else server.serve(request)
+
+
+def recent_commits_lost(server: Server, request: Json) -> Reply | Json:
+    """The first restart takes all offsets back to their first commits, until a later commit replaces them."""
+    answer = server.serve(request)
+    if request["type"] != "list_committed_offsets" or not server.replica.restarts:
+        return answer
+    old: dict[str, int] = {}
+    for entry in server.replica.entries:
+        if entry.get("request", {}).get("type") == "commit_offsets":
+            is_kept = entry["time"] > server.replica.restarts[0]["time"]
+            for key, offset in entry["request"]["offsets"].items():
+                old[key] = max(offset, old.get(key, 0)) if is_kept else old.get(key, offset)
+    listed = {key: old[key] for key in answer["offsets"]}
+    return Reply({**answer, "offsets": listed}, shows=listed != answer["offsets"])
 
 
 def read_denies(server: Server, request: Json) -> Reply | Json:

@@ -1,10 +1,12 @@
 """The switches that make the store unusual, but keep its guarantees."""
 
+import struct
 import time
 from typing import Any
 
 import values
 from maelstrom import Json
+from misbehaviours import second_replica
 from replica import error
 from values import EPOCHS, NUMBERS, Change, change_all, change_values
 
@@ -190,6 +192,20 @@ def wide_epochs(server: Server, request: Json) -> Reply:
 
 def string_epochs(server: Server, request: Json) -> Reply:
     return renumber(server, request, values.string, EPOCHS)
+
+
+def late_listings(server: Server, request: Json) -> Reply | Json:
+    """A commit is listed only after three seconds."""
+    if request["type"] != "list_committed_offsets":
+        return server.serve(request)
+    replica = second_replica(server.journal, server.workload)
+    replica.catch_up(lambda entry: entry["time"] > time.monotonic() - 3)
+    return changed(server.serve(request), replica.answer(request))
+
+
+def floating_point_counter(server: Server, request: Json) -> Reply:
+    answer = server.serve(request)
+    return Reply({**answer, "value": struct.unpack("f", struct.pack("f", answer["value"]))[0]} if "value" in answer else answer)
 
 
 def delayed_deliveries(server: Server, request: Json) -> Reply | Json:

@@ -2,6 +2,7 @@
 //! happened, plus some of those that were in flight. (`jepsen.checker/counter` only requires a sum between the minimum
 //! and the maximum.) This is weaker than a linearizable counter, whose reads must also agree with each other.
 
+pub(super) mod rounding;
 mod subset_sum;
 
 use std::collections::BTreeMap;

@@ -9,8 +9,8 @@ use super::kafka_transactions;
 use super::linearizable::NamedAnomaly;
 use crate::decode::kafka::{Consumers, Log, Logs, Message, Poll, logs};
 use crate::gap::Gap;
-use crate::history::OpId;
 use crate::history::lint::Problem;
+use crate::history::{OpId, Operation};
 use crate::render::invocation;
 use crate::sort::SharedSort;
 use crate::verdict::{AnomalyKind, CheckResult, Verdict};
@@ -18,8 +18,10 @@ use crate::witness::aside;
 
 /// Number of answers without a committed offset, after commits, from which on the commits count as unproved.
 const EMPTY_LISTS_MIN: usize = 5;
-/// A node may take so long to list a commit that it has acknowledged.
+/// A node may take so long to list a commit that it has acknowledged. A run also repeats its final listings while they are stale.
 const COMMIT_LAG_NS: u64 = 1_000_000_000;
+/// The key of the number of logs with a stale final listing.
+pub(crate) const STALE_LISTINGS: &str = "logs with a stale final offset";
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("offsets");
@@ -47,6 +49,11 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     });
     let anomaly = |NamedAnomaly { kind, sentence, ids }| context.anomaly(kind, sentence, &ids);
     let verdict = Verdict::of(found.into_iter().map(anomaly).collect());
+    let stale: Vec<_> =
+        logs.iter().filter_map(|(name, log)| stale_final_listing(context, name, log)).collect();
+    if !stale.is_empty() {
+        builder.count(STALE_LISTINGS, stale.len());
+    }
     let unread = logs.values().any(|log| !log.is_read());
     let has_nothing = polls().all(|poll| poll.found.is_empty());
     let verdict = match verdict {
@@ -57,10 +64,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         Verdict::Valid if logs.values().any(|log| loses_commit(context, log)) => not_observed(
             "that commits are kept: a node had a committed offset of a log before a fault, and listed none after it; store commits as durably as messages",
         ),
-        Verdict::Valid => {
-            let stale = logs.iter().find_map(|(name, log)| stale_final_listing(context, name, log));
-            stale.map_or(Verdict::Valid, not_observed)
-        }
+        Verdict::Valid => stale.into_iter().next().map_or(Verdict::Valid, not_observed),
         verdict => verdict,
     };
     let verdict = verdict.merge(kafka_transactions::check(context, &logs));
@@ -76,7 +80,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     Ok(result)
 }
 
-/// Describes a final listing that is behind a commit of its own node, and behind all commits that may have replaced that.
+/// Describes a final listing that is behind a commit of its own node, and shows no commit that may have replaced that.
 fn stale_final_listing(context: Context<'_>, name: &str, log: &Log) -> Option<String> {
     let commits = || log.commits.iter().map(|(id, offset)| (context.operation(*id), *offset));
     let listings = log.committed.iter().map(|(id, offset)| (context.operation(*id), offset.unwrap_or(0)));
@@ -86,14 +90,36 @@ fn stale_final_listing(context: Context<'_>, name: &str, log: &Log) -> Option<St
             commit.node == listing.node && due_ns.is_some_and(|due_ns| due_ns < listing.invoked.t)
         })?;
         let mut rivals = commits().filter(|(commit, _)| {
-            commit.returned().is_none_or(|end| end.t.saturating_add(COMMIT_LAG_NS) > own.invoked.t)
+            let lag_ns = if commit.node.is_some() && commit.node == own.node { 0 } else { COMMIT_LAG_NS };
+            commit.returned().is_none_or(|end| end.t.saturating_add(lag_ns) > own.invoked.t)
         });
-        rivals.all(|(_, offset)| listed < offset).then(|| {
+        (listed < committed && !rivals.any(|(_, offset)| shows(listed, offset))).then(|| {
             format!(
                 "that commits are kept: {} committed offset {committed} of log {name}, but {} lists an older one or none",
                 by(context, own.id),
                 by(context, listing.id)
             )
+        })
+    })
+}
+
+/// Stores list the last processed offset or the next one, and 0 or -1 for none.
+fn shows(listed: i64, committed: i64) -> bool {
+    (committed..=committed.saturating_add(1)).contains(&listed.max(0))
+}
+
+/// Whether the node of an empty listing has only lagged: it later lists an offset that only earlier commits explain.
+fn catches_up(context: Context<'_>, log: &Log, empty: &Operation) -> bool {
+    let listings = log.committed.iter().filter_map(|(id, offset)| Some((context.operation(*id), (*offset)?)));
+    let mut later = listings.filter(|(listing, listed)| {
+        *listed > 0 && listing.node == empty.node && Some(listing.invoked) > empty.returned()
+    });
+    later.any(|(listing, listed)| {
+        let sources = log.commits.iter().filter(|(_, offset)| shows(listed, *offset));
+        let mut sources = sources.map(|(id, _)| context.operation(*id));
+        sources.all(|commit| {
+            Some(commit.invoked) > listing.returned()
+                || commit.returned().is_some_and(|end| end < empty.invoked)
         })
     })
 }
@@ -118,6 +144,7 @@ fn loses_commit(context: Context<'_>, log: &Log) -> bool {
         let listing = context.operation(*id);
         let Some(since) = since_ns.get(&listing.node) else { return false };
         context.history.faults().iter().any(|fault| (*since..listing.invoked.t).contains(&fault.start.t))
+            && !catches_up(context, log, listing)
     })
 }
 

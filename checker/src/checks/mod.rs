@@ -49,6 +49,7 @@ mod watch;
 
 pub(crate) use context::{Context, REPORTED_MAX, ResultBuilder};
 use context::{not_observed, sound};
+pub(crate) use kafka::STALE_LISTINGS;
 pub(crate) use receipts::OddReads;
 use receipts::Receipts;
 use rustc_hash::FxHashMap;
@@ -161,6 +162,9 @@ fn of_spec(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
             return Err(vec![Problem { line: history.header_line(), kind }]);
         }
     };
+    if history.spec().is_counter() {
+        counter::rounding::excuse(context, &mut results);
+    }
     if history.header().clock != CLOCK_SESSIONS {
         losses::count(context, &mut results);
     }

@@ -339,3 +339,21 @@ fn counter_may_be_absent_only_before_its_first_addition() {
         assert_eq!(script.report().results[0].verdict.name(), "anomaly", "{spec}");
     }
 }
+
+#[test]
+fn counter_that_rounds_to_a_float_is_no_anomaly() {
+    let verdict = |keep: fn(i64) -> i64| {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        let (mut script, mut total) = (Script::new("counter"), 0);
+        for _ in 0..200 {
+            let amount = rng.random_range(0..=1_000_000);
+            total = keep(total + amount);
+            script.did(0, "add", "k", json!(amount), Value::Null, 0);
+            script.did(0, "read", "k", Value::Null, json!(total), 0);
+        }
+        script.report().verdict.name()
+    };
+    assert_eq!(verdict(|total| total), "valid");
+    assert_eq!(verdict(|total| total as f32 as i64), "unknown");
+    assert_eq!(verdict(|total| total - i64::from(total > 1 << 25)), "anomaly");
+}

@@ -473,6 +473,24 @@ fn logs_keep_messages_and_offsets() {
 }
 
 #[test]
+fn empty_listing_after_a_fault_is_a_lag_if_the_old_commit_comes_back() {
+    for (is_committed_again, verdict) in [(false, "valid"), (true, "unknown")] {
+        let mut log = Script::new("kafka");
+        log.did(0, "send", "a", json!(7), json!(3), 0);
+        log.did(0, "commit_offsets", "a", json!(3), Value::Null, 0);
+        log.did(0, "list_committed_offsets", "a", Value::Null, json!(3), 0);
+        log.push(What::NemesisStart { f: "kill".into(), fault: 0, value: Value::Null, proof: json!(true) });
+        log.did(0, "list_committed_offsets", "a", Value::Null, Value::Null, 0);
+        if is_committed_again {
+            log.did(0, "commit_offsets", "a", json!(3), Value::Null, 0);
+        }
+        log.did(0, "list_committed_offsets", "a", Value::Null, json!(3), 0);
+        log.did(0, "poll_to_end", "a", json!(0), json!([[3, 7]]), 0);
+        assert_eq!(log.report().results[0].verdict.name(), verdict);
+    }
+}
+
+#[test]
 fn poll_must_not_precede_the_send_that_got_its_offset() {
     let mut script = Script::new("kafka");
     script.invoke(0, "send", "x", json!(7)).info(0);

@@ -71,7 +71,7 @@ impl<L: Load> Clients<L> {
     /// The next operation of the load at this node.
     pub(crate) fn next_at(&self, node: usize) -> L::Op {
         let untried = self.coverage.lock().untried(node);
-        untried.and_then(|function| self.draw(function)).unwrap_or_else(|| self.load.next())
+        untried.and_then(|function| self.draw(function)).unwrap_or_else(|| self.load.next_for(node))
     }
 
     /// An operation of the load with this function; `None` if it draws no more of them.
@@ -119,6 +119,9 @@ impl<L: Load> Clients<L> {
             };
             let is_outage = lack.is_outage(nodes.len()) && !is_permanent(error) && !audit.has_backlog;
             gaps.push(Gap::new(kind, sentence).outage_if(is_outage, Some(name)));
+        }
+        if gaps.is_empty() && !self.settings.stop.is_cancelled() {
+            gaps.extend(L::audit_data(self, limit).await?.map(|lack| Gap::new(GapKind::NotSettled, lack)));
         }
         Ok(gaps)
     }

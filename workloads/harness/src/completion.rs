@@ -12,7 +12,7 @@ pub(crate) fn is_refusal(completion: &Completion) -> bool {
 }
 
 /// Whether the store itself has answered.
-pub(crate) fn is_service(completion: &Completion) -> bool {
+pub fn is_service(completion: &Completion) -> bool {
     match completion {
         Completion::Ok(..) => true,
         Completion::Fail(error) => is_answer(&error.kind),

@@ -147,11 +147,13 @@ impl<L: Load> Clients<L> {
     }
 }
 
-pub(crate) fn is_permanent(error: &OpError) -> bool {
+/// Whether a node would repeat the error.
+pub fn is_permanent(error: &OpError) -> bool {
     PERMANENT.contains(&&*error.kind)
 }
 
-pub(crate) fn text(error: &OpError) -> String {
+/// The error as a short part of a sentence.
+pub fn text(error: &OpError) -> String {
     const CHARS_MAX: usize = 240;
     let detail: String = error.text.chars().take(CHARS_MAX).collect();
     format!("{}: {}", error.kind, detail.replace(char::is_control, " "))

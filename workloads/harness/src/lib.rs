@@ -147,8 +147,9 @@ mod wait;
 mod wanted;
 
 pub use clients::{Clients, Process, Settings, Show};
-pub use completion::NOT_SENT;
+pub use completion::{NOT_SENT, is_service};
 pub use driver::Driver;
+pub use ending::{is_permanent, text as error_text};
 pub use evidence::{Gap, GapKind, is_answer};
 pub use generator::{Completion, Invocation};
 pub use job::Job;

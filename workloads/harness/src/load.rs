@@ -25,6 +25,16 @@ pub trait Load: Send + Sync + Sized + 'static {
 
     fn next(&self) -> Self::Op;
 
+    /// The same if the node that gets the operation is known.
+    fn next_for(&self, _node: usize) -> Self::Op {
+        self.next()
+    }
+
+    /// A read of data that the load is changing; `None` if the workload has none to spare.
+    fn next_read(&self) -> Option<Self::Op> {
+        None
+    }
+
     fn invocation(op: &Self::Op) -> Invocation;
 
     /// Sends the operation once.
@@ -56,6 +66,15 @@ pub trait Load: Send + Sync + Sized + 'static {
 
     /// Announces that the load has ended. Long operations then end early.
     fn wind_down(&self) {}
+
+    /// The workload's own part of the second audit, once the nodes have passed the rest. Returns what the store has not served within
+    /// `limit`.
+    fn audit_data(
+        _clients: &Clients<Self>,
+        _limit: Duration,
+    ) -> impl Future<Output = io::Result<Option<String>>> + Send {
+        async { Ok(None) }
+    }
 
     /// Resolves what the load has left open, before the final reads. `limit` is the time without progress after which it
     /// gives up. Returns why it did not succeed.

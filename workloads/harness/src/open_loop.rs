@@ -41,6 +41,10 @@ struct Slot<L: Load> {
     home: usize,
     /// When the slot came to its home, or left it.
     since: Instant,
+    /// Whether it is the first of several slots of its node. A node that is cut off soon holds all its clients in writes, and its stale
+    /// reads would go unseen. So after an unanswered write, this slot only reads until the node takes a write or fails a read.
+    is_reader: bool,
+    reads_since: Option<Instant>,
 }
 
 type Running<L> = JoinSet<io::Result<Slot<L>>>;
@@ -54,7 +58,8 @@ impl<L: Load> Clients<L> {
             let home = number % settings.nodes.len();
             let id = settings.first_process + number as ProcessId;
             let process = self.process(id, home, impatient.unwrap_or(settings.deadline));
-            Slot { process, home, since: start }
+            let is_reader = number == home && number + settings.nodes.len() < settings.processes;
+            Slot { process, home, since: start, is_reader, reads_since: None }
         };
         let mut free: VecDeque<Slot<L>> = (0..settings.processes).map(slot).collect();
         let mut running = Running::<L>::new();
@@ -81,7 +86,11 @@ impl<L: Load> Clients<L> {
                     () = &mut due, if !free.is_empty() => break free.pop_front().expect("one is free"),
                 }
             };
-            let op = self.next_at(slot.process.node);
+            let node = slot.process.node;
+            let reads = slot
+                .reads_since
+                .is_some_and(|since| self.coverage.lock().has_written(node, since) == Some(false));
+            let op = reads.then(|| self.load.next_read()).flatten().unwrap_or_else(|| self.next_at(node));
             let invocation = self.invoke(&slot.process, &op)?;
             self.coverage.lock().set_drawn(invocation.function, L::IS_AUDITED);
             running.spawn(Arc::clone(self).execute(op, invocation, slot));
@@ -106,6 +115,9 @@ impl<L: Load> Clients<L> {
         let completion = self.load.execute(&op, &mut slot.process.client).await;
         let is_turned_away = L::is_turned_away(&slot.process.client, &completion);
         let is_certain = !matches!(completion, Completion::Info(_));
+        if !crate::is_service(&completion) {
+            slot.reads_since = (slot.is_reader && !is_certain).then(Instant::now);
+        }
         self.complete(&mut slot.process, &op, invocation, completion)?;
         if is_turned_away {
             self.settings.stop.run_until_cancelled(sleep(REFUSED_PAUSE)).await;
@@ -140,4 +152,77 @@ impl<L: Load> Clients<L> {
 /// Result of a task. A panic is an error of the harness, and leaves the operation without a completion.
 pub(crate) fn finished<T>(done: Result<io::Result<T>, JoinError>) -> io::Result<T> {
     done.map_err(|error| io::Error::other(format!("the harness failed within an operation: {error}")))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Invocation;
+    use crate::tests::run_load;
+    use checker::history::event::OpError;
+    use serde_json::Value;
+
+    /// The load only writes, and the first node answers no write.
+    struct CutOff;
+
+    impl Load for CutOff {
+        type Client = usize;
+        type Op = &'static str;
+        const FAILS_OVER: bool = false;
+
+        fn open(&self, node: usize, _: ProcessId, _: Duration) -> usize {
+            node
+        }
+
+        fn next(&self) -> &'static str {
+            "write"
+        }
+
+        fn next_read(&self) -> Option<&'static str> {
+            Some("read")
+        }
+
+        fn invocation(f: &&'static str) -> Invocation {
+            Invocation { f, key: None, value: Value::Null }
+        }
+
+        async fn execute(&self, f: &&'static str, node: &mut usize) -> Completion {
+            if (*node, *f) == (0, "write") {
+                return Completion::Info(OpError { kind: "deadline".to_owned(), text: String::new() });
+            }
+            Completion::Ok(Value::Null, None)
+        }
+
+        fn is_write(f: &&'static str) -> bool {
+            *f == "write"
+        }
+
+        fn is_turned_away(_: &usize, _: &Completion) -> bool {
+            false
+        }
+
+        fn final_reads(&self) -> Vec<&'static str> {
+            Vec::new()
+        }
+
+        fn last_write(&self) -> Option<&'static str> {
+            None
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn node_that_answers_no_write_still_gets_reads_and_writes() {
+        for (processes, has_reader) in [(3, false), (6, true)] {
+            let (_, history) = run_load(processes, CutOff).await;
+            let count = |node: &str, f: &str| {
+                history
+                    .operations()
+                    .iter()
+                    .filter(|one| one.node.as_deref() == Some(node) && one.f == f)
+                    .count()
+            };
+            assert_eq!(count("n1", "read") > 10, has_reader);
+            assert!(count("n1", "write") > 10 && count("n2", "read") == 0);
+        }
+    }
 }

@@ -63,7 +63,7 @@ impl Waits {
         self.begin(limit, self.for_data, stop)
     }
 
-    pub(crate) fn service(&self, limit: Duration, stop: &Flag) -> Wait {
+    pub fn service(&self, limit: Duration, stop: &Flag) -> Wait {
         self.begin(limit, self.for_service, stop)
     }
 

@@ -1,7 +1,7 @@
 //! Says in a result what could make its verdict mislead. None of this changes the verdict.
 
 use super::findings::Findings;
-use super::{Case, Checked, Conclusion, ERASING, FaultResult, early_timeout};
+use super::{Case, Checked, Conclusion, FaultResult, early_timeout};
 use crate::cluster::faults::{Fault, Target};
 use crate::words::cut;
 use checker::history::{Operation, Outcome};
@@ -10,14 +10,14 @@ use std::collections::BTreeSet;
 
 /// The families whose faults end a server and start it again.
 const RESTARTING: [&str; 3] = ["kill", "stop", "vanish"];
-/// The default of `amount`, as in Maelstrom.
-const SMALL_AMOUNT: i64 = 5;
 /// Maximum length of a quoted error, in characters.
 const CRASH_CHARS_MAX: usize = 240;
 /// A single wrong error code in an adapter is enough for that anomaly.
 const REFUSED_WRITE: &str = "a refused write took effect, so the adapter may be at fault: a timeout, a redirect or \"not the \
     leader\" after sending needs code 13. To tell, run `assay check-adapter`, and look the write's error up in the store's \
     manual: the store is wrong only if it promises no effect";
+const REPEATED_ELEMENT: &str = "the load adds some elements twice, and a set must have each only once; if the store keeps a \
+    list on purpose, use --load adds-per-element=1";
 
 pub(super) fn of_adapter(
     Checked { observed, history, workload, .. }: &mut Checked<'_>,
@@ -81,50 +81,20 @@ fn bypass(history: &History) -> Option<String> {
 
 /// The faults that a workload cannot show.
 pub(super) fn of_workload(
-    Checked { observed, part, history, .. }: &mut Checked<'_>,
+    Checked { observed, part, history, workload, .. }: &mut Checked<'_>,
     findings: &mut Findings,
 ) {
     let operations = history.operations();
-    let may_lose = history.faults().iter().any(|fault| ERASING.contains(&&*fault.f));
-    let untested = match &*part.name {
-        _ if observed.terms.store.has_etcd_api || !observed.terms.has_built_in_checks => None,
-        "pn-counter" if may_lose => {
-            Some("durability, since lost additions of `pn-counter` may cancel each other; use `g-counter`")
-        }
-        "lock" if may_lose => {
-            Some("the loss of a lock that is released before anyone asks for it; also run `g-set`")
-        }
-        "txn-rw-register" if may_lose => {
-            Some("the loss of a write that is overwritten before it is read; also run `txn-list-append`")
-        }
-        "kafka" if may_lose && operations.iter().any(|operation| operation.f == "commit_offsets") => {
-            Some("the loss of a committed offset that a later commit replaces; a model can demand each")
-        }
-        "g-set"
-            if !observed.terms.needs_few_operations()
-                && !observed.terms.is_round
-                && !has_repeat(operations) =>
-        {
-            Some("a second addition of an element; it needs `adds-per-element = 2` and over 128 additions")
-        }
-        "total-queue" => Some("how often an element is delivered; `queue` demands a single delivery"),
-        _ => None,
-    };
-    findings.untested.extend(untested.map(str::to_owned));
-    if part.name.ends_with("-counter")
-        && !observed.terms.is_round
-        && has_small_unanswered_additions(operations)
-    {
-        let what = "an addition that counts twice: unanswered ones hide it among small amounts; use --load amount=1000000";
-        findings.untested.push(what.to_owned());
+    let terms = &observed.terms;
+    if part.name == "total-queue" && terms.has_built_in_checks {
+        findings
+            .untested
+            .push("how often an element is delivered; `queue` demands a single delivery".to_owned());
     }
-    let takes = || operations.iter().filter(|operation| operation.f == "dequeue" && operation.is_ok());
-    let has_element = |take: &&Operation| take.answer().is_some_and(|element| !element.is_null());
-    let delivering: BTreeSet<_> = takes().filter(has_element).map(|take| &take.node).collect();
-    if let Some(node) =
-        takes().find(|take| !delivering.contains(&take.node)).and_then(|take| take.node.as_ref())
-    {
-        findings.untested.push(format!("whether {node} delivers elements: it always found the queues empty"));
+    let duplicate = AnomalyKind::DuplicateElement.to_string();
+    let mut anomalies = workload.checks.iter().flat_map(|check| &check.anomalies);
+    if anomalies.any(|anomaly| anomaly.kind == duplicate) && has_repeat(operations) {
+        findings.advice.push(REPEATED_ELEMENT.to_owned());
     }
     let is_asserted = observed
         .phases
@@ -137,13 +107,6 @@ pub(super) fn of_workload(
                 .to_owned(),
         );
     }
-}
-
-fn has_small_unanswered_additions(operations: &[Operation]) -> bool {
-    let additions = || operations.iter().filter(|operation| operation.f == "add");
-    additions().any(Operation::is_info)
-        && additions()
-            .all(|addition| addition.value.as_i64().is_some_and(|amount| amount.abs() <= SMALL_AMOUNT))
 }
 
 fn has_repeat(operations: &[Operation]) -> bool {

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Minimum number of failed requests that explain anything.
-pub(super) const FAILED_MIN: usize = 3;
+const FAILED_MIN: usize = 3;
 /// A load with fewer operations may be too small for a verdict even if all succeed.
 const FEW: u64 = 100;
 const QUOTE_CHARS: usize = 160;

@@ -1,7 +1,7 @@
-//! Notices a store that has recovered only in part: the requests on one key fail for good. The second audit uses few keys, so it
-//! does not show that.
+//! Notices a store that has recovered only in part: the requests on one key fail for good. The second audit writes to such keys,
+//! but does not send them every function.
 
-use super::cause::{FAILED_MIN, lack_of_service, quote};
+use super::cause::{lack_of_service, quote};
 use super::findings::{Findings, Rank};
 use super::{Checked, DoubtKind};
 use checker::history::Operation;
@@ -24,27 +24,19 @@ pub(super) fn no_key_is_dead(
     }
     let faults_ns =
         history.faults().iter().map(|fault| fault.start.t..fault.end.map_or(u64::MAX, |end| end.t));
-    match find(history.operations(), faults_ns) {
-        Some((count, failures)) if count >= FAILURES_MIN => {
-            let remedy = "the nodes' logs tell whether that part of the store was still recovering; if so, inject the fault in a scenario, and `sleep` before the load";
-            findings.doubt(
-                Rank::NotSettled,
-                DoubtKind::NotSettled,
-                format!("{}: {failures}; {remedy}", part.name),
-            );
-        }
-        Some((_, failures)) => {
-            findings
-                .untested
-                .push(format!("whether each key recovers: {failures}; raise --rate and --time-limit"));
-        }
-        None => {}
+    if let Some(failures) = find(history.operations(), faults_ns) {
+        let remedy = "the nodes' logs tell whether that part of the store was still recovering; if so, inject the fault in a scenario, and `sleep` before the load";
+        findings.doubt(
+            Rank::NotSettled,
+            DoubtKind::NotSettled,
+            format!("{}: {failures}; {remedy}", part.name),
+        );
     }
 }
 
-/// Counts and describes the requests on a key that failed to the end, more often than chance explains. Only failures between faults
+/// Describes the requests on a key that failed to the end, more often than chance explains. Only failures between faults
 /// count, at a node that takes writes again. `faults_ns` are in the order of their starts.
-fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Range<u64>>) -> Option<(usize, String)> {
+fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Range<u64>>) -> Option<String> {
     let mut faults_ns = faults_ns.peekable();
     let mut healed_ns = 0;
     let mut served_count = 0;
@@ -87,19 +79,18 @@ fn find(operations: &[Operation], faults_ns: impl Iterator<Item = Range<u64>>) -
     let is_dead = |failed: &[&Operation]| {
         let others = failed_count - failed.len();
         let usual_share = others as f64 / (others + served_count) as f64;
-        failed.len() >= FAILED_MIN
+        failed.len() >= FAILURES_MIN
             && usual_share.powf(failed.len() as f64) < CHANCE_MAX
             // A key that went out of use before the last fault may have recovered since.
             && failed.last().is_some_and(|last| last.invoked.t >= healed_ns)
     };
     let ((key, f), failed) =
         failures.iter().filter(|(_, failed)| is_dead(failed)).max_by_key(|(_, failed)| failed.len())?;
-    let sentence = format!(
+    Some(format!(
         "the last {} calls of `{f}` on key {key} failed while the store took other writes, at the end with {}",
         failed.len(),
         quote(lack_of_service(failed.last()?)?)
-    );
-    Some((failed.len(), sentence))
+    ))
 }
 
 /// The keys that an operation names, each with whether its outcome counts for that key. A transaction's does not for its reads.
@@ -132,8 +123,7 @@ mod tests {
             Operation { key: Some((at % 5).to_string()), ..request(at * 10, "n1", f, error) }
         };
         find(&(0..900).map(operation).collect::<Vec<_>>(), std::iter::once(2_000_000_000..3_000_000_000))
-            .filter(|(count, _)| *count >= FAILURES_MIN)
-            .map_or(String::new(), |(_, sentence)| sentence)
+            .unwrap_or_default()
     }
 
     #[test]

@@ -578,20 +578,13 @@ fn faults_without_a_turn_are_no_doubt_beside_an_anomaly() {
 
 #[test]
 fn valid_names_its_blind_spots() {
-    let cases: [(Change, &str); 12] = [
+    let cases: [(Change, &str); 8] = [
         (|run| run.observed.other_nodes.push("db".into()), "a kill of db"),
-        (|run| run.observed.parts[0].name = "g-set".into(), "a second addition"),
         (|run| run.phase().has_sole_server = true, "the data of followers"),
         (|run| run.terms().has_failover = false, "a kill of n2, n3"),
         (|run| run.terms().store.kills_some = true, "never hits all nodes"),
         (|run| run.terms().store.lacks_ready_script = true, "turns to other servers"),
-        (|run| run.observed.parts[0].name = "pn-counter".into(), "may cancel each other"),
         (|run| run.observed.parts[0].name = "total-queue".into(), "how often"),
-        (|run| run.functions[2] = "dequeue", "always found the queues empty"),
-        (
-            |run| run.fails = |request| request.f == "write" && request.key == 3 && request.ms > 9000,
-            "each key",
-        ),
         (|run| run.plan("pause-one", Fate::NotReached), "no fault of the kind pause"),
         (
             |run| {

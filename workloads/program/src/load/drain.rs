@@ -61,8 +61,8 @@ pub(crate) async fn close(clients: &Clients<Requests>, limit: Duration) -> io::R
 }
 
 /// Takes elements until all have come out, or the wait for `limit` is over. The requests go to one node, and to the next
-/// one after an error. If an element is still missing, they also go through every node and client. `sent` is the number of
-/// requests of the load. Returns why a queue ended neither complete nor empty.
+/// one after an error. If an element is still missing, they also go through every node and client. `sent` bounds the number
+/// of elements. Returns why a queue ended neither complete nor empty.
 pub(crate) async fn drain(
     clients: &Clients<Requests>,
     sent: u64,
@@ -83,6 +83,10 @@ pub(crate) async fn drain(
         for request in &requests {
             loop {
                 match clients.call(&mut process, request).await? {
+                    Completion::Ok(Value::Null, _) if request.f == "release" => {
+                        progress = Instant::now();
+                        break;
+                    }
                     Completion::Ok(Value::Null, _) => break,
                     // The check judges a refused release of a lock.
                     Completion::Fail(error) if request.f == "release" && refuses_release(&error.kind) => {

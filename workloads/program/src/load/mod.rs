@@ -2,10 +2,12 @@
 
 mod completion;
 mod converge;
+mod deliveries;
 pub(crate) mod drain;
 pub(crate) mod first_reads;
 pub(crate) mod generator;
 mod late;
+mod old_keys;
 pub(crate) mod requests;
 mod shared;
 pub(crate) mod support;

@@ -2,8 +2,10 @@
 
 use super::completion::{REFUSED, judge, judge_and_complain};
 use super::converge::{SETTLE_LIMIT, converge};
+use super::deliveries;
 use super::drain::{close, drain};
 use super::late::{LateAnswers, Overdue};
+use super::old_keys::{self, WrittenKeys};
 use super::shared::{Shared, State};
 use super::support::Support;
 use crate::protocol::calls::{HARNESS, Response};
@@ -13,7 +15,7 @@ use crate::transport::connections::Connections;
 use crate::transport::network::Network;
 use crate::workload::{Guarantee, Request, Sender, abridge, failure_of};
 use checker::history::event::{OpError, ProcessId};
-use harness::{Clients, Completion, Impossible, Invocation, Load, Settings, Wanted, is_answer};
+use harness::{Clients, Completion, Impossible, Invocation, Load, Settings, Wanted};
 use parking_lot::{Mutex, MutexGuard};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -69,9 +71,11 @@ impl Requests {
             support,
             rng,
             drawn: 0,
+            sent: 0,
             wary_until: 0,
             served_late: 0,
             consumers: BTreeSet::new(),
+            written: WrittenKeys::default(),
             is_closing: false,
         };
         let shared = Arc::new(Shared { connections, state: Mutex::new(state) });
@@ -98,6 +102,28 @@ impl Requests {
     /// See [`State::consumers`].
     pub(crate) fn consumers(&self) -> BTreeSet<(usize, ProcessId)> {
         self.lock().consumers.clone()
+    }
+
+    /// The keys of the load that get another write after healing.
+    pub(super) fn old_keys(&self) -> BTreeSet<u64> {
+        let State { workload, written, rng, .. } = &mut *self.lock();
+        written.choose(workload.overwrites(), rng)
+    }
+
+    pub(super) fn rewrites(&self, key: u64) -> Vec<Request> {
+        self.lock().workload.rewrites(key)
+    }
+
+    pub(super) fn round_trip(&self) -> Option<[Request; 2]> {
+        self.lock().workload.round_trip()
+    }
+
+    fn draw(&self, node: Option<usize>) -> Request {
+        let State { workload, rng, drawn, wary_until, .. } = &mut *self.lock();
+        *drawn += 1;
+        let revisits = rng.random_ratio(1, REVISIT_EVERY[usize::from(drawn < wary_until)]);
+        let revisit = if revisits { workload.revisit(rng) } else { None };
+        revisit.or_else(|| workload.probe(rng)).unwrap_or_else(|| workload.next_for(node, rng))
     }
 
     /// Sends a request, and the further ones that a long read needs. The workload does not learn of it.
@@ -157,11 +183,16 @@ impl Load for Requests {
     }
 
     fn next(&self) -> Request {
-        let State { workload, rng, drawn, wary_until, .. } = &mut *self.lock();
-        *drawn += 1;
-        let revisits = rng.random_ratio(1, REVISIT_EVERY[usize::from(drawn < wary_until)]);
-        let revisit = if revisits { workload.revisit(rng) } else { None };
-        revisit.or_else(|| workload.probe(rng)).unwrap_or_else(|| workload.next(rng))
+        self.draw(None)
+    }
+
+    fn next_for(&self, node: usize) -> Request {
+        self.draw(Some(node))
+    }
+
+    fn next_read(&self) -> Option<Request> {
+        let State { workload, rng, .. } = &mut *self.lock();
+        if self.network().is_maelstrom { None } else { workload.next_read(rng) }
     }
 
     fn invocation(request: &Request) -> Invocation {
@@ -184,15 +215,16 @@ impl Load for Requests {
         self.network().count_operation();
         if let Some(completion) = client.completion.take() {
             let state = &mut *self.lock();
+            state.sent += u64::from(request.f != "dequeue");
             state.workload.learn(request, &completion);
+            state.workload.observe(client.node, request, &completion);
+            state.written.observe(client.node, request, &completion);
             state.support.observe(client.node, request, &completion);
             if request.f == "dequeue" && !matches!(completion, Completion::Fail(_)) {
                 state.consumers.insert((client.node, client.process));
             }
-            match completion {
-                Completion::Ok(..) => {}
-                Completion::Fail(error) if is_answer(&error.kind) => {}
-                Completion::Fail(_) | Completion::Info(_) => state.wary_until = state.drawn + SOON,
+            if !harness::is_service(&completion) {
+                state.wary_until = state.drawn + SOON;
             }
         }
         if let Some(response) = client.overdue.take() {
@@ -221,14 +253,17 @@ impl Load for Requests {
         self.lock().served_late
     }
 
+    async fn audit_data(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
+        Ok(old_keys::rewrite(clients, limit).await?.or(deliveries::audit(clients, limit).await?))
+    }
+
     async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
         let Clients { load, settings, .. } = clients;
         settings.stop.run_until_cancelled(load.late.wait(settings.late_limit)).await;
         load.lock().is_closing = true;
-        // The writes after healing are not drawn.
-        let drawn = load.lock().drawn + settings.nodes.len() as u64;
+        let sent = load.lock().sent;
         let limit = limit.max(SETTLE_LIMIT);
-        let undrained = close(clients, limit).await?.or(drain(clients, drawn, limit).await?);
+        let undrained = close(clients, limit).await?.or(drain(clients, sent, limit).await?);
         let mut behind = None;
         if load.network().is_maelstrom && load.with_workload(|workload| workload.is_read_once()) {
             // As in Maelstrom, a node whose reads only become fresh by repetition fails.

@@ -1,5 +1,6 @@
 //! The state of a load, which its requests and their late answers share.
 
+use super::old_keys::WrittenKeys;
 use super::support::Support;
 use crate::transport::connections::Connections;
 use crate::workload::Sender;
@@ -20,12 +21,15 @@ pub(crate) struct State {
     pub(crate) rng: ChaCha8Rng,
     /// Number of requests of the load.
     pub(crate) drawn: u64,
+    /// Number of recorded requests other than `dequeue`, which bounds that of the elements of queues.
+    pub(crate) sent: u64,
     /// The number up to which old keys are read more often.
     pub(crate) wary_until: u64,
     /// See [`Load::served_late`](harness::Load::served_late).
     pub(crate) served_late: u64,
     /// The clients of the load that may have prefetched elements of a queue, each with its node.
     pub(crate) consumers: BTreeSet<(usize, ProcessId)>,
+    pub(crate) written: WrittenKeys,
     /// Whether the drain or the final reads have begun.
     pub(crate) is_closing: bool,
 }

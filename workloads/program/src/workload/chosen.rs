@@ -4,6 +4,7 @@ use super::WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter};
 use super::generated::Generated;
 use super::{Mix, Sender};
 use crate::model::Model;
+use checker::isolation::levels::STRONGEST;
 use checker::quorum_levels::QuorumLevel;
 use checker::workloads::BANK_WITH_DEBT;
 use serde_json::json;
@@ -117,6 +118,7 @@ impl Chosen {
                 if self.levels.iter().any(|level| QuorumLevel::named(level).is_some()) {
                     mix.adds_per_element = None;
                 }
+                mix.is_linearizable |= self.levels.contains(&STRONGEST);
                 name.create(&mix)
             }
             Source::Model(_, model) => {

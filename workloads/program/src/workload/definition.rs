@@ -102,6 +102,16 @@ pub(crate) trait Sender: Send {
 
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request;
 
+    /// The same for a run, which may know the node that gets the request. A benchmark does not call it.
+    fn next_for(&mut self, _node: Option<usize>, rng: &mut ChaCha8Rng) -> Request {
+        self.next(rng)
+    }
+
+    /// See [`Load::next_read`](harness::Load::next_read).
+    fn next_read(&mut self, _rng: &mut ChaCha8Rng) -> Option<Request> {
+        None
+    }
+
     /// Sometimes returns a request that takes the place of the next one, and that only a check needs: one that the store must
     /// refuse, or a read of a growing object. A benchmark sends none.
     fn probe(&mut self, _rng: &mut ChaCha8Rng) -> Option<Request> {
@@ -123,6 +133,22 @@ pub(crate) trait Sender: Send {
         self.last_write()
     }
 
+    /// The requests, in their order, that show whether a key of the load still takes writes. The drain or the final reads must cover
+    /// them.
+    fn rewrites(&mut self, _key: u64) -> Vec<Request> {
+        Vec::new()
+    }
+
+    /// Whether [`Sender::rewrites`] replace the value of their key.
+    fn overwrites(&self) -> bool {
+        false
+    }
+
+    /// For a queue: a request that puts a new element in, and one that takes an element of the same queue.
+    fn round_trip(&mut self) -> Option<[Request; 2]> {
+        None
+    }
+
     /// See [`Load::create`](harness::Load::create).
     fn create(&mut self, _wanted: &Wanted) -> Option<Result<Request, Impossible>> {
         None
@@ -136,6 +162,9 @@ pub(crate) trait Sender: Send {
             Completion::Info(_) => self.on_info(request),
         }
     }
+
+    /// Called in a run after [`Sender::learn`], with the node that got the request.
+    fn observe(&mut self, _node: usize, _request: &Request, _completion: &Completion) {}
 
     /// Takes the real outcome of a request that [`Sender::learn`] got as a timeout. Returns whether the final reads will
     /// allow for it.

@@ -1,9 +1,11 @@
 //! `kafka`: logs with offsets. Clients send messages, poll from where they or others left off, and commit how far they
 //! got. Nodes may return messages late, but not behind later ones.
 
+use super::commits::Commits;
 use super::{ProtocolWorkload, Request, Sender, as_written};
 use crate::protocol::message::{Body, body};
 use generator::{KeyPool, Weights};
+use harness::Completion;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
@@ -56,6 +58,7 @@ struct Log {
     end: u64,
     /// Whether a commit was acknowledged.
     has_commit: bool,
+    commits: Commits,
 }
 
 impl Kafka {
@@ -78,13 +81,20 @@ impl Kafka {
 
 impl Sender for Kafka {
     fn next(&mut self, rng: &mut ChaCha8Rng) -> Request {
+        self.next_for(None, rng)
+    }
+
+    fn next_for(&mut self, node: Option<usize>, rng: &mut ChaCha8Rng) -> Request {
         let kind = self.weights.draw(rng);
         if kind == "send" {
             let key = self.keys.pick(rng).0;
             return self.send(key);
         }
         let mut positions = self.positions(rng);
+        let mut logs = positions.keys().filter_map(|name| self.logs.get(name));
+        let must_list = self.has_listings && logs.any(|log| log.commits.needs_listing(node));
         match kind {
+            "commit_offsets" if must_list => return list(json!(Vec::from_iter(positions.keys()))),
             "commit_offsets" if positions.values().any(|position| *position > 0) => {
                 return commit(&positions);
             }
@@ -103,6 +113,30 @@ impl Sender for Kafka {
 
     fn last_write(&mut self) -> Request {
         self.send(self.keys.all().start)
+    }
+
+    fn rewrites(&mut self, key: u64) -> Vec<Request> {
+        vec![self.send(key)]
+    }
+
+    fn observe(&mut self, node: usize, request: &Request, completion: &Completion) {
+        match (request.f, completion) {
+            ("commit_offsets", Completion::Ok(..)) => {
+                for (name, offset) in request.value.as_object().into_iter().flatten() {
+                    let log = self.logs.entry(name.clone()).or_default();
+                    log.commits.note_acknowledged(node, offset.as_u64().unwrap_or(0));
+                }
+            }
+            ("list_committed_offsets", Completion::Ok(offsets, _)) => {
+                for name in request.value.as_array().into_iter().flatten().filter_map(Value::as_str) {
+                    if let Some(log) = self.logs.get_mut(name) {
+                        log.commits.note_listing(node, &offsets[name]);
+                    }
+                }
+            }
+            _ if harness::is_service(completion) => {}
+            _ => self.logs.values_mut().for_each(|log| log.commits.note_failure(node)),
+        }
     }
 
     fn on_ok(&mut self, request: &Request, result: &Value) {
@@ -229,6 +263,35 @@ mod tests {
         kafka.on_ok(&list(json!(["0", "1"])), &json!({}));
         kafka.on_ok(&commit(&[("1".to_owned(), 4)].into()), &Value::Null);
         assert_eq!(kafka.final_reads().pop().unwrap().body, list(json!(["1"])).body);
+    }
+
+    #[test]
+    fn commit_that_a_restart_has_lost_is_not_replaced() {
+        use checker::history::event::OpError;
+        use rand::SeedableRng;
+        let mut kafka = (KAFKA.create)(&toml::from_str("keys = 1").unwrap());
+        let commits = |kafka: &mut dyn Sender, node| {
+            let rng = &mut ChaCha8Rng::seed_from_u64(1);
+            (0..200).any(|_| kafka.next_for(Some(node), rng).f == "commit_offsets")
+        };
+        let (listing, ok) = (list(json!(["0"])), |result| Completion::Ok(result, None));
+        kafka.on_ok(&listing, &json!({}));
+        kafka.on_ok(
+            &Request { f: "poll", value: json!({ "0": 0 }), ..listing.clone() },
+            &json!({ "0": [[4, 1]] }),
+        );
+        kafka.observe(0, &commit(&[("0".to_owned(), 5)].into()), &ok(Value::Null));
+        kafka.observe(
+            0,
+            &listing,
+            &Completion::Fail(OpError { kind: "refused".into(), text: String::new() }),
+        );
+        assert!(!commits(&mut *kafka, 0) && commits(&mut *kafka, 1), "the node must list first");
+        kafka.observe(0, &listing, &ok(json!({ "0": 2 })));
+        kafka.observe(1, &listing, &ok(json!({ "0": 4 })));
+        assert!(!commits(&mut *kafka, 0) && !commits(&mut *kafka, 1));
+        kafka.observe(0, &listing, &ok(json!({ "0": 4 })));
+        assert!(commits(&mut *kafka, 0), "the node has only lagged");
     }
 
     #[test]

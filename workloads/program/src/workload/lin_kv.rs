@@ -80,6 +80,10 @@ impl Sender for LinKv {
         }
     }
 
+    fn next_read(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        self.mix.sends("read").then(|| read(self.source.keys.draw(rng, false).0))
+    }
+
     fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
         if !self.mix.sends("cas") {
             return None;
@@ -96,6 +100,22 @@ impl Sender for LinKv {
 
     fn last_write(&mut self) -> Request {
         write(self.source.keys.fresh(), self.value())
+    }
+
+    /// The read is the receipt of the old value. A scenario's keys keep theirs.
+    fn rewrites(&mut self, key: u64) -> Vec<Request> {
+        if self.named.values().any(|named| *named == key) {
+            return Vec::new();
+        }
+        let mut requests = vec![read(key), write(key, self.value())];
+        if self.mix.sends("cas") {
+            requests.push(cas(key, self.value(), self.value()));
+        }
+        requests
+    }
+
+    fn overwrites(&self) -> bool {
+        true
     }
 
     fn create(&mut self, wanted: &Wanted) -> Option<Result<Request, Impossible>> {

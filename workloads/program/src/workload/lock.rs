@@ -5,6 +5,7 @@ use crate::protocol::error_code::refuses_release;
 use checker::history::event::OpError;
 use generator::{KeyPool, Weights};
 use harness::NOT_SENT;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +32,8 @@ pub(super) const LOCK: ProtocolWorkload = ProtocolWorkload {
 
 /// One of so many holders releases a lock that it did not get, which the store must refuse.
 const WRONG_RELEASE_EVERY: u64 = 8;
+/// One in this number of requests takes a new lock that stays held until the drain, so that its loss stays visible.
+const KEEP_EVERY: u32 = 25;
 
 struct Locks {
     keys: KeyPool<()>,
@@ -63,6 +66,15 @@ impl Sender for Locks {
             Some(holder) => request("release", key, holder),
             None => self.acquire(key),
         }
+    }
+
+    fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        let key = rng.random_ratio(1, KEEP_EVERY).then(|| self.keys.fresh())?;
+        Some(self.acquire(key))
+    }
+
+    fn rewrites(&mut self, key: u64) -> Vec<Request> {
+        vec![self.acquire(key)]
     }
 
     fn last_write(&mut self) -> Request {

@@ -39,7 +39,7 @@ pub struct Mix {
     pub(super) uses_per_key: Option<u32>,
     pub(super) steps: Option<u32>,
     value_bytes: Option<u32>,
-    amount: Option<u32>,
+    pub(super) amount: Option<u32>,
     pub(super) adds_per_element: Option<u32>,
     pub(super) model: Option<String>,
     /// Whether a model judges beside the workload's own checks.
@@ -60,7 +60,10 @@ pub struct Mix {
     /// The lowest key, account or queue.
     #[serde(skip)]
     pub(crate) first_key: u64,
-    /// Whether the table is named `set`, which promises more than `g-set`.
+    /// Whether settings that are made nowhere have Maelstrom's defaults.
+    #[serde(skip)]
+    pub(super) is_maelstrom: bool,
+    /// Whether the table is named `set`, which promises more than `g-set`. A sender also has it for the level of a counter.
     #[serde(skip)]
     pub(super) is_linearizable: bool,
     /// Whether the workload or its table is named `bank-with-debt`.

@@ -1,8 +1,10 @@
 //! The workloads of the protocol: which requests clients send, how answers are recorded, and as which workload `checker`
 //! judges the history.
 
+mod amounts;
 mod bank;
 mod chosen;
+mod commits;
 mod counter;
 mod definition;
 mod echo;

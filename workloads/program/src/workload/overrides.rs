@@ -75,6 +75,7 @@ impl Mix {
                 self.needless = Some(name)
             }
         }
+        self.is_maelstrom |= given.is_maelstrom;
         self.topology = given.topology.unwrap_or(self.topology);
         if workload.has_levels() || workload == WorkloadName::Kafka {
             (self.keys, self.steps) = (given.keys.or(self.keys), given.steps.or(self.steps));

@@ -67,6 +67,14 @@ impl Sender for Queues {
         enqueue(self.first, self.mix.value(self.source.value()))
     }
 
+    fn rewrites(&mut self, key: u64) -> Vec<Request> {
+        vec![enqueue(key as usize, self.mix.value(self.source.value()))]
+    }
+
+    fn round_trip(&mut self) -> Option<[Request; 2]> {
+        Some([self.last_write(), dequeue(self.first)])
+    }
+
     fn on_ok(&mut self, request: &Request, result: &Value) {
         let queue = self.queue(request);
         queue.is_emptied = request.f == "dequeue" && result.is_null();

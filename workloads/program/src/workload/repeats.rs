@@ -6,6 +6,10 @@ use serde_json::Value;
 /// One acknowledged addition in this many is repeated. The repetition would hide the loss of the first addition, so it is rare, and it
 /// is the next write.
 const REPEAT_EVERY: u64 = 128;
+/// The first repetition comes early, so that a short run has one.
+const FIRST_REPEAT: u64 = 8;
+/// Maximum number of repetitions in a row. A store may refuse them all, as a table with a unique key does.
+const TRIES_MAX: usize = 12;
 
 pub(super) struct Repeats {
     is_on: bool,
@@ -18,13 +22,18 @@ pub(super) struct Repeats {
 
 impl Repeats {
     pub(super) fn new(mix: &Mix) -> Repeats {
-        Repeats { is_on: mix.adds_per_element > Some(1), additions: 0, due: None, open: Vec::new() }
+        Repeats {
+            is_on: mix.adds_per_element > Some(1),
+            additions: REPEAT_EVERY - FIRST_REPEAT,
+            due: None,
+            open: Vec::new(),
+        }
     }
 
     /// A follower may refuse the repetition, so each further addition is repeated until one succeeds.
     pub(super) fn note_acknowledged(&mut self, addition: &Request) {
         self.additions += 1;
-        if self.open.contains(&addition.value) {
+        if self.open.contains(&addition.value) || self.open.len() >= TRIES_MAX {
             self.additions = 0;
             self.due = None;
             self.open.clear();
@@ -63,8 +72,8 @@ mod tests {
     #[test]
     fn few_elements_are_added_again_and_only_on_request() {
         let on = "adds-per-element = 2";
-        assert_eq!(repeated(on, &[], 0), [127, 255]);
-        assert_eq!(repeated(on, &[], 129), [127, 128, 256]);
+        assert_eq!(repeated(on, &[], 0), [7, 135, 263]);
+        assert_eq!(repeated(on, &[], 9), [7, 8, 136, 264]);
         assert!(repeated("", &[], 0).is_empty() && repeated("adds-per-element = 1", &[], 0).is_empty());
         assert!(repeated(on, &["session-guarantees"], 0).is_empty());
     }

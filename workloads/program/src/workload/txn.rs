@@ -3,6 +3,7 @@
 use super::{Mix, ProtocolWorkload, Request, Sender, as_written};
 use crate::protocol::message::{Body, body};
 use generator::{Source, Step};
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
@@ -24,6 +25,9 @@ pub(super) const RW_REGISTER: ProtocolWorkload = ProtocolWorkload {
     create: |mix| create(mix, &RW_REGISTER),
     ..LIST_APPEND
 };
+
+/// One in this number of transactions on registers writes a key that no later one overwrites, so that its loss stays visible.
+const WRITE_ONCE_EVERY: u32 = 20;
 
 struct Txn {
     source: Source,
@@ -52,6 +56,16 @@ impl Sender for Txn {
         self.request(&steps)
     }
 
+    fn next_read(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        let key = self.source.keys.draw(rng, false).0;
+        self.mix.sends("r").then(|| self.request(&[Step::read(key)]))
+    }
+
+    fn probe(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
+        let is_due = self.overwrites() && !self.mix.is_maelstrom && rng.random_ratio(1, WRITE_ONCE_EVERY);
+        is_due.then(|| self.last_write())
+    }
+
     fn revisit(&mut self, rng: &mut ChaCha8Rng) -> Option<Request> {
         Some(self.request(&[Step::read(self.source.keys.any(rng)?)]))
     }
@@ -59,6 +73,16 @@ impl Sender for Txn {
     fn last_write(&mut self) -> Request {
         let step = Step { key: self.source.keys.fresh(), written: Some(self.source.value()) };
         self.request(&[step])
+    }
+
+    /// The read is the receipt of the old value.
+    fn rewrites(&mut self, key: u64) -> Vec<Request> {
+        let write = Step { key, written: Some(self.source.value()) };
+        vec![self.request(&[Step::read(key), write])]
+    }
+
+    fn overwrites(&self) -> bool {
+        self.write == RW_REGISTER.weights[0].0
     }
 
     fn final_reads(&self) -> Vec<Request> {

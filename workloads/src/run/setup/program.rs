@@ -76,10 +76,11 @@ pub(crate) fn protocol_workloads(request: &Request, subject: &Subject) -> Result
     Ok(all.into_values().collect())
 }
 
-/// Whether a set gets some elements twice by default. Adapters and models may rely on distinct elements, and Maelstrom repeats none.
+/// Whether a set gets some elements twice by default. Models may rely on distinct elements, and Maelstrom repeats none. Behind an
+/// adapter, `set` is Jepsen's test of that name, which a table of rows may pass.
 fn takes_repeats(request: &Request, subject: &Subject, chosen: &Chosen) -> bool {
     chosen.built_in() == Some(WorkloadName::GSet)
-        && subject.lack(Need::Messages).is_none()
+        && (chosen.name() != "set" || subject.lack(Need::Messages).is_none())
         && !request.maelstrom.is_strict
         && chosen.model.is_none()
         && !chosen.mix.is_set("adds-per-element")

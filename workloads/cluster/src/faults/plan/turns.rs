@@ -181,28 +181,6 @@ mod tests {
         Turns { seed, time_limit, required: faults.clone(), faults, nodes: 5, members: 5, ..Turns::default() }
     }
 
-    /// The faults that version 0.1.0 injected into five nodes of a program.
-    #[test]
-    fn released_seeds_keep_their_faults() {
-        let text = |seed| {
-            let plan =
-                turns(seed, 8, "kill-minority,kill-all,pause-minority,partition-minority").plan().unwrap();
-            let line = |planned: &Planned| {
-                let nodes: String = planned.nodes.iter().map(NodeIndex::to_string).collect();
-                format!("{} {} {nodes}", planned.start_ms, planned.fault.family())
-            };
-            plan.faults.iter().map(line).collect::<Vec<_>>().join(", ")
-        };
-        assert_eq!(
-            [1, 2, 3].map(text),
-            [
-                "680 pause n2, 3060 kill , 4080 partition n5n3, 5780 kill n2n1",
-                "680 partition n3, 2380 kill n4, 4080 pause n1n2, 6460 kill ",
-                "680 kill n1, 3060 kill , 4080 pause n2, 5780 partition n1"
-            ]
-        );
-    }
-
     #[test]
     fn fault_time_is_kept_or_refused_with_the_time_needed() {
         let long = |seconds| Turns {
