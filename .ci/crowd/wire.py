@@ -53,14 +53,14 @@ class Connection:
 class Gateway(Connection):
     def send(self, route: str, body: bytes, missing: int = 0) -> None:
         """Sends a request that announces `missing` more bytes than it has."""
-        head = f"POST /v3/{route} HTTP/1.1\r\nhost: x\r\ncontent-length: {len(body) + missing}\r\n\r\n"
+        head = f"POST /v3/{route} HTTP/1.1\r\nhost: localhost\r\ncontent-length: {len(body) + missing}\r\n\r\n"
         self.socket.sendall(head.encode() + body)
 
 
 class WebSocket(Gateway):
     def send(self, route: str, body: bytes, missing: int = 0) -> None:
         self.socket.sendall(
-            f"GET /v3/{route} HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n"
+            f"GET /v3/{route} HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\n"
             "sec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n".encode()
         )
         while self.reader.readline().strip():

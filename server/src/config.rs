@@ -1,6 +1,7 @@
 //! The server's settings, parsed once into a valid [`Config`], so that no other code has to check them.
 
 pub use crate::api::tokens::JwtFiles;
+use crate::client_port::web_access::{self, WebAccess};
 use crate::cluster::{self, Roster};
 use crate::compactor::Mode;
 use crate::disk::IDENTITY;
@@ -69,6 +70,10 @@ pub struct Config {
     pub initial_corrupt_check: bool,
     /// Interval at which the leader compares the members' data.
     pub corrupt_check_every: Option<Duration>,
+    /// Whether this member, as a leader, uses and writes checkpoints of leases.
+    pub lease_checkpoints: bool,
+    /// The web origins and host names that the client ports answer.
+    pub(crate) web_access: WebAccess,
     /// The kind of authentication tokens.
     pub auth_token: AuthToken,
     /// Time after which an unused simple token expires.
@@ -151,6 +156,16 @@ impl Mistakes {
         }
         urls
     }
+
+    fn items(
+        &mut self,
+        flag: &'static str,
+        items: &[String],
+        parse: fn(&str) -> Result<String, String>,
+    ) -> Vec<String> {
+        let items = items.iter().map(|item| item.trim()).filter(|item| !item.is_empty());
+        items.filter_map(|item| parse(item).map_err(|problem| self.add(flag, problem)).ok()).collect()
+    }
 }
 
 impl Config {
@@ -181,6 +196,15 @@ impl Config {
         let advertise_client = match &flags.advertise_client_urls {
             Some(list) => mistakes.urls("advertise-client-urls", list),
             None => listen_client.clone(),
+        };
+        let web_access = WebAccess {
+            origins: mistakes.items("cors", &flags.connections.cors, web_access::parse_origin),
+            hosts: mistakes.items(
+                "host-whitelist",
+                &flags.connections.host_whitelist,
+                web_access::parse_host,
+            ),
+            own_names: own_names(listen_client.iter().chain(&listen_metrics).chain(&advertise_client)),
         };
         let mut about_cluster = Mistakes::default();
         let cluster = initial_cluster(flags, &mut about_cluster);
@@ -250,6 +274,8 @@ impl Config {
             compaction,
             initial_corrupt_check: flags.experimental_initial_corrupt_check,
             corrupt_check_every: Some(corrupt_check_every).filter(|every| !every.is_zero()),
+            lease_checkpoints: flags.experimental_enable_lease_checkpoint,
+            web_access,
             auth_token,
             auth_token_ttl: Duration::from_secs(flags.auth_token_ttl),
             bcrypt_cost: flags.bcrypt_cost,
@@ -275,6 +301,14 @@ impl Config {
     pub fn request_timeout(&self) -> Duration {
         Duration::from_secs(5) + 2 * self.election
     }
+}
+
+/// The hosts of the URLs, and the name of this machine, which many systems resolve to a loopback address.
+fn own_names<'a>(urls: impl Iterator<Item = &'a Url>) -> Vec<String> {
+    let machine =
+        nix::sys::utsname::uname().ok().map(|system| system.nodename().to_string_lossy().into_owned());
+    let hosts = urls.filter(|url| !url.unix).map(|url| url.address.clone()).chain(machine);
+    hosts.filter_map(|host| web_access::parse_host(&host).ok()).collect()
 }
 
 fn data_dir(flags: &Flags) -> PathBuf {
@@ -460,6 +494,8 @@ mod tests {
             "--auto-compaction-retention=soon",
             "--auth-token=magic",
             "--bcrypt-cost=99",
+            "--cors=https://a.example,a.example",
+            "--host-whitelist=*.example",
         ])
         .unwrap_err();
         for part in [
@@ -481,6 +517,8 @@ mod tests {
             "--auto-compaction-retention: \"soon\"",
             "--auth-token: \"magic\"",
             "--bcrypt-cost",
+            "--cors: \"a.example\" is no origin",
+            "--host-whitelist: \"*.example\" is no host",
         ] {
             assert!(text.contains(part), "{part:?} is not in:\n{text}");
         }

@@ -218,6 +218,16 @@ pub struct Flags {
     )]
     pub experimental_corrupt_check_time: String,
 
+    /// As a leader, write the remaining time of leases to the log, so that a change of leader or a restart does not give
+    /// them their whole TTL again.
+    #[arg(
+        long,
+        alias = "enable-lease-checkpoint",
+        env = "ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT",
+        value_name = "BOOL", default_value_t = true, num_args = 0..=1, require_equals = true, default_missing_value = "true", action = clap::ArgAction::Set
+    )]
+    pub experimental_enable_lease_checkpoint: bool,
+
     /// Type of authentication tokens: `simple`, or `jwt,pub-key=FILE,priv-key=FILE,sign-method=RS256,ttl=10m`.
     #[arg(long, env = "ETCD_AUTH_TOKEN", value_name = "SPEC", default_value = "simple")]
     pub auth_token: String,

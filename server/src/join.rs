@@ -108,6 +108,7 @@ fn ask_any(config: &Config, tls: Option<Arc<PeerTls>>, urls: &[String]) -> io::R
         election: config.election,
         tls,
         metrics: Arc::default(),
+        connections_max: 0,
     };
     let until = Instant::now() + JOIN_TIMEOUT;
     loop {

@@ -11,7 +11,6 @@ pub mod cli;
 mod client_port;
 pub mod clock;
 pub mod compactor;
-mod compat;
 pub mod config;
 pub mod disk;
 pub mod duration;
@@ -25,6 +24,7 @@ pub mod metrics;
 pub mod net;
 pub mod node;
 pub mod nss;
+mod open_files;
 #[cfg(test)]
 mod plant_sites;
 pub mod replica;

@@ -10,7 +10,8 @@ use crate::disk::{Birth, DataDir, Identity, Lock, OpenError, Opened, RealFiles};
 use crate::error::ApiError;
 use crate::join::{JoinError, join};
 use crate::metrics::Metrics;
-use crate::node::{Node, Options, Running, StartError, corruption, startup};
+use crate::node::{Node, Options, Running, StartError, Tuning, corruption, startup};
+use crate::open_files::{self, LimitTooLow, Shares};
 use crate::proto::etcdserverpb::CompactionRequest;
 use crate::proto::internal::command::Request;
 use crate::tls::{PeerTls, Tls, TlsError};
@@ -45,6 +46,8 @@ pub enum RunError {
         /// The operating system's error.
         source: io::Error,
     },
+    /// The limit of open files leaves no room for clients.
+    OpenFiles(LimitTooLow),
     /// The member cannot join the specified cluster.
     Join(JoinError),
     /// Certificates cannot be used.
@@ -75,6 +78,7 @@ impl fmt::Display for RunError {
                 write!(f, "--{flag}: {url} is in use by another process. Stop that, or choose another port.")
             }
             Self::Listen { flag, url, source } => write!(f, "--{flag}: cannot listen at {url}: {source}"),
+            Self::OpenFiles(error) => error.fmt(f),
             Self::Join(error) => error.fmt(f),
             Self::Tls { flag, source } => write!(f, "--{flag}: {source}"),
             Self::Keys { why } => write!(f, "--auth-token: {why}"),
@@ -99,9 +103,11 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
     #[cfg(feature = "plant")]
     crate::plant::choose_for_process(config.plant);
     etcd_data::check_converted(&config.data_dir).map_err(RunError::Data)?;
+    let files_max = open_files::raise_limit();
     // The ports are opened first: if two servers are started by mistake, the second fails before it changes any data.
     let peers = listen::peers(&config.listen_peer)?;
     let clients = listen::clients(&config.listen_client, &config.listen_metrics)?;
+    let shares = Shares::of(files_max, peers.len() + clients.len()).map_err(RunError::OpenFiles)?;
     let tokens = Arc::new(tokens(&config)?);
     let metrics = Arc::new(Metrics::default());
     let _lock = Lock::acquire(&config.data_dir).map_err(RunError::Data)?;
@@ -112,9 +118,13 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
         tracing::info!(node = %options.id, cluster = options.cluster_id, "a first member of a new cluster");
     }
     let commit = opened.hard_state.commit;
-    let running =
-        Running::start_at(config.cluster.advertised_urls(), options, opened, peers, metrics.clone())
-            .map_err(RunError::Start)?;
+    let tuning = Tuning {
+        advertised_urls: config.cluster.advertised_urls(),
+        lease_checkpoints: config.lease_checkpoints,
+        peer_connections_max: shares.peers,
+        ..Tuning::of(&options)
+    };
+    let running = Running::start(tuning, options, opened, peers, metrics.clone()).map_err(RunError::Start)?;
     let (node, mut failure) = (running.node(), running.failure());
 
     let serve = async {
@@ -128,8 +138,14 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
         }
         let tls = transport::clients(&config)?;
         let periodic_tasks = start_periodic_tasks(&config, &node);
-        serve_clients(&config, node.clone(), clients, SharedServices { metrics, tokens, tls }, shutdown)
-            .await?;
+        serve_clients(
+            &config,
+            node.clone(),
+            clients,
+            SharedServices { metrics, tokens, tls, shares },
+            shutdown,
+        )
+        .await?;
         drop(periodic_tasks);
         Ok(())
     };
@@ -221,6 +237,7 @@ struct SharedServices {
     metrics: Arc<Metrics>,
     tokens: Arc<Tokens>,
     tls: Option<Arc<Tls>>,
+    shares: Shares,
 }
 
 fn tokens(config: &Config) -> Result<Tokens, RunError> {
@@ -269,7 +286,7 @@ async fn serve_clients(
     services: SharedServices,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), RunError> {
-    let SharedServices { metrics, tokens, tls } = services;
+    let SharedServices { metrics, tokens, tls, shares } = services;
     let limits = api::Limits {
         max_request_bytes: config.max_request_bytes,
         max_txn_ops: config.max_txn_ops,
@@ -284,10 +301,12 @@ async fn serve_clients(
     };
     let (stop, stopping) = watch::channel(());
     let mut servers = JoinSet::new();
-    let app = api::app_with(node.clone(), limits, metrics, tokens);
+    let app = api::app_with(node.clone(), limits, metrics, tokens)
+        .restricted(config.web_access.clone(), shares.clients);
+    let monitoring = app.monitoring_only(shares.monitors);
     for ClientPort { listener, schemes, monitoring_only } in client_ports {
         let mut stopping = stopping.clone();
-        let app = if monitoring_only { app.monitoring_only() } else { app.clone() };
+        let app = if monitoring_only { monitoring.clone() } else { app.clone() };
         let tls = match (schemes, tls.clone()) {
             (Schemes::Http, _) | (_, None) => Encryption::Never,
             (Schemes::Https, Some(tls)) => Encryption::Always(tls),

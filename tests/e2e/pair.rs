@@ -185,7 +185,7 @@ fn version(bin: &Path) -> String {
 }
 
 /// The flags of a single member, which are the same for both servers.
-fn flags(data: &TempDir, ports: &[HeldPort; 2]) -> ([String; 12], String) {
+fn flags(data: &TempDir, ports: &[HeldPort; 2]) -> ([String; 14], String) {
     let [client, peer] = ports.each_ref().map(|port| format!("http://{}", port.address()));
     let folder = data.path().join("data").display().to_string();
     let cluster = format!("default={peer}");
@@ -196,9 +196,11 @@ fn flags(data: &TempDir, ports: &[HeldPort; 2]) -> ([String; 12], String) {
         ("--listen-peer-urls", &peer),
         ("--initial-advertise-peer-urls", &peer),
         ("--initial-cluster", &cluster),
+        // The default of etcd.
+        ("--cors", &"*".to_owned()),
     ];
     let mut flags = flags.iter().flat_map(|(flag, value)| [flag.to_string(), value.to_string()]);
-    (std::array::from_fn(|_| flags.next().expect("twelve words")), client)
+    (std::array::from_fn(|_| flags.next().expect("fourteen words")), client)
 }
 
 impl Etcd {
@@ -328,7 +330,7 @@ fn await_health(endpoint: &str) {
 /// Requests the health of a store without an external program.
 fn health(endpoint: &str) -> io::Result<String> {
     let mut socket = TcpStream::connect(endpoint.trim_start_matches("http://"))?;
-    socket.write_all(b"GET /health HTTP/1.1\r\nhost: store\r\nconnection: close\r\n\r\n")?;
+    socket.write_all(b"GET /health HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")?;
     let mut answer = String::new();
     socket.read_to_string(&mut answer)?;
     Ok(answer)

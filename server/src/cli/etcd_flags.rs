@@ -35,10 +35,6 @@ const NO_DISCOVERY: FlagSupport =
     FlagSupport::Only(&[], "discovery is not supported; name the members with --initial-cluster");
 const NO_V2: &str = "the v2 API is gone: etcd 3.6 does not have it either. Use the v3 API";
 const NO_TRACING: &str = "there is no tracing";
-const NO_CHECKPOINTS: FlagSupport = FlagSupport::Only(
-    &["false"],
-    "lease checkpoints are not supported: a new leader gives every lease its full TTL again. Leave the flag out",
-);
 
 const ETCD_FLAGS: &[EtcdFlag] = &[
     value("max-wals", FlagSupport::Tuning),
@@ -62,6 +58,8 @@ const ETCD_FLAGS: &[EtcdFlag] = &[
     // There is only one logger, and /metrics always includes the extensive metrics.
     value("logger", FlagSupport::Harmless),
     value("metrics", FlagSupport::Harmless),
+    // Checkpoints always survive a restart, as they do since etcd 3.6.
+    switch("enable-lease-checkpoint-persist", FlagSupport::Harmless),
     switch("txn-mode-write-with-shared-buffer", FlagSupport::Harmless),
     // Defragmentation takes no time, so calls are served during it.
     switch("stop-grpc-service-on-defrag", FlagSupport::Harmless),
@@ -86,17 +84,6 @@ const ETCD_FLAGS: &[EtcdFlag] = &[
         FlagSupport::Only(&["1"], "a cluster has one learner at a time: promote it, then add the next"),
     ),
     switch("pre-vote", FlagSupport::Only(&["true"], "elections always begin with a pre-vote")),
-    value(
-        "cors",
-        FlagSupport::Only(&["*"], "pages from anywhere may call; put a reverse proxy before the server"),
-    ),
-    value(
-        "host-whitelist",
-        FlagSupport::Only(
-            &["*"],
-            "requests for any host are answered; put a reverse proxy before the server",
-        ),
-    ),
     switch("enable-v2", FlagSupport::Only(&["false"], NO_V2)),
     value("enable-v2v3", FlagSupport::Only(&[], NO_V2)),
     value(
@@ -137,8 +124,6 @@ const ETCD_FLAGS: &[EtcdFlag] = &[
         ),
     ),
     switch("enable-grpc-gateway", FlagSupport::Only(&["true"], "the JSON gateway is always there")),
-    switch("enable-lease-checkpoint", NO_CHECKPOINTS),
-    switch("enable-lease-checkpoint-persist", NO_CHECKPOINTS),
     switch(
         "set-member-localaddr",
         FlagSupport::Only(
@@ -326,8 +311,8 @@ mod tests {
             ("discovery", "http://x"),
             ("proxy", "on"),
             ("force-new-cluster", "true"),
-            ("experimental-enable-lease-checkpoint", "true"),
-            ("feature-gates", "LeaseCheckpoint=true"),
+            ("experimental-set-member-localaddr", "true"),
+            ("feature-gates", "SetMemberLocalAddr=true"),
             ("feature-gates", "NoSuchGate=true"),
         ];
         let errors = sort_all(&given).expect_err("refused");
@@ -336,7 +321,7 @@ mod tests {
             "--wal-dir: not",
             "DATA-DIR/log",
             "snapshot restore",
-            "--feature-gates=LeaseCheckpoint: not",
+            "--feature-gates=SetMemberLocalAddr: not",
             "NoSuchGate",
         ] {
             assert!(errors.join("\n").contains(part), "{part} is not in\n{errors:?}");

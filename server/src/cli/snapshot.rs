@@ -2,13 +2,13 @@
 
 use super::{restore, setting};
 use crate::backup::{self, BackupError, HashCheck, Revisions};
+use crate::disk::private;
 use crate::proto::etcdserverpb::auth_client::AuthClient;
 use crate::proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use crate::proto::etcdserverpb::{AuthenticateRequest, SnapshotRequest};
 use clap::{Parser, Subcommand};
 use std::error::Error;
 use std::ffi::OsString;
-use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -155,7 +155,8 @@ async fn save(file: &Path, endpoint: &str, user: Option<&str>) -> Result<(), Box
     let mut blobs = client.snapshot(request).await?.into_inner();
     // The file has another name until it is complete.
     let part = file.with_extension("part");
-    let mut out = File::create_new(&part).map_err(|error| match error.kind() {
+    let created = private::options().write(true).create_new(true).open(&part);
+    let mut out = created.map_err(|error| match error.kind() {
         io::ErrorKind::AlreadyExists => {
             format!("{}: is there already; if no other `save` is under way, remove it", part.display())
         }

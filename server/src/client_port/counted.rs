@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::OwnedSemaphorePermit;
 
 /// A socket whose bytes are counted.
 #[derive(Debug)]
@@ -16,6 +17,8 @@ pub(super) struct Counted<S> {
     pub(super) account: Account,
     /// For the connection's buffers. It is here because a WebSocket takes the socket over.
     pub(super) memory: Held,
+    /// Here for the same reason, and dropped after the socket.
+    pub(super) _slot: Option<OwnedSemaphorePermit>,
 }
 
 impl<S> Counted<S> {

@@ -1,7 +1,8 @@
 //! The client ports: accepts connections, encrypts them, and closes them when the server stops.
 
 use super::App;
-use super::front::{self, PrefixedSocket, Socket};
+use super::front::{self, Client, PrefixedSocket, Socket};
+use super::web_access::Route;
 use crate::api::CommonName;
 use crate::backend::Backend;
 use crate::tls::{self, Tls};
@@ -49,19 +50,6 @@ impl From<std::os::unix::net::UnixListener> for ClientListener {
 }
 
 impl ClientListener {
-    /// Serves the connections of this listener like [`serve_with`].
-    ///
-    /// # Errors
-    /// If the operating system reports an error for the socket.
-    pub async fn serve<B: Backend>(
-        self,
-        app: App<B>,
-        tls: Option<Arc<Tls>>,
-        shutdown: impl Future<Output = ()>,
-    ) -> io::Result<()> {
-        self.serve_as(app, tls.map_or(Encryption::Never, Encryption::Always), shutdown).await
-    }
-
     /// Serves the connections of this listener with the given encryption.
     ///
     /// # Errors
@@ -119,24 +107,29 @@ pub enum Encryption {
 /// A socket that accepts client connections.
 trait Acceptor {
     /// Accepts the next connection. Also returns the client's address for the log.
-    async fn accept(&self) -> io::Result<(Box<dyn Socket>, String)>;
+    async fn accept(&self) -> io::Result<(Box<dyn Socket>, String, Route)>;
 }
 
 impl Acceptor for TcpListener {
-    async fn accept(&self) -> io::Result<(Box<dyn Socket>, String)> {
+    async fn accept(&self) -> io::Result<(Box<dyn Socket>, String, Route)> {
         let (socket, address) = TcpListener::accept(self).await?;
         // Responses are small and complete, so waiting to fill a packet would only delay them. The connection also
         // works without this option.
         if let Err(error) = socket.set_nodelay(true) {
             tracing::debug!(%error, "cannot set TCP_NODELAY");
         }
-        Ok((Box::new(socket), address.to_string()))
+        let is_loopback = socket.local_addr()?.ip().to_canonical().is_loopback();
+        Ok((
+            Box::new(socket),
+            address.to_string(),
+            if is_loopback { Route::Loopback } else { Route::Network },
+        ))
     }
 }
 
 impl Acceptor for UnixListener {
-    async fn accept(&self) -> io::Result<(Box<dyn Socket>, String)> {
-        Ok((Box::new(UnixListener::accept(self).await?.0), "unix".into()))
+    async fn accept(&self) -> io::Result<(Box<dyn Socket>, String, Route)> {
+        Ok((Box::new(UnixListener::accept(self).await?.0), "unix".into(), Route::Network))
     }
 }
 
@@ -153,7 +146,9 @@ async fn accept_connections<B: Backend>(
     loop {
         tokio::select! {
             accepted = acceptor.accept() => match accepted {
-                Ok((socket, client)) => {
+                Ok((socket, address, route)) => {
+                    let Some(slot) = app.slots.take(&address) else { continue };
+                    let client = Client { address, route, slot: Some(slot) };
                     let (tls, app) = (tls.clone(), Arc::clone(&app));
                     connections.spawn(serve_connection(socket, client, tls, app, stopping.clone()));
                 }
@@ -183,16 +178,15 @@ async fn handle_accept_error(error: &io::Error) {
     }
 }
 
-/// Serves a connection. `client` is the client's address.
 async fn serve_connection<B: Backend>(
     mut socket: Box<dyn Socket>,
-    client: String,
+    client: Client,
     tls: Encryption,
     app: Arc<App<B>>,
     stopping: watch::Receiver<()>,
 ) {
     let tls = match tls {
-        Encryption::Never => return front::serve(socket, &client, None, app, stopping).await,
+        Encryption::Never => return front::serve(socket, client, None, app, stopping).await,
         Encryption::Always(tls) => tls,
         Encryption::Either(tls) => {
             let mut first = [0];
@@ -202,29 +196,37 @@ async fn serve_connection<B: Backend>(
             }
             let socket = Box::new(PrefixedSocket::new(&first, socket));
             return if first == [TLS_HANDSHAKE] {
-                serve_encrypted(socket, &client, &tls, app, stopping).await;
+                serve_encrypted(socket, client, &tls, app, stopping).await;
             } else {
-                front::serve(socket, &client, None, app, stopping).await;
+                front::serve(socket, client, None, app, stopping).await;
             };
         }
     };
-    serve_encrypted(socket, &client, &tls, app, stopping).await;
+    serve_encrypted(socket, client, &tls, app, stopping).await;
 }
 
 async fn serve_encrypted<B: Backend>(
     socket: Box<dyn Socket>,
-    client: &str,
+    accepted: Client,
     tls: &Tls,
     app: Arc<App<B>>,
     stopping: watch::Receiver<()>,
 ) {
-    let accepted = TlsAcceptor::from(tls.config()).accept(socket);
-    match tokio::time::timeout(HANDSHAKE_TIMEOUT, accepted).await {
+    let client = &accepted.address[..];
+    let handshake = TlsAcceptor::from(tls.config()).accept(socket);
+    match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(socket)) => {
             let certificates = socket.get_ref().1.peer_certificates().filter(|_| tls.names_users());
             let common_name =
                 certificates.and_then(|all| all.first()).and_then(tls::common_name).map(CommonName);
-            front::serve(Box::new(socket), client, common_name, app, stopping).await;
+            front::serve(
+                Box::new(socket),
+                Client { route: Route::Tls, ..accepted },
+                common_name,
+                app,
+                stopping,
+            )
+            .await;
         }
         // A probe that only connects.
         Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {

@@ -7,7 +7,7 @@ mod data_dir;
 mod error;
 mod files;
 mod peers;
-mod private;
+pub(crate) mod private;
 mod reclaim;
 mod record;
 mod repair;

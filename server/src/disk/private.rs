@@ -1,4 +1,5 @@
-//! Restricts a data directory to its owner, because it holds keys, password hashes and the secret that signs tokens.
+//! Restricts data directories, backups and traces to their owner, because they hold keys, password hashes and the secret
+//! that signs tokens.
 
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
@@ -14,7 +15,7 @@ pub(super) fn create_dir(path: &Path) -> io::Result<()> {
 }
 
 /// Options for creating a file with mode 0600.
-pub(super) fn options() -> fs::OpenOptions {
+pub(crate) fn options() -> fs::OpenOptions {
     let mut options = fs::OpenOptions::new();
     options.mode(0o600);
     options
@@ -31,6 +32,19 @@ pub(super) fn tighten(dir: &Path) {
     }
     for name in ["log", "images", "fixtures"] {
         tighten_below(&dir.join(name));
+    }
+}
+
+/// Removes other users' access to an open file that an earlier version or another umask left open.
+pub(crate) fn tighten_file(file: &fs::File, path: &Path) {
+    let tighten = |found: fs::Metadata| {
+        if !found.is_file() || found.mode() & OTHERS == 0 {
+            return Ok(());
+        }
+        file.set_permissions(fs::Permissions::from_mode(found.mode() & 0o7777 & !OTHERS))
+    };
+    if let Err(error) = file.metadata().and_then(tighten) {
+        warn(path, &error);
     }
 }
 
@@ -62,6 +76,6 @@ fn warn(path: &Path, error: &io::Error) {
     tracing::warn!(
         path = %path.display(),
         %error,
-        "other users may read this part of the data directory: its owner should take that right away (chmod go-rwx)"
+        "other users may read the store's data here: the owner should take that right away (chmod go-rwx)"
     );
 }

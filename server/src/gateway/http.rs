@@ -52,27 +52,9 @@ impl<B: Backend> Gateway<B> {
         R: Body<Data = Bytes>,
         R::Error: Into<Box<dyn Error + Send + Sync>>,
     {
-        let mut response = if request.method() == Method::OPTIONS {
-            full_body(Response::default())
-        } else {
-            self.find(request, counters).await
-        };
-        let headers = response.headers_mut();
-        for (name, value) in [
-            (header::ACCESS_CONTROL_ALLOW_HEADERS, "accept, content-type, authorization"),
-            (header::ACCESS_CONTROL_ALLOW_METHODS, "POST, GET, OPTIONS, PUT, DELETE"),
-            (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
-        ] {
-            headers.insert(name, HeaderValue::from_static(value));
+        if request.method() == Method::OPTIONS {
+            return full_body(Response::default());
         }
-        response
-    }
-
-    async fn find<R>(&self, request: Request<R>, counters: &Arc<MethodCounters>) -> Response<super::Body>
-    where
-        R: Body<Data = Bytes>,
-        R::Error: Into<Box<dyn Error + Send + Sync>>,
-    {
         let (head, body) = request.into_parts();
         let path = head.uri.path();
         if let Some(below) = path.strip_prefix("/v3/").or_else(|| path.strip_prefix("/v3beta/")) {
@@ -255,7 +237,7 @@ fn refuse(http: StatusCode, code: Code, message: &str) -> Response<Full<Bytes>> 
     reply(http, JSON, json::refusal(code, message))
 }
 
-fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
+pub(crate) fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
     let mut response = reply(status, TEXT, body);
     response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response

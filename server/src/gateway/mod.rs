@@ -6,8 +6,7 @@
 //! - `streams` are the operations with streamed responses, one JSON document per line;
 //! - `exposition` renders the metrics.
 //!
-//! Not supported: services that this server lacks (their paths are unknown), cross-origin rules (every origin is
-//! allowed), and the v2 API.
+//! Not supported: services that this server lacks (their paths are unknown), and the v2 API.
 
 mod body;
 mod calls;
@@ -25,5 +24,6 @@ mod tests;
 
 pub use body::Body;
 pub use http::Gateway;
+pub(crate) use http::text;
 pub(crate) use json::fuzz;
 pub use routes::paths_of;

@@ -6,7 +6,7 @@ use super::stream::PeerStream;
 use super::{Port, Receiver, Settings, image, introduce, question, socket};
 use crate::metrics::Traffic;
 use crate::replica::peer::PeerMessage;
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use raft::message::{Body, Message};
 use raft::types::NodeId;
 use socket2::SockRef;
@@ -17,9 +17,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
-
-/// Maximum number of open connections, far more than a cluster needs.
-const CONNECTIONS_MAX: usize = 256;
 
 /// Accepts connections until it is dropped.
 #[derive(Debug)]
@@ -34,12 +31,16 @@ struct Listening {
     settings: Settings,
     stopped: AtomicBool,
     inbound: Mutex<Inbound>,
+    /// Notified when a connection has released its descriptors.
+    closed: Condvar,
 }
 
 /// The open connections.
 #[derive(Debug, Default)]
 struct Inbound {
     next: u64,
+    /// Also counts evicted connections until their threads end.
+    count: usize,
     streams: BTreeMap<u64, TcpStream>,
     /// The newest connection of each caller and purpose. Older ones are closed, so that their messages never mix.
     newest: BTreeMap<(NodeId, Purpose), u64>,
@@ -51,8 +52,12 @@ impl Listener {
     /// # Errors
     /// An error of the operating system.
     pub fn start(ports: Vec<Port>, settings: Settings, receiver: Arc<dyn Receiver>) -> io::Result<Listener> {
-        let shared =
-            Arc::new(Listening { settings, stopped: AtomicBool::new(false), inbound: Mutex::default() });
+        let shared = Arc::new(Listening {
+            settings,
+            stopped: AtomicBool::new(false),
+            inbound: Mutex::default(),
+            closed: Condvar::new(),
+        });
         let mut started = Listener { shared, listeners: Vec::new(), threads: Vec::new() };
         for port in ports {
             started.listeners.push(port.listener.try_clone()?);
@@ -111,17 +116,27 @@ impl Listening {
         socket::prepare(&stream, &self.settings)?;
         let number = {
             let mut inbound = self.inbound.lock();
-            if inbound.streams.len() >= CONNECTIONS_MAX {
+            let max = self.settings.connections_max;
+            if inbound.count >= max {
                 // Callers that stall must not lock the members out, so the oldest one of no member makes room.
                 let is_stranger = |number: &u64| !inbound.newest.values().any(|newest| newest == number);
                 let oldest = inbound.streams.keys().copied().find(is_stranger);
                 let oldest = oldest.and_then(|number| inbound.streams.remove(&number));
                 let _ =
                     oldest.ok_or_else(|| io::Error::other("too many connections"))?.shutdown(Shutdown::Both);
+                self.closed.wait_while_for(
+                    &mut inbound,
+                    |inbound| inbound.count >= max,
+                    self.settings.election,
+                );
+            }
+            if inbound.count >= max {
+                return Err(io::Error::other("too many connections"));
             }
             inbound.next += 1;
             let number = inbound.next;
             inbound.streams.insert(number, stream.try_clone()?);
+            inbound.count += 1;
             number
         };
         let shared = self.clone();
@@ -145,6 +160,8 @@ impl Listening {
         let mut inbound = self.inbound.lock();
         inbound.streams.remove(&number);
         inbound.newest.retain(|_, newest| *newest != number);
+        inbound.count -= 1;
+        self.closed.notify_all();
     }
 
     /// Makes the TLS handshake, if the port requires encryption.

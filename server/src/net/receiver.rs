@@ -45,13 +45,6 @@ pub trait Receiver: Send + Sync + 'static {
 
     /// A peer has recorded this member's data directory. `early`: it did so before it took part in the cluster itself.
     fn recorded_by_peer(&self, by: NodeId, early: bool) {
-        #[expect(deprecated, reason = "an implementation may still have the old name")]
-        self.vouched(by, early);
-    }
-
-    /// The old name of [`recorded_by_peer`](Self::recorded_by_peer).
-    #[deprecated = "implement `recorded_by_peer`"]
-    fn vouched(&self, by: NodeId, early: bool) {
         let _ = (by, early);
     }
 

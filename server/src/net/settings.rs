@@ -20,6 +20,8 @@ pub struct Settings {
     pub tls: Option<Arc<PeerTls>>,
     /// Counts the transferred bytes.
     pub metrics: Arc<Metrics>,
+    /// Maximum number of accepted connections.
+    pub connections_max: usize,
 }
 
 /// A socket that listens for peers.

@@ -255,8 +255,14 @@ fn start_with(
     receiver: &Arc<RecordingReceiver>,
 ) -> Network {
     let heartbeat = Duration::from_millis(20);
-    let settings =
-        Settings { own: Party { cluster, node }, heartbeat, election, tls: None, metrics: Arc::default() };
+    let settings = Settings {
+        own: Party { cluster, node },
+        heartbeat,
+        election,
+        tls: None,
+        metrics: Arc::default(),
+        connections_max: 256,
+    };
     Network::start(settings, vec![listener.into()], receiver.clone()).unwrap()
 }
 
@@ -349,7 +355,8 @@ fn round_trip_time_of_peers_is_measured() {
     let heartbeat = Duration::from_millis(20);
     let election = Duration::from_secs(3);
     let own = Party { cluster: 5, node: ONE };
-    let settings = Settings { own, heartbeat, election, tls: None, metrics: metrics.clone() };
+    let settings =
+        Settings { own, heartbeat, election, tls: None, metrics: metrics.clone(), connections_max: 256 };
     let mut one = Network::start(settings, vec![bind().0.into()], receiver.clone()).unwrap();
     connect(&mut one, TWO, address);
     let round_trips = &metrics.peers.of(TWO).round_trips;
@@ -479,7 +486,8 @@ fn questions_are_answered_inside_and_outside_the_cluster() {
     let address = Address::of_url(&format!("http://{address}"));
     let heartbeat = Duration::from_millis(20);
     let election = Duration::from_secs(3);
-    let of = |own| Settings { own, heartbeat, election, tls: None, metrics: Arc::default() };
+    let of =
+        |own| Settings { own, heartbeat, election, tls: None, metrics: Arc::default(), connections_max: 256 };
     let member = of(Party { cluster: 5, node: ONE });
     let answer = ask(&address, &member, Some(TWO), Bytes::from_static(b"?")).unwrap();
     assert_eq!(answer[..], *b"\x01\0\0\0\0\0\0\0?");

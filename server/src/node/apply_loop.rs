@@ -192,6 +192,7 @@ impl<F: Files> ApplyWorker<F> {
         // New entries leave the memory soon. Recovered ones are there all at once, so copies would raise the peak.
         state.copy_medium_values(self.applier.applied() >= self.recovered);
         state.record_events(self.shared.hub.is_watched());
+        let term = self.applier.meta().term;
         self.applier.apply(&mut state, batch, answers);
         let (news, revision) = (state.take_effects(), state.kv().revision());
         RwLockWriteGuard::unlock_fair(state);
@@ -205,6 +206,9 @@ impl<F: Files> ApplyWorker<F> {
         }
         self.shared.hub.publish(revision, news.events);
         self.publish_applied();
+        if self.applier.meta().term != term {
+            self.shared.leases.term_begun.notify_one();
+        }
         self.shared.answer(answers);
     }
 

@@ -1,7 +1,8 @@
 //! The thread that checks leases for expiry and answers questions about them.
 //!
 //! On the leader, it checks every 100 ms which leases have expired, and proposes their revocation in batches, one at a
-//! time. Reading the remaining time of a lease and renewing it always involve the leader: directly if this member
+//! time. It writes checkpoints in the same way.
+//! Reading the remaining time of a lease and renewing it always involve the leader: directly if this member
 //! leads, otherwise by a message to the leader.
 
 use super::announce;
@@ -21,7 +22,7 @@ use crate::replica::{Outgoing, PeerMessage, Tag};
 use crate::runtime::{self, sleep, timeout};
 use bytes::Bytes;
 use prost::Message as _;
-use raft::types::{NodeId, Term};
+use raft::types::{LogIndex, NodeId, Term};
 use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
 
@@ -47,11 +48,19 @@ pub(super) async fn run(node: Node, mut questions: mpsc::Receiver<LeaseQuestion>
             }
         }
     };
+    let write_checkpoints = async {
+        loop {
+            // A new leader must repeat the inherited checkpoints before its own term ends.
+            timeout(SCAN_INTERVAL, node.0.leases.term_begun.notified()).await;
+            office::write_checkpoints(&node).await;
+        }
+    };
     tokio::select! {
         biased;
         _ = stopped.wait_for(|stopped| *stopped) => {}
         () = revoke_expired => {}
         () = answer_peers => {}
+        () = write_checkpoints => {}
         () = announce::run(&node) => {}
     }
 }
@@ -96,6 +105,10 @@ impl Office for Node {
         self.0.tuning.expire_max
     }
 
+    fn applied(&self) -> LogIndex {
+        self.0.status.applied()
+    }
+
     fn now(&self) -> Instant {
         runtime::now()
     }
@@ -103,11 +116,18 @@ impl Office for Node {
     fn in_office<T>(&self, term: Term, act: impl FnOnce(&mut Lessor) -> T) -> T {
         let shared = &self.0;
         let mut lessor = shared.leases.lessor.lock();
-        if lessor.term() != Some(term.0) {
+        // A caller that was delayed may name a past term. The timers of the current one must survive that.
+        if lessor.term() < Some(term.0) {
             // The lessor is locked, so changes that are applied from now on are recorded after the promotion.
             let state = shared.state.read();
             lessor.promote(term.0, state.leases(), runtime::now());
             tracing::info!(node = %shared.options.id, term = term.0, leases = state.leases().len(), "keeps the time of leases");
+        }
+        if shared.tuning.lease_checkpoints && !lessor.has_inherited() {
+            let state = shared.state.read();
+            if state.begun_term().map(|begun| begun.0) == lessor.term() {
+                lessor.inherit(state.leases(), runtime::now());
+            }
         }
         act(&mut lessor)
     }

@@ -36,3 +36,4 @@ pub use options::Options;
 pub use parts::StartError;
 pub use running::Running;
 pub use shared::REMOVED;
+pub(crate) use tuning::Tuning;

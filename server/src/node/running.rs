@@ -11,11 +11,12 @@ use super::tuning::Tuning;
 use crate::disk::{Files, Opened};
 use crate::metrics::Metrics;
 use crate::net::{self, Network, Port};
+use crate::open_files::QUESTIONS_MAX;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::thread;
-use tokio::sync::watch;
+use std::{io, thread};
+use tokio::sync::{Semaphore, watch};
 
 /// A running member. Dropping it simulates a crash: nothing more is flushed.
 pub struct Running {
@@ -30,17 +31,7 @@ impl Running {
     /// # Errors
     /// See [`StartError`].
     pub fn start<F: Files>(
-        options: Options,
-        opened: Opened<F>,
-        ports: Vec<Port>,
-        metrics: Arc<Metrics>,
-    ) -> Result<Running, StartError> {
-        Running::start_at(Vec::new(), options, opened, ports, metrics)
-    }
-
-    /// Like [`start`](Self::start), for a member that was told its peer URLs.
-    pub(crate) fn start_at<F: Files>(
-        advertised_urls: Vec<String>,
+        tuning: Tuning,
         options: Options,
         opened: Opened<F>,
         ports: Vec<Port>,
@@ -52,13 +43,19 @@ impl Running {
             election: options.election,
             tls: options.peer_tls.clone(),
             metrics: metrics.clone(),
+            connections_max: tuning.peer_connections_max,
         };
         let of_questions = settings.clone();
+        let questions = Semaphore::new(QUESTIONS_MAX);
         let setting = Setting {
-            tuning: Tuning { advertised_urls, ..Tuning::of(&options) },
+            tuning,
             options,
             metrics,
-            ask: Box::new(move |address, to, question| net::ask(address, &of_questions, Some(to), question)),
+            ask: Box::new(move |address, to, question| {
+                let _slot =
+                    questions.try_acquire().map_err(|_| io::Error::other("too many questions are open"))?;
+                net::ask(address, &of_questions, Some(to), question)
+            }),
             observer: None,
         };
         let Parts { shared, raft_loop, worker, work, lease_questions, receiver: _ } =

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use prost::Message as _;
 use raft::types::NodeId;
 use rustc_hash::FxHashMap;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 /// Maximum number of queued questions from peers. Peers repeat unanswered questions.
 const QUESTIONS_MAX: usize = 1024;
@@ -27,6 +27,8 @@ pub(super) struct SharedLeases {
     pub(super) lessor: Mutex<Lessor>,
     pub(super) questions: mpsc::Sender<LeaseQuestion>,
     pub(super) waiting: Mutex<FxHashMap<u64, oneshot::Sender<LeaseAnswer>>>,
+    /// Notified when the first entry of a term is applied.
+    pub(super) term_begun: Notify,
     pub(super) stopped: watch::Sender<bool>,
 }
 
@@ -37,6 +39,7 @@ impl SharedLeases {
             lessor: Mutex::default(),
             questions,
             waiting: Mutex::default(),
+            term_begun: Notify::new(),
             stopped: watch::Sender::new(false),
         };
         (leases, receiver)

@@ -100,8 +100,14 @@ impl Cluster {
             [options.heartbeat, options.election]
         );
         let listener = eventually("the port is free again", || TcpListener::bind(address).ok());
-        let running =
-            Running::start(options, opened, vec![listener.into()], Arc::new(Metrics::default())).unwrap();
+        let running = Running::start(
+            Tuning::of(&options),
+            options,
+            opened,
+            vec![listener.into()],
+            Arc::new(Metrics::default()),
+        )
+        .unwrap();
         self.members[at].running = Some(running);
     }
 

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 /// Limits and batch sizes of a node.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Tuning {
     /// Length of a Raft tick.
     pub tick: Duration,
@@ -30,8 +29,12 @@ pub struct Tuning {
     pub log_window_bytes: usize,
     /// Election timeouts for which a leader keeps the entries that a silent follower lacks.
     pub absence_elections: u64,
-    /// Maximum number of leases that one command revokes.
+    /// Maximum number of leases that one command revokes, or writes checkpoints of.
     pub expire_max: usize,
+    /// Whether this member, as a leader, uses and writes checkpoints of leases.
+    pub lease_checkpoints: bool,
+    /// Maximum number of connections on the peer ports.
+    pub peer_connections_max: usize,
     /// Limits of watches.
     pub watches: watch::Limits,
     /// The peer URLs that this start was given, which the member announces beside those in its roster.
@@ -67,6 +70,8 @@ impl Tuning {
             // Enough for a restart.
             absence_elections: if cfg!(test) { 1 } else { 10 },
             expire_max: 512,
+            lease_checkpoints: true,
+            peer_connections_max: crate::open_files::PEERS_MAX,
             watches: watch::Limits::default(),
             advertised_urls: Vec::new(),
         }

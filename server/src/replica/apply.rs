@@ -104,8 +104,12 @@ fn own(value: &mut Bytes) {
 }
 
 /// Whether a command is ignored because it was not created by the leader of the entry's term. An earlier leader may
-/// have found leases expired and forwarded the revocation to a new leader, which knows of later renewals.
+/// have found leases expired and forwarded the revocation to a new leader, which knows of later renewals. The same
+/// holds for checkpoints.
 fn is_void(command: &Command, entry: &Entry) -> bool {
+    if let Some(Request::LeaseCheckpoints(checkpoints)) = &command.request {
+        return checkpoints.term != entry.term.0;
+    }
     planted!(ExpiryOfEarlierTerm => return false);
     matches!(&command.request, Some(Request::LeaseExpire(expire)) if expire.term != entry.term.0)
 }
@@ -160,10 +164,13 @@ impl Applier {
             if entry.index <= self.meta.index {
                 continue;
             }
+            if entry.term != self.meta.term {
+                state.begin_term(entry.term);
+            }
             match command {
                 Some(command) => {
                     let outcome = if is_void(&command, &entry) {
-                        rare!(ExpiryOfEarlierTerm);
+                        rare!(ExpiryOfEarlierTerm if matches!(command.request, Some(Request::LeaseExpire(_))));
                         state.note_applied(entry.index);
                         Err(ApiError::NotLeader)
                     } else {

@@ -1,13 +1,12 @@
-//! Revokes expired leases, renews leases, and asks the leader about them. Written against the trait [`Office`], so that
-//! the node and the simulator run the same code.
+//! Revokes expired leases, writes checkpoints, renews leases, and asks the leader about them.
 
 use crate::error::ApiError;
-use crate::lease::{LeaseTime, Lessor, Renewal};
+use crate::lease::{BatchNumber, LeaseTime, Lessor, Outdated, Renewal};
 use crate::proto::internal::command::Request;
-use crate::proto::internal::{LeaseAnswer, LeaseExpire, LeaseQuery, LeaseTime as WireTime};
+use crate::proto::internal::{LeaseAnswer, LeaseCheckpoints, LeaseExpire, LeaseQuery, LeaseTime as WireTime};
 use futures_util::future::{Either, select};
 use raft::rare;
-use raft::types::{NodeId, Term};
+use raft::types::{LogIndex, NodeId, Term};
 use std::future::Future;
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -17,10 +16,11 @@ pub trait Office: Sync {
     /// The term that this member leads, as far as it knows.
     fn leading(&self) -> Option<Term>;
 
-    /// Maximum number of leases that one command revokes.
-    fn expire_max(&self) -> usize {
-        512
-    }
+    /// Maximum number of leases that one command revokes, or writes checkpoints of.
+    fn expire_max(&self) -> usize;
+
+    /// The last entry whose changes of leases the lessor has noted.
+    fn applied(&self) -> LogIndex;
 
     /// A monotonic clock.
     fn now(&self) -> Instant;
@@ -83,12 +83,7 @@ impl Expired {
             let expire = LeaseExpire { term: term.0, ids: ids.clone() };
             // No timeout: a leader either refuses the command or appends it. Until then the leases must neither be
             // renewed nor be revoked by a second command, which could hit new leases with the same ids.
-            let revocation = office.replicate(Request::LeaseExpire(expire));
-            let outcome = match select(pin!(revocation), pin!(term_ends(office, term))).await {
-                Either::Left((outcome, _)) => outcome,
-                Either::Right(_) => Err(ApiError::LeaderChanged),
-            };
-            match outcome {
+            match replicate_in(office, term, Request::LeaseExpire(expire)).await {
                 Ok(()) => tracing::debug!(leases = ids.len(), "leases ran out"),
                 // The outcome is unknown. The next leader restarts the leases that are left.
                 Err(ApiError::LeaderChanged | ApiError::Stopped | ApiError::Timeout) => return,
@@ -106,6 +101,44 @@ impl Expired {
             rare!(ExpiryInBatches if !ids.is_empty());
             planted!(SecondExpiryLost => return);
         }
+    }
+}
+
+/// Writes the checkpoints that are due, if this member leads. Must be called again only after it has returned.
+pub async fn write_checkpoints<O: Office>(office: &O) {
+    while let Some(term) = office.leading() {
+        let (applied, now, max) = (office.applied().0, office.now(), office.expire_max());
+        let checkpoints = office.in_office(term, |lessor| lessor.begin_batch(term.0, now, max));
+        let count = checkpoints.len();
+        if count == 0 {
+            return;
+        }
+        let command = LeaseCheckpoints { term: term.0, applied, checkpoints, withdrawn: Vec::new() };
+        let outcome = replicate_in(office, term, Request::LeaseCheckpoints(command)).await;
+        office.lessor(|lessor| lessor.end_batch(term.0));
+        // A missing checkpoint only extends a lease, and a later one makes up for it.
+        if outcome.is_err() || count < max {
+            return;
+        }
+    }
+}
+
+/// Withdraws the checkpoints of renewed leases. Returns whether that is committed.
+async fn withdraw<O: Office>(office: &O, term: Term, checkpoints: &[(i64, BatchNumber)]) -> bool {
+    let withdrawn = checkpoints.iter().map(|(id, _)| *id).collect();
+    let command = LeaseCheckpoints { term: term.0, withdrawn, ..LeaseCheckpoints::default() };
+    let is_committed = replicate_in(office, term, Request::LeaseCheckpoints(command)).await.is_ok();
+    if is_committed {
+        office.lessor(|lessor| lessor.note_withdrawn(term.0, checkpoints));
+    }
+    is_committed
+}
+
+/// Replicates a command, and waits for its outcome while this member leads `term`.
+async fn replicate_in<O: Office>(office: &O, term: Term, request: Request) -> Result<(), ApiError> {
+    match select(pin!(office.replicate(request)), pin!(term_ends(office, term))).await {
+        Either::Left((outcome, _)) => outcome,
+        Either::Right(_) => Err(ApiError::LeaderChanged),
     }
 }
 
@@ -167,35 +200,45 @@ async fn times_here<O: Office>(
         office.confirm().await?;
     }
     let mut times = vec![None; ids.len()];
-    let mut ending: Vec<usize> = (0..ids.len()).collect();
+    let mut open: Vec<usize> = (0..ids.len()).collect();
     loop {
         if office.leading() != Some(term) {
             return Ok(None);
         }
         let now = office.now();
-        let still_ending = office.in_office(term, |lessor| {
-            let mut still_ending = Vec::new();
-            for at in std::mem::take(&mut ending) {
+        // The positions of the leases whose checkpoints must be withdrawn, and those checkpoints.
+        let (mut checkpointed, mut outdated) = (Vec::new(), Vec::new());
+        let leads = office.in_office(term, |lessor| {
+            for at in std::mem::take(&mut open) {
                 let id = ids[at];
                 planted!(FirstRenewalOnly if at > 0 => let renew = false);
                 if renew {
                     match lessor.renew(term.0, id, now) {
-                        Renewal::NotLeader => return None,
+                        Renewal::NotLeader => return false,
                         Renewal::Unknown | Renewal::Renewed { .. } => {}
-                        Renewal::Ending => still_ending.push(at),
+                        // A command about the lease is in flight, and will probably be applied in a moment.
+                        Renewal::Ending | Renewal::Checkpointed(Outdated::InFlight) => open.push(at),
+                        Renewal::Checkpointed(Outdated::Written(batch)) => {
+                            checkpointed.push(at);
+                            outdated.push((id, batch));
+                        }
                     }
                 }
                 times[at] = lessor
                     .remaining(id, now)
                     .map(|(granted_ttl_s, remaining)| LeaseTime { granted_ttl_s, remaining });
             }
-            Some(still_ending)
+            true
         });
-        match still_ending {
-            None => return Ok(None),
-            Some(none) if none.is_empty() => return Ok(Some(times)),
-            // These leases have expired and are being revoked, so they will probably be gone in a moment.
-            Some(some) => ending = some,
+        if !leads {
+            return Ok(None);
+        }
+        // Checkpoints that are written meanwhile include this renewal.
+        if !outdated.is_empty() && !withdraw(office, term, &outdated).await {
+            open.extend(checkpointed);
+        }
+        if open.is_empty() {
+            return Ok(Some(times));
         }
         office.pause().await?;
     }

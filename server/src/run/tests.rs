@@ -73,7 +73,8 @@ async fn server_can_be_stopped_before_it_is_ready() {
     let own = Party { cluster: roster.cluster_id(), node };
     let (heartbeat, election) = (config.heartbeat, config.election);
     let slow = Arc::new(Slow { asked, answer: parking_lot::Mutex::new(answers) });
-    let settings = Settings { own, heartbeat, election, tls: None, metrics: Arc::default() };
+    let settings =
+        Settings { own, heartbeat, election, tls: None, metrics: Arc::default(), connections_max: 256 };
     let network = Network::start(settings, vec![listener.into()], slow).expect("it starts");
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let running = tokio::spawn(run(config, async { stopped.await.unwrap_or_default() }));

@@ -1,6 +1,7 @@
 //! Writes a trace, through a bounded queue to a thread that owns the file.
 
 use super::{Reader, format};
+use crate::disk::private;
 use crate::replica::Recorder;
 use bytes::Bytes;
 use raft::ready::Ready;
@@ -32,11 +33,12 @@ impl Writer {
     /// An error of the operating system; [`io::ErrorKind::InvalidData`] if the file exists and is not a trace.
     pub fn open(path: &Path, config: &Config, durable: &Durable) -> io::Result<Writer> {
         let mut piece = Vec::new();
-        let mut file = fs::OpenOptions::new().create(true).append(true).open(path)?;
+        let mut file = private::options().create(true).append(true).open(path)?;
         match fs::read(path)? {
             old if old.is_empty() => format::put_header(&mut piece),
             old => file.set_len(valid_length(Bytes::from(old))? as u64)?,
         }
+        private::tighten_file(&file, path);
         format::put_start(&mut piece, config, durable);
         file.write_all(&piece)?;
         let (pieces, queue) = sync_channel(PIECES_MAX);

@@ -89,6 +89,7 @@ pub fn cost_bytes(request: &Request) -> u64 {
         Request::DeleteRange(_)
         | Request::LeaseRevoke(_)
         | Request::LeaseExpire(_)
+        | Request::LeaseCheckpoints(_)
         | Request::Compaction(_)
         | Request::MemberAttributes(_)
         | Request::MemberAdd(_)

@@ -12,7 +12,6 @@ pub mod auth;
 pub mod backup;
 pub mod cluster;
 pub mod codec;
-mod compat;
 pub mod lease;
 pub mod mvcc;
 #[cfg(feature = "plant")]

@@ -131,9 +131,14 @@ impl Fleet {
 
     /// Like [`spawn_with`](Self::spawn_with), with another program.
     pub fn spawn_as(&mut self, program: &Path, at: usize, more: &[&str]) {
+        self.spawn_by(Command::new(program), at, more);
+    }
+
+    /// Like [`spawn_with`](Self::spawn_with), with a command that takes the flags.
+    pub fn spawn_by(&mut self, mut command: Command, at: usize, more: &[&str]) {
         let log = std::fs::File::options().create(true).append(true).open(self.log_file(at)).unwrap();
         let process = &self.processes[at];
-        let child = Command::new(program)
+        let child = command
             .env_clear()
             .arg(format!("--name=n{at}"))
             .arg(format!("--data-dir={}", self.data_dir(at).display()))

@@ -1,5 +1,6 @@
 //! Tests real server processes with real files, over the network.
 mod authority;
+mod defaults;
 mod discovery;
 mod fleet;
 mod kill;
@@ -11,6 +12,7 @@ mod relay;
 mod self_signed;
 #[path = "../../../tests/skip.rs"]
 mod skip;
+mod stored;
 mod takeover;
 mod tls;
 

@@ -40,7 +40,7 @@ pub async fn version_with(address: &str, config: ClientConfig) -> io::Result<Str
     let socket = TcpStream::connect(address).await?;
     let server = ServerName::try_from("localhost").map_err(io::Error::other)?;
     let mut socket = TlsConnector::from(Arc::new(config)).connect(server, socket).await?;
-    socket.write_all(b"GET /version HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await?;
+    socket.write_all(b"GET /version HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").await?;
     let mut answer = String::new();
     socket.read_to_string(&mut answer).await?;
     Ok(answer)
@@ -81,7 +81,7 @@ async fn renewed_certificate_needs_no_restart() {
     let address = start(&mut fleet, &authority, &[]);
     answers(&address, &authority, None).await;
     let mut plain = TcpStream::connect(&address).await.unwrap();
-    plain.write_all(b"GET /version HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
+    plain.write_all(b"GET /version HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
     let mut answer = Vec::new();
     let _ = plain.read_to_end(&mut answer).await;
     assert!(!String::from_utf8_lossy(&answer).contains("etcdserver"), "without TLS nothing is told");
@@ -119,7 +119,7 @@ async fn required_client_certificate_is_enforced() {
 async fn unencrypted(address: &str, request: &str) -> io::Result<String> {
     let mut socket = TcpStream::connect(address).await?;
     socket
-        .write_all(format!("{request} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").as_bytes())
+        .write_all(format!("{request} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").as_bytes())
         .await?;
     let mut answer = String::new();
     socket.read_to_string(&mut answer).await?;

@@ -160,24 +160,9 @@ fn time(input: &mut &[u8]) -> Option<u64> {
     if text.len() != 14 || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    let number = |from: usize, to: usize| text[from..to].parse::<u64>().ok();
-    let year = number(0, 4)?;
-    let month = number(4, 6)?;
-    let day = number(6, 8)?;
-    if year < 1970 || !(1..=12).contains(&month) {
-        // A start before 1970 is treated as 1970.
-        return (year < 1970).then_some(0);
-    }
-    let is_leap =
-        |year: u64| year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    let leap_days = (1970..year).filter(|year| is_leap(*year)).count() as u64;
-    let before = [0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334][month as usize - 1];
-    let days = (year - 1970) * 365
-        + leap_days
-        + before
-        + u64::from(month > 2 && is_leap(year))
-        + day.checked_sub(1)?;
-    Some(days * 86400 + number(8, 10)? * 3600 + number(10, 12)? * 60 + number(12, 14)?)
+    let time = chrono::NaiveDateTime::parse_from_str(&text, "%Y%m%d%H%M%S").ok()?;
+    // A start before 1970 is treated as 1970.
+    Some(u64::try_from(time.and_utc().timestamp()).unwrap_or(0))
 }
 
 #[cfg(test)]

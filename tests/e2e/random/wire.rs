@@ -33,7 +33,7 @@ impl Http {
 
     async fn post(&mut self, path: &str, body: String, token: Option<&str>) -> Result<Value, String> {
         let sender = self.sender().await?;
-        let mut request = Request::builder().method(Method::POST).uri(path).header(header::HOST, "store");
+        let mut request = Request::builder().method(Method::POST).uri(path).header(header::HOST, "localhost");
         if let Some(token) = token {
             request = request.header(header::AUTHORIZATION, token);
         }

@@ -21,7 +21,7 @@ impl Answer {
         let socket = TcpStream::connect(address).await.expect("the store accepts");
         let (mut sender, connection) = handshake(TokioIo::new(socket)).await.expect("HTTP/1.1");
         tokio::spawn(connection);
-        let request = Request::builder().method(method).uri(path).header(header::HOST, "store");
+        let request = Request::builder().method(method).uri(path).header(header::HOST, "localhost");
         let request = request.body(Full::<Bytes>::from(body.to_string())).expect("a request");
         let answer = tokio::time::timeout(PATIENCE, sender.send_request(request)).await.expect("in time");
         let (head, body) = answer.expect("an answer").into_parts();

@@ -18,7 +18,6 @@ mod action;
 mod bounds;
 mod cache;
 mod cluster;
-mod compat;
 mod delivery;
 mod effect;
 mod explore;
@@ -41,7 +40,6 @@ mod walk;
 
 pub use action::{Act, Action, Reconfiguration};
 pub use bounds::{Bounds, Named};
-pub use compat::Broken;
 pub use explore::Explored;
 pub use properties::ALWAYS;
 pub use replay::{Replay, Replayed};

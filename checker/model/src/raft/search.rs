@@ -6,11 +6,12 @@ use super::properties::sometimes;
 use super::tables::Tables;
 use super::visited::Visited;
 use super::{Action, Bounds, Named, PropertyViolation};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use std::hint::black_box;
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
-use std::sync::{Mutex, PoisonError, RwLock, mpsc};
+use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -233,8 +234,8 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn visited(&self) -> std::sync::RwLockReadGuard<'_, Visited> {
-        self.visited.read().unwrap_or_else(PoisonError::into_inner)
+    fn visited(&self) -> RwLockReadGuard<'_, Visited> {
+        self.visited.read()
     }
 
     fn is_over(&self) -> bool {
@@ -246,7 +247,7 @@ impl<'a> Run<'a> {
     }
 
     fn stop_at(&self, end: End, hash: u64) {
-        self.end.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert((end, hash));
+        self.end.lock().get_or_insert((end, hash));
         self.over.store(true, Relaxed);
     }
 
@@ -285,19 +286,19 @@ impl<'a> Run<'a> {
                 tell(&self.progress());
             }
         });
-        next.into_inner().unwrap_or_else(PoisonError::into_inner)
+        next.into_inner()
     }
 
     fn work(&self, queue: &Mutex<Vec<Block>>, next: &Mutex<Vec<Block>>, cache: &mut WorkerCache<'_>) {
         let hand_on = |block: Block| {
             self.waiting.fetch_add(block.states as u64, Relaxed);
-            next.lock().unwrap_or_else(PoisonError::into_inner).push(block);
+            next.lock().push(block);
         };
         let mut out = Block::default();
         let mut buffers = Buffers::default();
         let mut cluster = ClusterState::default();
         while !self.is_over() {
-            let Some(mut block) = queue.lock().unwrap_or_else(PoisonError::into_inner).pop() else { break };
+            let Some(mut block) = queue.lock().pop() else { break };
             let states = block.states;
             if self.search.depth_first {
                 self.search_depth_first(&mut block, &mut cluster, &mut buffers, cache);
@@ -396,7 +397,7 @@ impl<'a> Run<'a> {
 
     fn after_block(&self) {
         if self.visited().is_crowded() {
-            let mut visited = self.visited.write().unwrap_or_else(PoisonError::into_inner);
+            let mut visited = self.visited.write();
             if visited.is_crowded() {
                 visited.grow(self.search.threads);
             }
@@ -408,7 +409,7 @@ impl<'a> Run<'a> {
     }
 
     fn report(&self, cache: &mut WorkerCache<'_>) -> Report {
-        let end = *self.end.lock().unwrap_or_else(PoisonError::into_inner);
+        let end = *self.end.lock();
         let (end, hash) = end.unwrap_or((End::Exhausted, 0));
         let marks = self.marks.load(Relaxed);
         let seen = sometimes(&self.search.bounds).into_iter().map(|(bit, hash)| (hash, marks & bit != 0));

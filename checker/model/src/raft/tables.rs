@@ -11,10 +11,11 @@ use super::action::Act;
 use super::bounds::{Bounds, position};
 use super::local::Node;
 use super::observer::ObserverState;
+use parking_lot::{Mutex, MutexGuard};
 use raft::{NodeId, Rename};
 use rustc_hash::FxHashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Returns a hash of a value that is the same in every run of one build.
 pub(super) fn content_hash<T: Hash>(value: &T) -> u64 {
@@ -116,8 +117,8 @@ impl<T: Clone + Hash + Rename> Pool<T> {
         number
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Numbered<T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Numbered<T>> {
+        self.0.lock()
     }
 
     pub(super) fn later(&self, known: usize) -> Vec<Arc<Part<T>>> {

@@ -5,9 +5,9 @@ use super::cluster::{Buffers, ClusterState, action};
 use super::properties::sometimes;
 use super::tables::Tables;
 use super::{Act, Bounds, Counterexample};
+use parking_lot::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -158,7 +158,7 @@ impl Walks {
             steps: shared.steps.load(Relaxed),
             elapsed: shared.begun.elapsed(),
             sometimes: seen.collect(),
-            counterexample: shared.found.into_inner().unwrap_or_else(PoisonError::into_inner),
+            counterexample: shared.found.into_inner(),
         }
     }
 }
@@ -173,7 +173,7 @@ impl Shared<'_> {
                 return;
             }
             if let Some(found) = self.walk(number, cache) {
-                let mut best = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut best = self.found.lock();
                 if best.as_ref().is_none_or(|(other, _)| number < *other) {
                     *best = Some((number, found));
                 }

@@ -18,7 +18,7 @@ pub struct Command {
     pub by_server: bool,
     #[prost(
         oneof = "command::Request",
-        tags = "10, 11, 12, 13, 14, 15, 16, 20, 21, 22, 23, 24, 25, 26, 30"
+        tags = "10, 11, 12, 13, 14, 15, 16, 17, 20, 21, 22, 23, 24, 25, 26, 30"
     )]
     pub request: ::core::option::Option<command::Request>,
 }
@@ -40,6 +40,9 @@ pub mod command {
         LeaseRevoke(super::super::etcdserverpb::LeaseRevokeRequest),
         #[prost(message, tag = "16")]
         LeaseExpire(super::LeaseExpire),
+        /// Version 0.1.0 skips this field, and applies a command without a request as an error without effect.
+        #[prost(message, tag = "17")]
+        LeaseCheckpoints(super::LeaseCheckpoints),
         /// A member tells its name and client URLs once it serves.
         #[prost(message, tag = "20")]
         MemberAttributes(super::MemberAttributes),
@@ -67,6 +70,40 @@ pub struct LeaseExpire {
     pub term: u64,
     #[prost(int64, repeated, tag = "2")]
     pub ids: ::prost::alloc::vec::Vec<i64>,
+}
+/// The remaining time of leases, for the next leader. Void in an entry of any other term.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct LeaseCheckpoints {
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    /// The last entry that the leader had applied. A lease that was granted later only shares its id with the one meant.
+    #[prost(uint64, tag = "2")]
+    pub applied: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub checkpoints: ::prost::alloc::vec::Vec<LeaseCheckpoint>,
+    /// Leases that were renewed, and whose checkpoints no longer hold.
+    #[prost(int64, repeated, tag = "4")]
+    pub withdrawn: ::prost::alloc::vec::Vec<i64>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseCheckpoint {
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    #[prost(int64, tag = "2")]
+    pub remaining_s: i64,
+}
+/// What a state image holds of a lease beside its TTL. A time of 0 stands for no checkpoint.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseRecord {
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    /// Index of the entry that granted it.
+    #[prost(uint64, tag = "2")]
+    pub granted: u64,
+    #[prost(int64, tag = "3")]
+    pub checkpoint_s: i64,
+    #[prost(int64, tag = "4")]
+    pub inherited_s: i64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberAttributes {
@@ -146,6 +183,9 @@ pub struct ClusterState {
     /// The release that a downgrade goes to; empty if there is none.
     #[prost(string, tag = "5")]
     pub downgrade: ::prost::alloc::string::String,
+    /// Version 0.1.0 neither writes nor reads this field.
+    #[prost(message, repeated, tag = "6")]
+    pub leases: ::prost::alloc::vec::Vec<LeaseRecord>,
 }
 /// A change of users, roles or authentication itself. Whatever is random about it was chosen before it was proposed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -305,6 +345,9 @@ crate::macros::names! {
     package "internal";
     Command = "Command",
     LeaseExpire = "LeaseExpire",
+    LeaseCheckpoints = "LeaseCheckpoints",
+    LeaseCheckpoint = "LeaseCheckpoint",
+    LeaseRecord = "LeaseRecord",
     MemberAttributes = "MemberAttributes",
     LeaseQuery = "LeaseQuery",
     LeaseAnswer = "LeaseAnswer",

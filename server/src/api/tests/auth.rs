@@ -204,7 +204,7 @@ async fn through_gateway(server: &Server, path: &str, body: &str, token: Option<
     let header = token.map(|token| format!("authorization: {token}\r\n")).unwrap_or_default();
     let len = body.len();
     let request = format!(
-        "POST /v3/{path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{header}content-length: {len}\r\n\r\n{body}"
+        "POST /v3/{path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{header}content-length: {len}\r\n\r\n{body}"
     );
     socket.write_all(request.as_bytes()).await.expect("a request");
     let mut answer = String::new();

@@ -117,7 +117,7 @@ async fn stalled_clients_are_evicted_when_memory_is_short() {
     let mut kv = KvClient::new(server.channel().await);
     kv.put(put("a", MIB)).await.expect("a put");
     let mut writer = server.connect().await;
-    let head = format!("POST /v3/kv/put HTTP/1.1\r\nhost: x\r\ncontent-length: {}\r\n\r\n", 2 * MIB);
+    let head = format!("POST /v3/kv/put HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}\r\n\r\n", 2 * MIB);
     writer.write_all(&[head.as_bytes(), &vec![b' '; MIB]].concat()).await.expect("the server reads");
     wait_until(|| pool.backlog_bytes() >= MIB).await;
     let create = WatchCreateRequest { key: "a".into(), start_revision: 1, ..WatchCreateRequest::default() };

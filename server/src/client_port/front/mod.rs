@@ -5,9 +5,11 @@ mod driver;
 
 use super::App;
 use super::counted::Counted;
+use super::web_access::Route;
 use crate::api::CommonName;
 use crate::backend::Backend;
 use crate::http2::frame::PREFACE;
+use crate::runtime;
 use bytes::{Bytes, BytesMut};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -16,13 +18,25 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
-use tokio::sync::watch;
+use tokio::sync::{OwnedSemaphorePermit, watch};
 
 /// Memory of a connection in bytes, without the buffers of its protocol.
 const CONNECTION_BYTES: usize = 12 << 10;
 /// Maximum size in bytes of the read buffer for HTTP/1.1, and so of a request's headers.
 const HTTP1_READ_BYTES: usize = 32 << 10;
+
+/// A silent caller must not keep its slot for ever. As in gRPC's server for Go.
+const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// An accepted connection, without its socket.
+pub(crate) struct Client {
+    /// For the log.
+    pub(crate) address: String,
+    pub(crate) route: Route,
+    pub(crate) slot: Option<OwnedSemaphorePermit>,
+}
 
 /// A client's socket: TCP or a Unix socket, encrypted or not.
 pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -30,31 +44,38 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Socket for S {}
 
 /// Serves a connection until its client closes it or, after `stopping` has changed, until its in-flight requests are
-/// finished. `client` is the client's address.
+/// finished.
 pub(crate) async fn serve<B: Backend>(
     socket: Box<dyn Socket>,
-    client: &str,
+    Client { address, route, slot }: Client,
     common_name: Option<CommonName>,
     app: Arc<App<B>>,
     stopping: watch::Receiver<()>,
 ) {
     let account = app.new_account();
     let Ok(memory) = account.keep(CONNECTION_BYTES) else {
-        return tracing::warn!(client, error = "no memory for it", "rejected connection on client endpoint");
+        return tracing::warn!(
+            client = address,
+            error = "no memory for it",
+            "rejected connection on client endpoint"
+        );
     };
-    let socket = Counted { socket, metrics: app.metrics(), account: account.clone(), memory };
-    account.serve(client, Box::pin(serve_protocol(socket, common_name, app, stopping))).await;
+    let socket = Counted { socket, metrics: app.metrics(), account: account.clone(), memory, _slot: slot };
+    account.serve(&address, Box::pin(serve_protocol(socket, route, common_name, app, stopping))).await;
 }
 
 async fn serve_protocol<B: Backend>(
     mut socket: Counted<Box<dyn Socket>>,
+    route: Route,
     common_name: Option<CommonName>,
     app: Arc<App<B>>,
     mut stopping: watch::Receiver<()>,
 ) {
     let first = tokio::select! {
         biased;
-        first = read_first_bytes(&mut socket) => first,
+        first = runtime::timeout(FIRST_BYTES_TIMEOUT, read_first_bytes(&mut socket)) => {
+            first.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))
+        }
         // An error means that the sender is gone, which has the same effect.
         _ = stopping.changed() => return,
     };
@@ -66,7 +87,7 @@ async fn serve_protocol<B: Backend>(
         }
         Ok(first) => {
             socket.memory.set(CONNECTION_BYTES + HTTP1_READ_BYTES);
-            serve_http1(PrefixedSocket { first: first.freeze(), socket }, app, stopping).await
+            serve_http1(PrefixedSocket { first: first.freeze(), socket }, route, app, stopping).await
         }
         Err(error) => Err(error.into()),
     };
@@ -86,11 +107,14 @@ async fn read_first_bytes(socket: &mut (impl AsyncRead + Unpin)) -> io::Result<B
 
 async fn serve_http1<B: Backend>(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    route: Route,
     app: Arc<App<B>>,
     mut stopping: watch::Receiver<()>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     // A certificate's common name identifies a user only over gRPC, which requires HTTP/2. As in etcd.
-    let service = service_fn(|request: http::Request<hyper::body::Incoming>| {
+    let service = service_fn(|mut request: http::Request<hyper::body::Incoming>| {
+        // Browsers use HTTP/2 only with TLS, so its requests need no route.
+        request.extensions_mut().insert(route);
         let app = Arc::clone(&app);
         async move { Ok::<_, Infallible>(app.handle(request).await) }
     });

@@ -36,7 +36,7 @@ async fn send(server: &Server, method: &str, path: &str, body: &[u8]) -> HttpRes
 async fn send_with(server: &Server, method: &str, path: &str, headers: &str, body: &[u8]) -> HttpResponse {
     let mut socket = server.connect().await;
     let head = format!(
-        "{method} {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{headers}content-length: {}\r\n\r\n",
+        "{method} {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{headers}content-length: {}\r\n\r\n",
         body.len()
     );
     socket.write_all(&[head.as_bytes(), body].concat()).await.expect("the server reads");
@@ -266,9 +266,28 @@ async fn pages() {
     ] {
         let answer = send(&server, method, path, b"").await;
         assert_eq!((answer.code, &answer.body[..]), (code, body), "{method} {path}");
-        assert!(answer.head.contains("access-control-allow-origin: *"), "{method} {path}: {}", answer.head);
+        assert!(!answer.head.contains("access-control"), "{method} {path}: {}", answer.head);
         assert_eq!(code == 405, answer.head.contains("allow: get\r\n"), "{method} {path}: {}", answer.head);
     }
+}
+
+#[tokio::test]
+async fn foreign_page_can_neither_write_nor_open_a_websocket() {
+    let server = Server::start().await;
+    for (method, path, headers) in [
+        ("POST", "/v3/kv/put", "content-type: text/plain\r\n"),
+        ("OPTIONS", "/v3/kv/put", ""),
+        ("GET", "/v3/watch", "connection: upgrade\r\nupgrade: websocket\r\n"),
+        ("POST", "/etcdserverpb.KV/Put", "content-type: application/grpc\r\n"),
+    ] {
+        let headers = format!("origin: https://other.example\r\n{headers}");
+        let answer = send_with(&server, method, path, &headers, br#"{"key":"Zm9v"}"#).await;
+        assert!(answer.code == 403 && answer.body.contains("--cors"), "{method} {path}: {}", answer.body);
+    }
+    assert_eq!(
+        post(&server, "/v3/kv/range", r#"{"key":"Zm9v"}"#).await.json(),
+        json!({"header":{"revision":"1"}})
+    );
 }
 
 #[tokio::test]

@@ -16,8 +16,10 @@ struct Lines(BufReader<TcpStream>);
 impl Lines {
     async fn of(server: &Server, path: &str, body: &str) -> Lines {
         let mut socket = server.connect().await;
-        let request =
-            format!("POST /v3/{path} HTTP/1.1\r\nhost: x\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+        let request = format!(
+            "POST /v3/{path} HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        );
         socket.write_all(request.as_bytes()).await.expect("the server reads");
         let mut lines = Lines(BufReader::new(socket));
         assert_eq!(lines.line().await, "HTTP/1.1 200 OK");

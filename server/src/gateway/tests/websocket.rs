@@ -26,7 +26,7 @@ impl Socket {
     async fn open(server: &Server, path: &str, headers: &str, request: &str) -> Socket {
         let mut stream = BufReader::new(server.connect().await);
         let handshake = format!(
-            "GET /v3/{path} HTTP/1.1\r\nhost: x\r\n{UPGRADE}{headers}Sec-WebSocket-Version: 13\r\n\
+            "GET /v3/{path} HTTP/1.1\r\nhost: localhost\r\n{UPGRADE}{headers}Sec-WebSocket-Version: 13\r\n\
              Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
         );
         stream.write_all(handshake.as_bytes()).await.expect("the server reads");

@@ -15,7 +15,14 @@ fn certificate(dir: &tempfile::TempDir) -> Arc<PeerTls> {
 fn settings(node: NodeId, tls: Option<Arc<PeerTls>>) -> Settings {
     let heartbeat = Duration::from_millis(20);
     let election = Duration::from_secs(3);
-    Settings { own: Party { cluster: 5, node }, heartbeat, election, tls, metrics: Arc::default() }
+    Settings {
+        own: Party { cluster: 5, node },
+        heartbeat,
+        election,
+        tls,
+        metrics: Arc::default(),
+        connections_max: 256,
+    }
 }
 
 fn network(

@@ -2,6 +2,7 @@
 
 use super::Stepped;
 use super::line::Line;
+use crate::client_port::web_access::Route;
 use crate::client_port::{App, front};
 use crate::disk::Files;
 use crate::net::handshake::{self, Call, HandshakeError, Purpose};
@@ -18,7 +19,8 @@ use tokio::sync::{oneshot, watch};
 
 // These two are not generic, so that the simulator does not compile the whole API again.
 fn serve(socket: DuplexStream, app: Arc<App<Node>>, stopping: watch::Receiver<()>) -> BoxFuture<'static, ()> {
-    Box::pin(front::serve(Box::new(socket), "simulated", None, app, stopping))
+    let client = front::Client { address: "simulated".into(), route: Route::Network, slot: None };
+    Box::pin(front::serve(Box::new(socket), client, None, app, stopping))
 }
 
 fn page(app: Arc<App<Node>>, path: &str) -> BoxFuture<'static, (u16, Bytes)> {

@@ -93,6 +93,7 @@ pub fn needs_of(request: &Request) -> Vec<Needs<'_>> {
         Request::LeaseGrant(_) => {}
         Request::LeaseRevoke(revoke) => needs.push(Needs::WriteLease(revoke.id)),
         Request::LeaseExpire(_)
+        | Request::LeaseCheckpoints(_)
         | Request::Compaction(_)
         | Request::MemberAttributes(_)
         | Request::MemberAdd(_)

@@ -22,8 +22,6 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
-#[expect(deprecated, reason = "the released path")]
-pub use crate::compat::Pace;
 pub use error::BackupError;
 pub use load::{HashCheck, Revisions, Status, read, read_bytes, status};
 pub use member_dir::{MemberState, MoveError, data_dir_of, database_of, is_unused, read_member};

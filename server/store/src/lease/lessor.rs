@@ -4,7 +4,9 @@
 //! next check. A renewal only changes the lease's deadline; if an entry comes up before the deadline, it is put back.
 //! So a renewal costs one map lookup, and a scan costs only as much as the entries that are due.
 
+use super::schedule::{BatchNumber, Outdated, Schedule};
 use super::{Change, Leases};
+use crate::proto::internal::LeaseCheckpoint;
 use raft::rare;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
@@ -25,6 +27,8 @@ pub enum Renewal {
         /// The TTL in seconds.
         ttl_s: i64,
     },
+    /// The lease was renewed on this member, but the client may hear of it only once a checkpoint is withdrawn.
+    Checkpointed(Outdated),
     /// The lease has expired and is being revoked. If that fails, it can be renewed again.
     Ending,
     /// The lease does not exist.
@@ -50,6 +54,8 @@ struct LeaseTimers {
     term: u64,
     leases: FxHashMap<i64, LeaseTimer>,
     heap: BinaryHeap<Reverse<(Instant, i64)>>,
+    /// `None` until the leader has [inherited](Lessor::inherit) the checkpoints, and if it writes none.
+    checkpoints: Option<Schedule>,
 }
 
 #[derive(Debug)]
@@ -76,7 +82,8 @@ impl Lessor {
 
     /// Starts to lead `term`: every lease is restarted with its whole TTL.
     pub fn promote(&mut self, term: u64, leases: &Leases, now: Instant) {
-        let mut office = LeaseTimers { term, leases: FxHashMap::default(), heap: BinaryHeap::new() };
+        let mut office =
+            LeaseTimers { term, leases: FxHashMap::default(), heap: BinaryHeap::new(), checkpoints: None };
         for (id, lease) in leases.iter() {
             let ttl_s = lease.ttl_s;
             planted!(PromotionHalvesTtl => let ttl_s = ttl_s / 2);
@@ -84,6 +91,57 @@ impl Lessor {
         }
         self.timers = Some(office);
         self.last_scan = None;
+    }
+
+    /// Whether [`inherit`](Self::inherit) was called in this term.
+    pub fn has_inherited(&self) -> bool {
+        self.timers.as_ref().is_some_and(|timers| timers.checkpoints.is_some())
+    }
+
+    /// Shortens the leases to the previous leader's checkpoints, and begins to schedule new ones. Must be called after
+    /// the first entry of the term is applied to `leases`, and before the first renewal.
+    pub fn inherit(&mut self, leases: &Leases, now: Instant) {
+        let Some(timers) = &mut self.timers else { return };
+        let schedule = timers.checkpoints.insert(Schedule::default());
+        for (&id, timer) in &mut timers.leases {
+            let inherited_s = leases.get(id).and_then(|lease| lease.inherited_s);
+            schedule.add(id, now, inherited_s.is_some());
+            if let Some(deadline) = inherited_s.map(|remaining_s| deadline_after(now, remaining_s))
+                && deadline < timer.deadline
+            {
+                (timer.deadline, timer.queued) = (deadline, deadline);
+                timers.heap.push(Reverse((deadline, id)));
+            }
+        }
+    }
+
+    /// Returns up to `max` checkpoints that are due. They count as in flight until [`end_batch`](Self::end_batch).
+    pub fn begin_batch(&mut self, term: u64, now: Instant, max: usize) -> Vec<LeaseCheckpoint> {
+        let ids = self.schedule(term).map(|schedule| schedule.begin_batch(now, max)).unwrap_or_default();
+        let checkpoint = |id| {
+            let (ttl_s, remaining) = self.remaining(id, now)?;
+            let rounded_up = remaining.as_secs() + u64::from(remaining.subsec_nanos() > 0);
+            Some(LeaseCheckpoint { id, remaining_s: i64::try_from(rounded_up.max(1)).unwrap_or(ttl_s) })
+        };
+        ids.into_iter().filter_map(checkpoint).collect()
+    }
+
+    /// The command with the last batch of checkpoints is in the log, or never will be in this term.
+    pub fn end_batch(&mut self, term: u64) {
+        if let Some(schedule) = self.schedule(term) {
+            schedule.end_batch();
+        }
+    }
+
+    /// The withdrawal of these checkpoints is committed.
+    pub fn note_withdrawn(&mut self, term: u64, checkpoints: &[(i64, BatchNumber)]) {
+        if let Some(schedule) = self.schedule(term) {
+            checkpoints.iter().for_each(|&(id, batch)| schedule.note_withdrawn(id, batch));
+        }
+    }
+
+    fn schedule(&mut self, term: u64) -> Option<&mut Schedule> {
+        self.timers.as_mut().filter(|timers| timers.term == term)?.checkpoints.as_mut()
     }
 
     /// Stops the clock, because this member no longer leads.
@@ -102,7 +160,7 @@ impl Lessor {
                     tracing::debug!(id, ttl_s, "a lease is known before it is granted");
                 }
                 Change::Granted { id, ttl_s } => timers.add(id, ttl_s, now),
-                Change::Ended { id } => drop(timers.leases.remove(&id)),
+                Change::Ended { id } => timers.remove(id),
             }
         }
         timers.drop_stale_entries();
@@ -123,6 +181,10 @@ impl Lessor {
             Some(lease) => {
                 planted!(RenewalForgotten => return Renewal::Renewed { ttl_s: lease.ttl_s });
                 lease.deadline = lease.deadline.max(deadline_after(now, lease.ttl_s));
+                let schedule = timers.checkpoints.as_mut();
+                if let Some(outdated) = schedule.and_then(|schedule| schedule.renew(id, lease.ttl_s, now)) {
+                    return Renewal::Checkpointed(outdated);
+                }
                 self.renewed += 1;
                 Renewal::Renewed { ttl_s: lease.ttl_s }
             }
@@ -209,6 +271,16 @@ impl LeaseTimers {
         let deadline = deadline_after(now, ttl_s);
         self.leases.insert(id, LeaseTimer { ttl_s, deadline, queued: deadline, ending: false });
         self.heap.push(Reverse((deadline, id)));
+        if let Some(schedule) = &mut self.checkpoints {
+            schedule.add(id, now, false);
+        }
+    }
+
+    fn remove(&mut self, id: i64) {
+        self.leases.remove(&id);
+        if let Some(schedule) = &mut self.checkpoints {
+            schedule.remove(id);
+        }
     }
 
     /// Rebuilds the heap once it has many entries of ended leases.
@@ -234,7 +306,7 @@ mod tests {
     fn leases(ttls: &[(i64, i64)]) -> Leases {
         let mut leases = Leases::default();
         for (id, ttl_s) in ttls {
-            leases.grant(*id, *ttl_s).expect("new ids");
+            leases.grant(*id, *ttl_s, raft::types::LogIndex::ZERO).expect("new ids");
         }
         leases
     }

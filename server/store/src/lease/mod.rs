@@ -2,8 +2,8 @@
 //!
 //! There are two halves. [`Leases`] is replicated state: the existing leases, their TTLs and their keys. It has no
 //! clock, and a lease ends only by a command of the log. [`Lessor`] is the leader's clock: it holds the expiry time of
-//! each lease, which is neither replicated nor stored. A new leader restarts every lease with its whole TTL, so a
-//! change of leader extends leases and never shortens them.
+//! each lease, which is neither replicated nor stored. A new leader restarts every lease from its checkpoint, or else
+//! with its whole TTL. So a change of leader never shortens a lease.
 //!
 //! Renewals are not replicated, so they must be safe against a deposed leader that does not know of its deposition.
 //! Such a leader cannot renew leases, because a renewal is answered only after a majority has confirmed the leadership
@@ -11,14 +11,19 @@
 //! command for that contains its term and is ignored in a log entry of any other term. etcd lacked both protections for
 //! long (issues 12528 and 15247).
 //!
-//! Not in this module: the communication between members about leases (`replica::office`). Not supported: checkpoints
-//! of the remaining TTL.
+//! A *checkpoint* is the remaining time of a lease, which a leader writes to the log and withdraws before it confirms a
+//! renewal. It holds only for the next term in the log, whose leader writes it again. So a leader that has checkpoints
+//! turned off, or is of version 0.1.0, can renew a lease without withdrawing anything.
+//!
+//! Not in this module: the communication between members about leases (`replica::office`).
 
 mod leases;
 mod lessor;
+mod schedule;
 
 pub use leases::{Change, Lease, Leases};
 pub use lessor::{Lessor, Renewal};
+pub use schedule::{BatchNumber, Outdated};
 
 use std::time::Duration;
 

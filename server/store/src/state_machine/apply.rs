@@ -15,7 +15,7 @@ use crate::proto::internal::Command;
 use crate::proto::internal::command::Request;
 use crate::proto::mvccpb::Event;
 use raft::rare;
-use raft::types::{LogIndex, NodeId};
+use raft::types::{LogIndex, NodeId, Term};
 
 /// The outcome of a command. An error guarantees that nothing was written, except for
 /// [`ApiError::RESPONSE_DROPPED`].
@@ -38,6 +38,7 @@ pub enum Response {
     LeaseRevoke(LeaseRevokeResponse),
     /// Response to the expiry of leases: those that still existed were revoked.
     LeaseExpire,
+    LeaseCheckpoints,
     /// Response to a change of the roster.
     Members,
     /// Response to raising, disarming or listing alarms.
@@ -83,6 +84,8 @@ pub struct StateMachine {
     pub(super) downgrade: String,
     /// Number of changes of the roster in this process.
     pub(super) roster_version: u64,
+    /// The last term that began in this process.
+    pub(super) begun_term: Option<Term>,
 }
 
 impl StateMachine {
@@ -139,6 +142,17 @@ impl StateMachine {
     pub fn note_applied(&mut self, index: LogIndex) {
         assert!(index == self.applied.next(), "entry {index} follows {} in the state", self.applied);
         self.applied = index;
+    }
+
+    /// Must be called before the first entry of each term is applied.
+    pub fn begin_term(&mut self, term: Term) {
+        self.leases.begin_term();
+        self.begun_term = Some(term);
+    }
+
+    /// The last term that [began](Self::begin_term) since this state was loaded.
+    pub fn begun_term(&self) -> Option<Term> {
+        self.begun_term
     }
 
     /// Index of the last applied entry.
@@ -257,6 +271,10 @@ impl StateMachine {
                 }
                 Ok(Response::LeaseExpire)
             }
+            Some(Request::LeaseCheckpoints(request)) => {
+                self.leases.checkpoint(request);
+                Ok(Response::LeaseCheckpoints)
+            }
             // As in etcd, the error for an empty operation.
             None => Err(ApiError::KeyNotFound),
         };
@@ -271,7 +289,7 @@ impl StateMachine {
     }
 
     fn grant(&mut self, id: i64, ttl_s: i64) -> Outcome {
-        self.leases.grant(id, ttl_s)?;
+        self.leases.grant(id, ttl_s, self.applied)?;
         let granted = Change::Granted { id, ttl_s };
         planted!(TtlTripled => let granted = Change::Granted { id, ttl_s: 3 * ttl_s });
         self.effects.leases.push(granted);

@@ -84,7 +84,7 @@ impl Parts {
     /// # Errors
     /// If the parts are inconsistent.
     pub fn finish(self, revision: i64, compacted: i64) -> Result<StateMachine, RestoreError> {
-        let leases = Leases::from_pairs(self.leases).ok_or(RestoreError::Leases)?;
+        let leases = Leases::from_pairs(self.leases, LogIndex::ZERO).ok_or(RestoreError::Leases)?;
         let kv = self.history.finish(revision, compacted, |lease| leases.contains(lease))?;
         let head = ImageHead {
             applied: LogIndex::ZERO,

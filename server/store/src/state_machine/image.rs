@@ -67,7 +67,8 @@ impl StateMachine {
         let compacted = kv.compact_revision();
         planted!(ImageForgetsCompaction => let compacted = -1);
         put_i64(&mut head, compacted);
-        put_bytes(&mut head, &self.cluster_state().encode_to_vec());
+        let cluster = ClusterState { leases: self.leases.records(), ..self.cluster_state() };
+        put_bytes(&mut head, &cluster.encode_to_vec());
         put_u64(&mut head, u64::try_from(self.leases.len()).expect("counts fit 64 bits"));
         for (id, lease) in self.leases.iter() {
             put_i64(&mut head, id);
@@ -90,6 +91,7 @@ impl StateMachine {
             alarms,
             auth: Some(self.auth.record()),
             downgrade: self.downgrade.clone(),
+            leases: Vec::new(),
         }
     }
 

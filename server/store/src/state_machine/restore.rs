@@ -186,7 +186,7 @@ fn read_head(payload: &mut Reader<'_>) -> Result<(ImageHead, Builder), RestoreEr
         return Err(Malformed::Number.into());
     }
     let builder = Builder::new(payload.i64()?, payload.i64()?)?;
-    let ClusterState { members, removed, alarms, auth, downgrade } =
+    let ClusterState { members, removed, alarms, auth, downgrade, leases: records } =
         ClusterState::decode(payload.bytes()?).map_err(|_| RestoreError::Cluster)?;
     let roster = Roster::from_records(members, removed).ok_or(RestoreError::Cluster)?;
     let alarms = Alarms::from_list(&alarms);
@@ -195,6 +195,7 @@ fn read_head(payload: &mut Reader<'_>) -> Result<(ImageHead, Builder), RestoreEr
     for _ in 0..payload.u64()? {
         leases.push((payload.i64()?, payload.i64()?));
     }
-    let leases = Leases::from_pairs(leases).ok_or(RestoreError::Leases)?;
+    let leases = Leases::from_pairs(leases, applied).and_then(|leases| leases.with_records(records));
+    let leases = leases.ok_or(RestoreError::Leases)?;
     Ok((ImageHead { applied, roster, alarms, auth, downgrade, leases }, builder))
 }

@@ -38,6 +38,7 @@ fn every_command_has_its_answer() {
             Response::LeaseGrant(answer) => ("grant", revision(answer.header)),
             Response::LeaseRevoke(answer) => ("revoke", revision(answer.header)),
             Response::LeaseExpire => ("expire", 0),
+            Response::LeaseCheckpoints => ("checkpoints", 0),
             Response::Members | Response::Alarm(_) | Response::Downgrade | Response::Auth { .. } => {
                 ("cluster", 0)
             }

@@ -1,12 +1,16 @@
-//! A lease must expire without a further election, which would restart all timers.
+//! A lease must expire without a further election, and further elections must not prolong it.
 
 use super::script::{FOLLOWER, LEADER, with_images};
 use crate::Plan;
+use crate::member::Effects;
 use crate::time::SECOND;
 use crate::world::World;
+use parking_lot::Mutex;
 use raft::rare::{Situation, reached_by};
+use server::backend::Backend as _;
 use server::proto::etcdserverpb::{LeaseGrantRequest, PutRequest};
 use server::proto::internal::command::Request;
+use std::sync::Arc;
 
 const LEASE: LeaseGrantRequest = LeaseGrantRequest { id: 7, ttl: 3 };
 
@@ -57,4 +61,59 @@ fn revocation_that_is_refused_after_the_request_timeout_is_repeated() {
     world.stalls(LEADER).write = false;
     let ((), reached) = reached_by(|| assert_lease_expires(&mut world, LEADER));
     assert!(reached.contains(&Situation::ExpiryRefused), "{reached:?}");
+}
+
+/// A cluster with a lease of a minute, of which a third has passed.
+fn with_aged_lease(plan: &Plan) -> World {
+    let mut world = World::settled(plan);
+    world.submit(Request::LeaseGrant(LeaseGrantRequest { ttl: 60, ..LEASE }));
+    world.pass(20 * SECOND);
+    world
+}
+
+/// Asks a member for the remaining time of the lease, in whole seconds.
+fn remaining_s(world: &mut World, at: usize, renew: bool) -> u64 {
+    let (member, answer) = (world.members[at].node().expect("the member is up"), Arc::new(Mutex::new(None)));
+    let (node, slot) = (member.node(), Arc::clone(&answer));
+    member.spawn(async move { *slot.lock() = Some(node.lease_times(vec![LEASE.id], renew).await) });
+    world.step(at, Effects::default());
+    world.reach("the member answers", |_| answer.lock().is_some());
+    let times = answer.lock().take().expect("an answer").expect("the cluster has a leader");
+    times[0].expect("the lease exists").remaining.as_secs()
+}
+
+#[test]
+fn lease_ends_although_leaders_change() {
+    let mut world = World::settled(&Plan::for_script(3));
+    let granted_us = world.now;
+    world.submit(Request::LeaseGrant(LeaseGrantRequest { ttl: 10, ..LEASE }));
+    world.converge();
+    world.reach("the lease is granted", |world| has_lease(world, LEADER));
+    let mut leader = LEADER;
+    while has_lease(&world, leader) {
+        assert!(world.now - granted_us < 20 * SECOND, "the lease grows with each leader");
+        leader = (leader + 1) % 3;
+        world.elect(leader);
+        world.pass(3 * SECOND / 2);
+    }
+    assert!(world.now - granted_us >= 10 * SECOND);
+}
+
+#[test]
+fn renewal_withdraws_the_checkpoint() {
+    let mut world = with_aged_lease(&Plan::for_script(3));
+    world.elect(FOLLOWER);
+    assert!((39..=45).contains(&remaining_s(&mut world, LEADER, false)));
+    assert_eq!(remaining_s(&mut world, LEADER, true), 60);
+    world.elect(LEADER);
+    assert!(remaining_s(&mut world, LEADER, false) >= 59);
+}
+
+#[test]
+fn checkpoint_survives_a_restart_from_an_image() {
+    let mut world = with_aged_lease(&with_images(1));
+    world.crash(LEADER);
+    world.start(LEADER);
+    world.converge();
+    assert!((39..=45).contains(&remaining_s(&mut world, LEADER, false)));
 }
