@@ -1,7 +1,7 @@
 //! The interface between the API layers and a server. Implemented by a running node, and by a single in-memory store
 //! for tests.
 
-pub use crate::lease::LeaseTime;
+pub(crate) use crate::lease::LeaseTime;
 
 use crate::auth::Principal;
 use crate::cluster::Roster;

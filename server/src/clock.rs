@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 /// Converts elapsed time to ticks.
 #[derive(Clone, Copy, Debug)]
-pub struct Ticker {
+pub(crate) struct Ticker {
     tick: Duration,
     ticks_max: u32,
     next: Instant,
@@ -12,7 +12,7 @@ pub struct Ticker {
 
 /// The result of [`Ticker::due`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Due {
+pub(crate) struct Due {
     /// Number of ticks to make now.
     pub ticks: u32,
     /// Elapsed time for which no ticks are made.
@@ -23,22 +23,22 @@ impl Ticker {
     /// Ticks every `tick`, beginning at `now`. After a delay, at most `ticks_max` ticks are made up for: if the process
     /// was paused for longer, messages of its peers may still wait in its sockets, and it must read them before it
     /// campaigns.
-    pub fn new(tick: Duration, ticks_max: u32, now: Instant) -> Ticker {
+    pub(crate) fn new(tick: Duration, ticks_max: u32, now: Instant) -> Ticker {
         Ticker { tick, ticks_max, next: now + tick }
     }
 
     /// Restarts at `now`: no tick is due for the time before.
-    pub fn restart(&mut self, now: Instant) {
+    pub(crate) fn restart(&mut self, now: Instant) {
         self.next = now + self.tick;
     }
 
     /// Time of the next tick.
-    pub fn next(&self) -> Instant {
+    pub(crate) fn next(&self) -> Instant {
         self.next
     }
 
     /// Returns the ticks that are due and schedules the next one.
-    pub fn due(&mut self, now: Instant) -> Due {
+    pub(crate) fn due(&mut self, now: Instant) -> Due {
         let Some(late) = now.checked_duration_since(self.next) else {
             return Due { ticks: 0, missed: Duration::ZERO };
         };

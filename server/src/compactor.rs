@@ -21,7 +21,7 @@ pub enum Mode {
 
 impl Mode {
     /// The interval at which [`Compactor::look`] must be called.
-    pub fn look_every(self) -> Duration {
+    pub(crate) fn look_every(self) -> Duration {
         match self {
             Mode::Periodic(retention) => retention.min(PERIOD_MAX) / CHECKS_PER_PERIOD,
             Mode::Revision(_) => REVISION_PERIOD,
@@ -31,7 +31,7 @@ impl Mode {
 
 /// Decides which revisions to compact.
 #[derive(Debug)]
-pub struct Compactor {
+pub(crate) struct Compactor {
     mode: Mode,
     /// Time and revision at each check; the first one is the newest that is old enough to compact.
     checks: VecDeque<(Duration, i64)>,
@@ -40,13 +40,13 @@ pub struct Compactor {
 
 impl Compactor {
     /// Creates a compactor whose clock begins at zero.
-    pub fn new(mode: Mode) -> Compactor {
+    pub(crate) fn new(mode: Mode) -> Compactor {
         Compactor { mode, checks: VecDeque::new(), last_compaction: (Duration::ZERO, 0) }
     }
 
     /// Records the store's revision at a time. Returns the revision to compact, if any. A member that does not lead
     /// compacts nothing, but its records let it compact as soon as it leads.
-    pub fn look(&mut self, now: Duration, revision: i64, leads: bool) -> Option<i64> {
+    pub(crate) fn look(&mut self, now: Duration, revision: i64, leads: bool) -> Option<i64> {
         let target = match self.mode {
             Mode::Revision(keep) => revision - keep,
             Mode::Periodic(retention) => {

@@ -292,13 +292,13 @@ impl Config {
     }
 
     /// Minimum TTL of a lease in seconds: one and a half election timeouts, rounded up. As in etcd.
-    pub fn lease_ttl_s_min(&self) -> i64 {
+    pub(crate) fn lease_ttl_s_min(&self) -> i64 {
         let ms = self.election.as_millis() * 3 / 2;
         i64::try_from(ms.div_ceil(1000)).unwrap_or(i64::MAX).max(1)
     }
 
     /// Time after which a request without a known outcome fails. As in etcd: 5 s plus two election timeouts.
-    pub fn request_timeout(&self) -> Duration {
+    pub(crate) fn request_timeout(&self) -> Duration {
         Duration::from_secs(5) + 2 * self.election
     }
 }

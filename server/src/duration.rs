@@ -10,7 +10,7 @@ const UNITS: [(&str, f64); 6] =
 ///
 /// # Errors
 /// A message with the expected format.
-pub fn parse(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let expected = || format!("{text:?} is not a duration: write a number with a unit, such as 10m or 500ms");
     let mut nanoseconds = 0.0;
     let mut rest = text;

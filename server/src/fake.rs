@@ -23,9 +23,9 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// Id of the only member.
-pub const MEMBER: NodeId = NodeId(0x8e9e_05c5_2164_694d);
+pub(crate) const MEMBER: NodeId = NodeId(0x8e9e_05c5_2164_694d);
 /// Id of its cluster.
-pub const CLUSTER_ID: u64 = 0xcdf8_1818_1818_1818;
+pub(crate) const CLUSTER_ID: u64 = 0xcdf8_1818_1818_1818;
 /// Its term.
 const TERM: u64 = 2;
 /// Interval at which the leases are checked while time is advanced.
@@ -81,18 +81,21 @@ impl Fake {
     }
 
     /// Removes or restores the leader. Without a leader, proposals and linearizable reads fail.
-    pub fn set_leaderless(&self, leaderless: bool) {
+    #[cfg(test)]
+    pub(crate) fn set_leaderless(&self, leaderless: bool) {
         self.0.injected.lock().leaderless = leaderless;
         self.0.leader.send_replace((!leaderless).then_some(MEMBER));
     }
 
     /// Makes the next proposal fail without applying it. Several calls queue up.
-    pub fn fail_next_proposal(&self, error: ApiError) {
+    #[cfg(test)]
+    pub(crate) fn fail_next_proposal(&self, error: ApiError) {
         self.0.injected.lock().proposals.push_back(error);
     }
 
     /// Replaces the state by an empty one, like an image from the leader replaces a member's state.
-    pub fn replace_state(&self) {
+    #[cfg(test)]
+    pub(crate) fn replace_state(&self) {
         *self.0.state.write() = StateMachine::new();
     }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 /// A single health check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Check {
+pub(crate) enum Check {
     /// A read from this member's local state.
     SerializableRead,
     /// A read confirmed by a quorum.
@@ -22,14 +22,14 @@ pub enum Check {
 }
 
 /// The checks of `/livez`. A failure is a reason to restart the server.
-pub const LIVE: &[Check] = &[Check::SerializableRead];
+pub(crate) const LIVE: &[Check] = &[Check::SerializableRead];
 /// The checks of `/readyz`. A failure is a reason to send clients to another member.
-pub const READY: &[Check] =
+pub(crate) const READY: &[Check] =
     &[Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead, Check::NonLearner];
 
 impl Check {
     /// The name in paths and reports.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Check::SerializableRead => "serializable_read",
             Check::LinearizableRead => "linearizable_read",
@@ -42,7 +42,7 @@ impl Check {
     ///
     /// # Errors
     /// The error of the read, or the reason why the check failed.
-    pub async fn run<B: Backend>(self, api: &Api<B>) -> Result<(), String> {
+    pub(crate) async fn run<B: Backend>(self, api: &Api<B>) -> Result<(), String> {
         let failed = |error: ApiError| crate::error::text(error).to_string();
         match self {
             Check::SerializableRead => read(api, true).await.map_err(failed),
@@ -68,7 +68,7 @@ async fn read<B: Backend>(api: &Api<B>, serializable: bool) -> Result<(), ApiErr
 ///
 /// # Errors
 /// The reason, with etcd's text.
-pub async fn health<B: Backend>(
+pub(crate) async fn health<B: Backend>(
     api: &Api<B>,
     serializable: bool,
     excluded: impl Fn(&str) -> bool,

@@ -83,7 +83,7 @@ impl std::error::Error for JoinError {}
 ///
 /// # Errors
 /// See [`JoinError`].
-pub fn join(config: &Config, tls: Option<Arc<PeerTls>>) -> Result<(Identity, Birth), JoinError> {
+pub(crate) fn join(config: &Config, tls: Option<Arc<PeerTls>>) -> Result<(Identity, Birth), JoinError> {
     let configured = &config.cluster;
     let own_urls =
         configured.roster.members.get(&configured.id).map_or_else(Vec::new, |own| own.peer_urls.clone());

@@ -14,7 +14,7 @@ pub struct Counter(AtomicU64);
 
 impl Counter {
     /// Adds one.
-    pub fn inc(&self) {
+    pub(crate) fn inc(&self) {
         self.add(1);
     }
 
@@ -24,7 +24,7 @@ impl Counter {
     }
 
     /// Subtracts `n`.
-    pub fn sub(&self, n: u64) {
+    pub(crate) fn sub(&self, n: u64) {
         self.0.fetch_sub(n, Relaxed);
     }
 
@@ -57,7 +57,7 @@ impl<const BUCKETS: usize, const FIRST_NS: u64> Default for Histogram<BUCKETS, F
 
 impl<const BUCKETS: usize, const FIRST_NS: u64> Histogram<BUCKETS, FIRST_NS> {
     /// Upper bound of bucket `at`, in seconds.
-    pub fn bound_s(at: usize) -> f64 {
+    pub(crate) fn bound_s(at: usize) -> f64 {
         // Calculated from whole nanoseconds, so that the value is printed like etcd's.
         (FIRST_NS << at) as f64 / 1e9
     }
@@ -71,7 +71,7 @@ impl<const BUCKETS: usize, const FIRST_NS: u64> Histogram<BUCKETS, FIRST_NS> {
     }
 
     /// For each bound, the number of durations at or below it.
-    pub fn cumulative(&self) -> [u64; BUCKETS] {
+    pub(crate) fn cumulative(&self) -> [u64; BUCKETS] {
         let mut total = 0;
         std::array::from_fn(|at| {
             total += self.buckets[at].get();
@@ -85,7 +85,7 @@ impl<const BUCKETS: usize, const FIRST_NS: u64> Histogram<BUCKETS, FIRST_NS> {
     }
 
     /// The sum of the durations in seconds.
-    pub fn sum_s(&self) -> f64 {
+    pub(crate) fn sum_s(&self) -> f64 {
         self.sum_ns.get() as f64 / 1e9
     }
 }

@@ -90,7 +90,7 @@ pub struct Logging {
 ///
 /// # Errors
 /// If a file cannot be opened.
-pub fn start(logging: &Logging) -> Result<(), String> {
+pub(crate) fn start(logging: &Logging) -> Result<(), String> {
     let filter = match logging.level {
         LogLevel::Debug => LevelFilter::DEBUG,
         LogLevel::Info => LevelFilter::INFO,

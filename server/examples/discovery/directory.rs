@@ -54,7 +54,7 @@ async fn soon<T>(call: impl Future<Output = Result<T, Status>>) -> Result<T, Sta
 }
 
 /// An instance, announced for as long as this value lives.
-pub struct Announcement {
+pub(crate) struct Announcement {
     endpoints: Vec<String>,
     lease: Arc<Mutex<Option<i64>>>,
     task: JoinHandle<()>,
@@ -62,7 +62,7 @@ pub struct Announcement {
 
 impl Announcement {
     /// Announces `address` under `key`. The announcement disappears `ttl_s` seconds after the last renewal.
-    pub fn start(endpoints: Vec<String>, key: String, address: String, ttl_s: i64) -> Announcement {
+    pub(crate) fn start(endpoints: Vec<String>, key: String, address: String, ttl_s: i64) -> Announcement {
         let lease = Arc::new(Mutex::new(None));
         let known = Arc::clone(&lease);
         let urls = endpoints.clone();
@@ -78,7 +78,7 @@ impl Announcement {
     }
 
     /// Shuts down cleanly: revokes the lease, so that resolvers see the change at once.
-    pub async fn withdraw(mut self) {
+    pub(crate) async fn withdraw(mut self) {
         self.task.abort();
         let id = self.lease.lock().expect("no panic").take();
         let mut endpoints = Endpoints { urls: std::mem::take(&mut self.endpoints), next: 0 };
@@ -136,7 +136,7 @@ async fn renew(leases: &mut LeaseClient<Channel>, id: i64) -> Result<bool, Statu
 }
 
 /// Follows the instances under a prefix as they come and go.
-pub struct Resolver {
+pub(crate) struct Resolver {
     view: Arc<Mutex<View>>,
     touch_max: Duration,
     task: JoinHandle<()>,
@@ -151,7 +151,7 @@ struct View {
 
 impl Resolver {
     /// Follows the instances under `prefix`. Returns none once it has been out of contact for `touch_max`.
-    pub fn start(endpoints: Vec<String>, prefix: String, touch_max: Duration) -> Resolver {
+    pub(crate) fn start(endpoints: Vec<String>, prefix: String, touch_max: Duration) -> Resolver {
         let view = Arc::new(Mutex::new(View::default()));
         let shared = Arc::clone(&view);
         let task = tokio::spawn(async move {
@@ -165,7 +165,7 @@ impl Resolver {
     }
 
     /// The instances by key; `None` while out of contact.
-    pub fn instances(&self) -> Option<BTreeMap<String, String>> {
+    pub(crate) fn instances(&self) -> Option<BTreeMap<String, String>> {
         let view = self.view.lock().expect("no panic");
         let fresh = view.fresh.filter(|fresh| fresh.elapsed() <= self.touch_max);
         fresh.map(|_| view.instances.clone())

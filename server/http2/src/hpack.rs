@@ -5,7 +5,7 @@ use super::huffman::Huffman;
 use std::collections::VecDeque;
 
 /// Initial size of each side's dynamic table, in bytes as counted by section 4.1.
-pub const TABLE_BYTES_DEFAULT: usize = 4096;
+pub(crate) const TABLE_BYTES_DEFAULT: usize = 4096;
 /// Overhead of a table entry beside its name and value, in bytes.
 const ENTRY_BYTES: usize = 32;
 

@@ -27,19 +27,19 @@ pub mod code {
     /// Graceful end, no error.
     pub const NO_ERROR: u32 = 0;
     /// A violation of the protocol.
-    pub const PROTOCOL_ERROR: u32 = 1;
+    pub(crate) const PROTOCOL_ERROR: u32 = 1;
     /// An internal failure of the sender.
     pub const INTERNAL_ERROR: u32 = 2;
     /// The peer sent more than the flow-control window allows.
-    pub const FLOW_CONTROL_ERROR: u32 = 3;
+    pub(crate) const FLOW_CONTROL_ERROR: u32 = 3;
     /// A frame on a closed stream.
-    pub const STREAM_CLOSED: u32 = 5;
+    pub(crate) const STREAM_CLOSED: u32 = 5;
     /// A frame with an invalid size.
-    pub const FRAME_SIZE_ERROR: u32 = 6;
+    pub(crate) const FRAME_SIZE_ERROR: u32 = 6;
     /// The request was not processed at all and can be retried.
     pub const REFUSED_STREAM: u32 = 7;
     /// A header block that cannot be decoded.
-    pub const COMPRESSION_ERROR: u32 = 9;
+    pub(crate) const COMPRESSION_ERROR: u32 = 9;
     /// The peer generates excessive load.
     pub const ENHANCE_YOUR_CALM: u32 = 11;
 }

@@ -102,7 +102,7 @@ pub mod rare;
 mod audit;
 mod candidate;
 mod canonical;
-pub mod config;
+mod config;
 mod follower;
 pub mod input;
 mod invariants;

@@ -75,7 +75,7 @@ impl Log {
     }
 
     /// Term of the last entry.
-    pub fn last_term(&self) -> Term {
+    pub(crate) fn last_term(&self) -> Term {
         self.entries.back().map_or(self.base_term, |entry| entry.term)
     }
 

@@ -398,7 +398,7 @@ impl Raft {
     }
 
     /// Last entry known to be durable.
-    pub fn persisted(&self) -> LogIndex {
+    pub(crate) fn persisted(&self) -> LogIndex {
         self.node.writes.persisted()
     }
 

@@ -22,7 +22,6 @@ macro_rules! situations {
     ($($name:ident = $about:literal,)+) => {
         /// A rare situation.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Situation {
             $(#[doc = $about] $name,)+
         }

@@ -40,7 +40,7 @@ impl LogIndex {
     }
 
     /// The position before this one; `None` for 0.
-    pub fn previous(self) -> Option<LogIndex> {
+    pub(crate) fn previous(self) -> Option<LogIndex> {
         self.0.checked_sub(1).map(LogIndex)
     }
 }

@@ -49,7 +49,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::NoRootUser`], [`ApiError::NoRootRole`], or why the outcome is unknown.
-    pub async fn auth_enable(&self, _: AuthEnableRequest) -> Result<AuthEnableResponse, ApiError> {
+    pub(crate) async fn auth_enable(&self, _: AuthEnableRequest) -> Result<AuthEnableResponse, ApiError> {
         Ok(AuthEnableResponse { header: self.change_auth(enable()).await? })
     }
 
@@ -57,7 +57,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the caller is not permitted, or why the outcome is unknown.
-    pub async fn auth_disable(&self, _: AuthDisableRequest) -> Result<AuthDisableResponse, ApiError> {
+    pub(crate) async fn auth_disable(&self, _: AuthDisableRequest) -> Result<AuthDisableResponse, ApiError> {
         Ok(AuthDisableResponse { header: self.change_auth(Change::Disable(AuthDisable {})).await? })
     }
 
@@ -65,7 +65,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the caller is not permitted.
-    pub async fn auth_status(&self, _: AuthStatusRequest) -> Result<AuthStatusResponse, ApiError> {
+    pub(crate) async fn auth_status(&self, _: AuthStatusRequest) -> Result<AuthStatusResponse, ApiError> {
         self.authorize(Needs::Root)?;
         let (enabled, auth_revision) = {
             let state = self.backend.state();
@@ -79,7 +79,10 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::AuthNotEnabled`], [`ApiError::AuthFailed`], [`ApiError::AuthOldRevision`] if the password changes
     /// meanwhile, or why no quorum confirmed the state.
-    pub async fn authenticate(&self, request: AuthenticateRequest) -> Result<AuthenticateResponse, ApiError> {
+    pub(crate) async fn authenticate(
+        &self,
+        request: AuthenticateRequest,
+    ) -> Result<AuthenticateResponse, ApiError> {
         self.backend.read_index().await?;
         let (hash, has_secret) = {
             let state = self.backend.state();
@@ -115,7 +118,10 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::UserEmpty`], [`ApiError::UserExists`]; why the caller is not permitted; or why the outcome is
     /// unknown.
-    pub async fn user_add(&self, request: AuthUserAddRequest) -> Result<AuthUserAddResponse, ApiError> {
+    pub(crate) async fn user_add(
+        &self,
+        request: AuthUserAddRequest,
+    ) -> Result<AuthUserAddResponse, ApiError> {
         self.authorize(Needs::Root)?;
         let AuthUserAddRequest { name, password, options } = request;
         let has_password = !options.is_some_and(|options| options.no_password);
@@ -128,7 +134,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::UserNotFound`]; otherwise as [`user_add`](Self::user_add).
-    pub async fn user_change_password(
+    pub(crate) async fn user_change_password(
         &self,
         request: AuthUserChangePasswordRequest,
     ) -> Result<AuthUserChangePasswordResponse, ApiError> {
@@ -158,7 +164,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::UserNotFound`], [`ApiError::InvalidAuthManagement`]; otherwise as
     /// [`user_add`](Self::user_add).
-    pub async fn user_delete(
+    pub(crate) async fn user_delete(
         &self,
         request: AuthUserDeleteRequest,
     ) -> Result<AuthUserDeleteResponse, ApiError> {
@@ -170,7 +176,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::UserNotFound`]; why the caller is not permitted; why no quorum confirmed the state.
-    pub async fn user_get(&self, request: AuthUserGetRequest) -> Result<AuthUserGetResponse, ApiError> {
+    pub(crate) async fn user_get(
+        &self,
+        request: AuthUserGetRequest,
+    ) -> Result<AuthUserGetResponse, ApiError> {
         self.backend.read_index().await?;
         let roles = {
             let state = self.backend.state();
@@ -189,7 +198,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the caller is not permitted; why no quorum confirmed the state.
-    pub async fn user_list(&self, _: AuthUserListRequest) -> Result<AuthUserListResponse, ApiError> {
+    pub(crate) async fn user_list(&self, _: AuthUserListRequest) -> Result<AuthUserListResponse, ApiError> {
         self.backend.read_index().await?;
         self.authorize(Needs::Root)?;
         let users = self.backend.state().auth().users().cloned().collect();
@@ -200,7 +209,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::UserNotFound`], [`ApiError::RoleNotFound`]; otherwise as [`user_add`](Self::user_add).
-    pub async fn user_grant_role(
+    pub(crate) async fn user_grant_role(
         &self,
         request: AuthUserGrantRoleRequest,
     ) -> Result<AuthUserGrantRoleResponse, ApiError> {
@@ -213,7 +222,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::UserNotFound`], [`ApiError::RoleNotGranted`], [`ApiError::InvalidAuthManagement`];
     /// otherwise as [`user_add`](Self::user_add).
-    pub async fn user_revoke_role(
+    pub(crate) async fn user_revoke_role(
         &self,
         request: AuthUserRevokeRoleRequest,
     ) -> Result<AuthUserRevokeRoleResponse, ApiError> {
@@ -225,7 +234,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::RoleEmpty`], [`ApiError::RoleExists`]; otherwise as [`user_add`](Self::user_add).
-    pub async fn role_add(&self, request: AuthRoleAddRequest) -> Result<AuthRoleAddResponse, ApiError> {
+    pub(crate) async fn role_add(
+        &self,
+        request: AuthRoleAddRequest,
+    ) -> Result<AuthRoleAddResponse, ApiError> {
         let change = Change::RoleAdd(AuthName { name: request.name });
         Ok(AuthRoleAddResponse { header: self.change_auth(change).await? })
     }
@@ -234,7 +246,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::RoleNotFound`]; why the caller is not permitted; why no quorum confirmed the state.
-    pub async fn role_get(&self, request: AuthRoleGetRequest) -> Result<AuthRoleGetResponse, ApiError> {
+    pub(crate) async fn role_get(
+        &self,
+        request: AuthRoleGetRequest,
+    ) -> Result<AuthRoleGetResponse, ApiError> {
         if !planted!(RoleReadLocally) {
             self.backend.read_index().await?;
         }
@@ -253,7 +268,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the caller is not permitted; why no quorum confirmed the state.
-    pub async fn role_list(&self, _: AuthRoleListRequest) -> Result<AuthRoleListResponse, ApiError> {
+    pub(crate) async fn role_list(&self, _: AuthRoleListRequest) -> Result<AuthRoleListResponse, ApiError> {
         self.backend.read_index().await?;
         self.authorize(Needs::Root)?;
         let roles = self.backend.state().auth().roles().cloned().collect();
@@ -265,7 +280,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::RoleNotFound`], [`ApiError::InvalidAuthManagement`]; otherwise as
     /// [`user_add`](Self::user_add).
-    pub async fn role_delete(
+    pub(crate) async fn role_delete(
         &self,
         request: AuthRoleDeleteRequest,
     ) -> Result<AuthRoleDeleteResponse, ApiError> {
@@ -278,7 +293,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::RoleNotFound`], [`ApiError::PermissionNotGiven`], [`ApiError::InvalidAuthManagement`] for an invalid
     /// range; otherwise as [`user_add`](Self::user_add).
-    pub async fn role_grant_permission(
+    pub(crate) async fn role_grant_permission(
         &self,
         request: AuthRoleGrantPermissionRequest,
     ) -> Result<AuthRoleGrantPermissionResponse, ApiError> {
@@ -291,7 +306,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::RoleNotFound`], [`ApiError::PermissionNotGranted`]; otherwise as
     /// [`user_add`](Self::user_add).
-    pub async fn role_revoke_permission(
+    pub(crate) async fn role_revoke_permission(
         &self,
         request: AuthRoleRevokePermissionRequest,
     ) -> Result<AuthRoleRevokePermissionResponse, ApiError> {

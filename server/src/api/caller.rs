@@ -17,7 +17,7 @@ tokio::task_local! {
 
 /// The credentials of a caller, not verified yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Caller {
+pub(crate) enum Caller {
     /// The server itself, for its health check.
     Server,
     Client {
@@ -30,11 +30,11 @@ pub enum Caller {
 
 /// The common name of a connection's client certificate; an extension of its requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommonName(pub String);
+pub(crate) struct CommonName(pub String);
 
 impl Caller {
     /// A client, from the headers of its request.
-    pub fn client(headers: &HeaderMap, certificate: Option<&CommonName>) -> Caller {
+    pub(crate) fn client(headers: &HeaderMap, certificate: Option<&CommonName>) -> Caller {
         // Clients of the JSON gateway may give a call's metadata in headers with a prefix, as in grpc-gateway.
         const NAMES: [&str; 4] =
             ["token", "authorization", "grpc-metadata-token", "grpc-metadata-authorization"];
@@ -47,13 +47,13 @@ impl Caller {
     }
 
     /// Runs an operation on behalf of this caller.
-    pub fn calls<F: Future>(self, operation: F) -> impl Future<Output = F::Output> {
+    pub(crate) fn calls<F: Future>(self, operation: F) -> impl Future<Output = F::Output> {
         // An `async fn` would have room for the operation twice, and every call's future is copied.
         CALLER.scope(self, operation)
     }
 
     /// The caller of the request that this task serves. Streams outlive that task and must keep their caller.
-    pub fn current() -> Caller {
+    pub(crate) fn current() -> Caller {
         CALLER.try_with(Caller::clone).unwrap_or(Caller::Client { token: None, certificate: None })
     }
 }

@@ -27,7 +27,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why no quorum confirmed the list, if `linearizable` is set.
-    pub async fn member_list(&self, request: MemberListRequest) -> Result<MemberListResponse, ApiError> {
+    pub(crate) async fn member_list(
+        &self,
+        request: MemberListRequest,
+    ) -> Result<MemberListResponse, ApiError> {
         if request.linearizable {
             self.backend.read_index().await?;
         }
@@ -40,7 +43,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::BadMemberUrls`]; why the roster refuses the change; with strict checks
     /// [`ApiError::NotEnoughStarted`] and [`ApiError::Unhealthy`]; or why the outcome is unknown.
-    pub async fn member_add(&self, request: MemberAddRequest) -> Result<MemberAddResponse, ApiError> {
+    pub(crate) async fn member_add(&self, request: MemberAddRequest) -> Result<MemberAddResponse, ApiError> {
         let MemberAddRequest { peer_ur_ls, is_learner } = request;
         // Invalid URLs are reported before missing permissions, as in etcd.
         let peer_urls = validate::member_urls(peer_ur_ls)?;
@@ -71,7 +74,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// As [`member_add`](Self::member_add).
-    pub async fn member_remove(
+    pub(crate) async fn member_remove(
         &self,
         request: MemberRemoveRequest,
     ) -> Result<MemberRemoveResponse, ApiError> {
@@ -90,7 +93,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::BadMemberUrls`], [`ApiError::MemberNotFound`], [`ApiError::PeerUrlExists`], or why the outcome is
     /// unknown.
-    pub async fn member_update(
+    pub(crate) async fn member_update(
         &self,
         request: MemberUpdateRequest,
     ) -> Result<MemberUpdateResponse, ApiError> {
@@ -109,7 +112,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::MemberNotFound`], [`ApiError::MemberNotLearner`], [`ApiError::LearnerNotReady`];
     /// otherwise as [`member_add`](Self::member_add).
-    pub async fn member_promote(
+    pub(crate) async fn member_promote(
         &self,
         request: MemberPromoteRequest,
     ) -> Result<MemberPromoteResponse, ApiError> {

@@ -28,7 +28,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the request is invalid, or why no quorum confirmed the read. A read never changes the store.
-    pub async fn range(&self, request: RangeRequest) -> Result<RangeResponse, ApiError> {
+    pub(crate) async fn range(&self, request: RangeRequest) -> Result<RangeResponse, ApiError> {
         validate::range(&request)?;
         if !request.serializable {
             // As in etcd, a learner may read for its own health check.
@@ -57,7 +57,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the request is invalid, or why its outcome is unknown.
-    pub async fn put(&self, request: PutRequest) -> Result<PutResponse, ApiError> {
+    pub(crate) async fn put(&self, request: PutRequest) -> Result<PutResponse, ApiError> {
         validate::put(&request)?;
         match self.propose(Request::Put(request)).await? {
             Response::Put(mut response) => {
@@ -72,7 +72,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the request is invalid, or why its outcome is unknown.
-    pub async fn delete_range(&self, request: DeleteRangeRequest) -> Result<DeleteRangeResponse, ApiError> {
+    pub(crate) async fn delete_range(
+        &self,
+        request: DeleteRangeRequest,
+    ) -> Result<DeleteRangeResponse, ApiError> {
         validate::delete_range(&request)?;
         match self.propose(Request::DeleteRange(request)).await? {
             Response::DeleteRange(mut response) => {
@@ -88,7 +91,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the request is invalid, or why its outcome is unknown.
-    pub async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, ApiError> {
+    pub(crate) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, ApiError> {
         validate::txn(&request, self.limits.max_txn_ops)?;
         let operations = memory::operations(&request);
         let _operations = self.pool.claim(operations * memory::OPERATION_BYTES)?;
@@ -133,7 +136,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::Compacted`], [`ApiError::FutureRevision`], or why the outcome is unknown.
-    pub async fn compact(&self, request: CompactionRequest) -> Result<CompactionResponse, ApiError> {
+    pub(crate) async fn compact(&self, request: CompactionRequest) -> Result<CompactionResponse, ApiError> {
         let mut response = match self.propose(Request::Compaction(request)).await? {
             Response::Compaction(response) => response,
             other => panic!("a compaction was answered with {other:?}"),

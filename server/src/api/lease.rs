@@ -28,7 +28,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::LeaseTtlTooLarge`], [`ApiError::LeaseExists`], or why the outcome is unknown.
-    pub async fn lease_grant(&self, request: LeaseGrantRequest) -> Result<LeaseGrantResponse, ApiError> {
+    pub(crate) async fn lease_grant(
+        &self,
+        request: LeaseGrantRequest,
+    ) -> Result<LeaseGrantResponse, ApiError> {
         // As in etcd, missing permissions and alarms are reported before an invalid TTL.
         self.authorize(Needs::User)?;
         if request.ttl > TTL_S_MAX {
@@ -54,7 +57,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::LeaseNotFound`], or why the outcome is unknown.
-    pub async fn lease_revoke(&self, request: LeaseRevokeRequest) -> Result<LeaseRevokeResponse, ApiError> {
+    pub(crate) async fn lease_revoke(
+        &self,
+        request: LeaseRevokeRequest,
+    ) -> Result<LeaseRevokeResponse, ApiError> {
         match self.propose(Request::LeaseRevoke(request)).await? {
             Response::LeaseRevoke(mut response) => {
                 self.complete(&mut response.header);
@@ -68,7 +74,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the leader could not be reached; the state of the leases is unknown then.
-    pub async fn lease_renew(&self, ids: Vec<i64>) -> Result<Vec<LeaseKeepAliveResponse>, ApiError> {
+    pub(crate) async fn lease_renew(&self, ids: Vec<i64>) -> Result<Vec<LeaseKeepAliveResponse>, ApiError> {
         if self.backend.auth_enabled() {
             let state = self.backend.state();
             let needs = ids.iter().map(|id| Needs::WriteLease(*id));
@@ -89,7 +95,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the leader could not be reached.
-    pub async fn lease_time_to_live(
+    pub(crate) async fn lease_time_to_live(
         &self,
         request: LeaseTimeToLiveRequest,
     ) -> Result<LeaseTimeToLiveResponse, ApiError> {
@@ -120,7 +126,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why no quorum confirmed the list, or why the caller is not permitted.
-    pub async fn lease_leases(&self, _request: LeaseLeasesRequest) -> Result<LeaseLeasesResponse, ApiError> {
+    pub(crate) async fn lease_leases(
+        &self,
+        _request: LeaseLeasesRequest,
+    ) -> Result<LeaseLeasesResponse, ApiError> {
         self.backend.read_index().await?;
         let leases: Vec<LeaseStatus> = {
             let state = self.backend.state();

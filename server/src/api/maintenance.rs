@@ -36,7 +36,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the caller is not permitted.
-    pub async fn status(&self, _request: StatusRequest) -> Result<StatusResponse, ApiError> {
+    pub(crate) async fn status(&self, _request: StatusRequest) -> Result<StatusResponse, ApiError> {
         self.authorize(Needs::User)?;
         let node = self.backend.status();
         let (revision, size, in_use, alarms, downgrade) = {
@@ -70,7 +70,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the caller is not permitted, or why the outcome is unknown.
-    pub async fn alarm(&self, request: AlarmRequest) -> Result<AlarmResponse, ApiError> {
+    pub(crate) async fn alarm(&self, request: AlarmRequest) -> Result<AlarmResponse, ApiError> {
         if request.action == i32::from(AlarmAction::Get) {
             self.backend.read_index().await?;
             self.authorize(Needs::User)?;
@@ -91,7 +91,10 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// Why the caller is not permitted.
-    pub async fn defragment(&self, _request: DefragmentRequest) -> Result<DefragmentResponse, ApiError> {
+    pub(crate) async fn defragment(
+        &self,
+        _request: DefragmentRequest,
+    ) -> Result<DefragmentResponse, ApiError> {
         self.authorize(Needs::Root)?;
         Ok(DefragmentResponse { header: None })
     }
@@ -100,7 +103,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::Stopped`] if the server stops before the end.
-    pub async fn hash(&self, _request: HashRequest) -> Result<HashResponse, ApiError> {
+    pub(crate) async fn hash(&self, _request: HashRequest) -> Result<HashResponse, ApiError> {
         self.authorize(Needs::Root)?;
         let backend = self.backend.clone();
         let hashed = runtime::blocking(move || {
@@ -115,7 +118,7 @@ impl<B: Backend> Api<B> {
     ///
     /// # Errors
     /// [`ApiError::Compacted`], [`ApiError::FutureRevision`].
-    pub async fn hash_kv(&self, request: HashKvRequest) -> Result<HashKvResponse, ApiError> {
+    pub(crate) async fn hash_kv(&self, request: HashKvRequest) -> Result<HashKvResponse, ApiError> {
         self.authorize(Needs::Root)?;
         let hashed = self.backend.state().kv().hash_kv(request.revision)?;
         Ok(HashKvResponse {
@@ -132,7 +135,10 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::NotLeader`]; [`ApiError::BadLeaderTransferee`] for an unknown member or a learner; or why the
     /// transfer was not completed in time.
-    pub async fn move_leader(&self, request: MoveLeaderRequest) -> Result<MoveLeaderResponse, ApiError> {
+    pub(crate) async fn move_leader(
+        &self,
+        request: MoveLeaderRequest,
+    ) -> Result<MoveLeaderResponse, ApiError> {
         self.authorize(Needs::Root)?;
         let node = self.backend.status();
         if node.role != Role::Leader {
@@ -154,7 +160,7 @@ impl<B: Backend> Api<B> {
     /// # Errors
     /// [`ApiError::DowngradeFormat`], [`ApiError::DowngradeTarget`], [`ApiError::DowngradeInProgress`],
     /// [`ApiError::NoDowngrade`]; why the caller is not permitted; or why the outcome is unknown.
-    pub async fn downgrade(&self, request: DowngradeRequest) -> Result<DowngradeResponse, ApiError> {
+    pub(crate) async fn downgrade(&self, request: DowngradeRequest) -> Result<DowngradeResponse, ApiError> {
         self.backend.read_index().await?;
         self.authorize(Needs::Root)?;
         let is_cancel = request.action == i32::from(DowngradeAction::Cancel);

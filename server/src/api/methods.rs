@@ -9,7 +9,7 @@ use tonic::Code;
 
 /// The gRPC services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Service {
+pub(crate) enum Service {
     /// Keys and values.
     Kv,
     /// Changes of keys.
@@ -32,7 +32,7 @@ pub enum Service {
 
 impl Service {
     /// All services.
-    pub const ALL: [Service; 9] = [
+    pub(crate) const ALL: [Service; 9] = [
         Service::Kv,
         Service::Watch,
         Service::Lease,
@@ -45,7 +45,7 @@ impl Service {
     ];
 
     /// The full name, including the package.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Service::Kv => "etcdserverpb.KV",
             Service::Watch => "etcdserverpb.Watch",
@@ -62,7 +62,7 @@ impl Service {
 
 /// One method of a service.
 #[derive(Clone, Copy, Debug)]
-pub struct Method {
+pub(crate) struct Method {
     /// The service that the method belongs to.
     pub service: Service,
     /// The path of the method's requests.
@@ -73,7 +73,7 @@ pub struct Method {
 
 impl Method {
     /// The method's name within its service.
-    pub fn name(&self) -> &'static str {
+    pub(crate) fn name(&self) -> &'static str {
         self.path.rsplit_once('/').map_or(self.path, |(_, name)| name)
     }
 }
@@ -94,7 +94,7 @@ const fn bidi_stream(service: Service, path: &'static str) -> Method {
 }
 
 /// The methods of etcd 3.5, the most frequently called first.
-pub const METHODS: [Method; 50] = [
+pub(crate) const METHODS: [Method; 50] = [
     unary(Service::Kv, "/etcdserverpb.KV/Range"),
     unary(Service::Kv, "/etcdserverpb.KV/Put"),
     unary(Service::Kv, "/etcdserverpb.KV/Txn"),
@@ -158,7 +158,7 @@ pub(crate) const CODES: usize = 17;
 
 /// For each method, by its index in [`METHODS`]: the number of calls, their messages, results and durations.
 #[derive(Debug)]
-pub struct MethodCounters {
+pub(crate) struct MethodCounters {
     started: [Counter; SERVED.len()],
     received: [Counter; SERVED.len()],
     sent: [Counter; SERVED.len()],
@@ -188,27 +188,27 @@ impl MethodCounters {
     }
 
     /// Number of started calls of method `at`.
-    pub fn started(&self, at: usize) -> u64 {
+    pub(crate) fn started(&self, at: usize) -> u64 {
         self.started[at].get()
     }
 
     /// Number of messages that clients sent in calls of method `at`.
-    pub fn received(&self, at: usize) -> u64 {
+    pub(crate) fn received(&self, at: usize) -> u64 {
         self.received[at].get()
     }
 
     /// Number of messages sent to clients in calls of method `at`.
-    pub fn sent(&self, at: usize) -> u64 {
+    pub(crate) fn sent(&self, at: usize) -> u64 {
         self.sent[at].get()
     }
 
     /// Number of calls of method `at` that ended with `code`.
-    pub fn handled(&self, at: usize, code: Code) -> u64 {
+    pub(crate) fn handled(&self, at: usize, code: Code) -> u64 {
         self.handled[at][code as usize].get()
     }
 
     /// Durations of the calls of method `at`.
-    pub fn took(&self, at: usize) -> &Histogram {
+    pub(crate) fn took(&self, at: usize) -> &Histogram {
         &self.took[at]
     }
 

@@ -37,33 +37,34 @@ mod range_stream;
 mod slow;
 pub mod status;
 pub(crate) mod streams;
-pub mod tokens;
+pub(crate) mod tokens;
 pub(crate) mod unary;
-pub mod validate;
+pub(crate) mod validate;
 pub(crate) mod watch;
 
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use crate::client_port::{App, ClientListener, Encryption, app, app_with, serve, serve_with};
+pub use crate::client_port::{App, app, serve, serve_with};
+pub(crate) use crate::client_port::{ClientListener, Encryption, app_with};
 pub use crate::gateway::Body;
-pub use caller::{Caller, CommonName};
+pub(crate) use caller::{Caller, CommonName};
 pub(crate) use methods::{Call as CountedCall, SERVED};
-pub use methods::{METHODS, Method, MethodCounters};
+pub(crate) use methods::{Method, MethodCounters};
 pub use slow::SlowAfter;
 
 /// The etcd release whose behaviour this server follows. Clients enable and disable features by it.
-pub const ETCD_VERSION: &str = "3.5.30";
+pub(crate) const ETCD_VERSION: &str = "3.5.30";
 
 /// The cluster version that all members report.
-pub const CLUSTER_VERSION: &str = "3.5.0";
+pub(crate) const CLUSTER_VERSION: &str = "3.5.0";
 
 /// Default quota of the store in bytes. As in etcd.
-pub const QUOTA_BYTES: u64 = 2 << 30;
+pub(crate) const QUOTA_BYTES: u64 = 2 << 30;
 /// Default bcrypt cost of password hashes. As in etcd.
-pub const BCRYPT_COST: u32 = 10;
+pub(crate) const BCRYPT_COST: u32 = 10;
 /// Default lifetime of a token. As in etcd.
-pub const TOKEN_TTL: Duration = Duration::from_secs(300);
+pub(crate) const TOKEN_TTL: Duration = Duration::from_secs(300);
 
 /// Limits, intervals and other settings of the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,14 +131,14 @@ impl Default for Limits {
 
 impl Limits {
     /// Maximum size of any message in bytes. Like etcd's gRPC server, it allows 512 KiB more than a proposal may have.
-    pub fn max_message_bytes(&self) -> usize {
+    pub(crate) fn max_message_bytes(&self) -> usize {
         self.max_request_bytes.saturating_add(512 * 1024)
     }
 }
 
 /// The operations of all services.
 #[derive(Debug)]
-pub struct Api<B> {
+pub(crate) struct Api<B> {
     backend: B,
     limits: Limits,
     tokens: Arc<Tokens>,
@@ -149,29 +150,30 @@ pub struct Api<B> {
 
 impl<B: Backend> Api<B> {
     /// Creates the operations on `backend`, with simple tokens.
-    pub fn new(backend: B, limits: Limits) -> Api<B> {
+    #[cfg(test)]
+    pub(crate) fn new(backend: B, limits: Limits) -> Api<B> {
         Api::with_tokens(backend, limits, Arc::new(Tokens::simple(TOKEN_TTL)))
     }
 
     /// Creates the operations on `backend`.
-    pub fn with_tokens(backend: B, limits: Limits, tokens: Arc<Tokens>) -> Api<B> {
+    pub(crate) fn with_tokens(backend: B, limits: Limits, tokens: Arc<Tokens>) -> Api<B> {
         let snapshots = snapshot_slots::Slots::new();
         let pool = backend.state().kv().pool().clone();
         Api { backend, limits, tokens, closing: watch_channel::Sender::new(false), snapshots, pool }
     }
 
     /// Ends all streams, because the server stops.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         self.closing.send_replace(true);
     }
 
     /// The server or store that carries out the operations.
-    pub fn backend(&self) -> &B {
+    pub(crate) fn backend(&self) -> &B {
         &self.backend
     }
 
     /// The limits and settings.
-    pub fn limits(&self) -> Limits {
+    pub(crate) fn limits(&self) -> Limits {
         self.limits
     }
 

@@ -7,7 +7,7 @@ use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
 /// The HTTP status with which the JSON gateway reports a gRPC code. Source: grpc-gateway's table.
-pub fn http_status(code: Code) -> StatusCode {
+pub(crate) fn http_status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
         // "Client closed request": not one of the registered codes.
@@ -26,7 +26,7 @@ pub fn http_status(code: Code) -> StatusCode {
 }
 
 /// The error for a message above the size limit, with the text of etcd's gRPC library.
-pub fn message_too_large(bytes: usize, limit: usize) -> Status {
+pub(crate) fn message_too_large(bytes: usize, limit: usize) -> Status {
     Status::resource_exhausted(format!("grpc: received message larger than max ({bytes} vs. {limit})"))
 }
 

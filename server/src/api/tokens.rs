@@ -30,7 +30,7 @@ struct Claims {
 }
 
 /// Keys provided by the operator.
-pub struct JwtKeys {
+pub(crate) struct JwtKeys {
     /// The signature algorithm.
     pub method: Algorithm,
     /// The signing key. Without it, this member verifies tokens but cannot issue any.
@@ -43,7 +43,7 @@ pub struct JwtKeys {
 ///
 /// # Errors
 /// The file and its error.
-pub fn open(files: &JwtFiles) -> Result<Tokens, String> {
+pub(crate) fn open(files: &JwtFiles) -> Result<Tokens, String> {
     let read = |path: &Path| tls::read_key_file(path).map_err(|error| error.to_string());
     let bad = |path: &Path, error: jsonwebtoken::errors::Error| format!("{}: {error}", path.display());
     let verify = read(&files.verify)?;
@@ -71,7 +71,7 @@ pub fn open(files: &JwtFiles) -> Result<Tokens, String> {
 }
 
 /// Issues and verifies tokens.
-pub struct Tokens {
+pub(crate) struct Tokens {
     ttl: Duration,
     jwt: Option<JwtKeys>,
     /// Last use of simple tokens. It extends their life beyond the time of expiry that they state.
@@ -87,12 +87,12 @@ impl fmt::Debug for Tokens {
 
 impl Tokens {
     /// Simple tokens, which expire after `ttl` without use.
-    pub fn simple(ttl: Duration) -> Tokens {
+    pub(crate) fn simple(ttl: Duration) -> Tokens {
         Tokens { ttl, jwt: None, last_used: Mutex::default() }
     }
 
     /// Tokens signed with the operator's keys, which expire `ttl` after they were issued.
-    pub fn jwt(ttl: Duration, keys: JwtKeys) -> Tokens {
+    pub(crate) fn jwt(ttl: Duration, keys: JwtKeys) -> Tokens {
         Tokens { ttl, jwt: Some(keys), last_used: Mutex::default() }
     }
 
@@ -100,7 +100,7 @@ impl Tokens {
     ///
     /// # Errors
     /// [`ApiError::InvalidToken`] if this member has no signing key.
-    pub fn issue(&self, user: &str, auth: &AuthStore) -> Result<String, ApiError> {
+    pub(crate) fn issue(&self, user: &str, auth: &AuthStore) -> Result<String, ApiError> {
         let exp = unix_s(runtime::wall_clock() + self.ttl);
         let claims = Claims { username: user.into(), revision: auth.revision, exp };
         let signed = match &self.jwt {
@@ -118,7 +118,7 @@ impl Tokens {
     ///
     /// # Errors
     /// [`ApiError::InvalidToken`]; [`ApiError::AuthOldRevision`] for a jwt token issued before the last change.
-    pub fn verify(&self, token: &str, auth: &AuthStore) -> Result<Principal, ApiError> {
+    pub(crate) fn verify(&self, token: &str, auth: &AuthStore) -> Result<Principal, ApiError> {
         let claims = match &self.jwt {
             Some(keys) => read(token, &keys.verify, keys.method),
             // With an empty secret, any client could forge a signature.

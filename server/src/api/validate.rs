@@ -17,7 +17,7 @@ const NESTING_MAX: usize = 48;
 ///
 /// # Errors
 /// [`ApiError::EmptyKey`], [`ApiError::InvalidSortOption`].
-pub fn range(request: &RangeRequest) -> Result<(), ApiError> {
+pub(crate) fn range(request: &RangeRequest) -> Result<(), ApiError> {
     if request.key.is_empty() {
         return Err(ApiError::EmptyKey);
     }
@@ -32,7 +32,7 @@ pub fn range(request: &RangeRequest) -> Result<(), ApiError> {
 ///
 /// # Errors
 /// [`ApiError::EmptyKey`], [`ApiError::ValueProvided`], [`ApiError::LeaseProvided`].
-pub fn put(request: &PutRequest) -> Result<(), ApiError> {
+pub(crate) fn put(request: &PutRequest) -> Result<(), ApiError> {
     if request.key.is_empty() {
         return Err(ApiError::EmptyKey);
     }
@@ -51,7 +51,7 @@ pub fn put(request: &PutRequest) -> Result<(), ApiError> {
 ///
 /// # Errors
 /// [`ApiError::EmptyKey`].
-pub fn delete_range(request: &DeleteRangeRequest) -> Result<(), ApiError> {
+pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Result<(), ApiError> {
     if request.key.is_empty() { Err(ApiError::EmptyKey) } else { Ok(()) }
 }
 
@@ -61,7 +61,7 @@ pub fn delete_range(request: &DeleteRangeRequest) -> Result<(), ApiError> {
 /// # Errors
 /// [`ApiError::TooManyOps`], [`ApiError::DuplicateKey`], [`ApiError::KeyNotFound`] for an empty operation, and the
 /// errors of the single operations; [`ApiError::TXN_TOO_DEEP`].
-pub fn txn(request: &TxnRequest, max_ops: usize) -> Result<(), ApiError> {
+pub(crate) fn txn(request: &TxnRequest, max_ops: usize) -> Result<(), ApiError> {
     ops(request, max_ops, NESTING_MAX)?;
     Effects::of(&request.success)?;
     planted!(FailureBranchUnchecked => return Ok(()));
@@ -194,7 +194,7 @@ impl<'a> Intervals<'a> {
 }
 
 /// Checks the URLs of a new member and normalises them for comparison. There must be at least one.
-pub fn member_urls(urls: Vec<String>) -> Result<Vec<String>, ApiError> {
+pub(crate) fn member_urls(urls: Vec<String>) -> Result<Vec<String>, ApiError> {
     if urls.is_empty() {
         return Err(ApiError::BadMemberUrls);
     }

@@ -47,7 +47,7 @@ pub fn app<B: Backend>(backend: B, limits: Limits, metrics: Arc<Metrics>) -> App
 }
 
 /// Like [`app`], with another kind of tokens.
-pub fn app_with<B: Backend>(
+pub(crate) fn app_with<B: Backend>(
     backend: B,
     limits: Limits,
     metrics: Arc<Metrics>,

@@ -7,5 +7,7 @@ mod serve;
 mod slots;
 pub(crate) mod web_access;
 
-pub use app::{App, app, app_with};
-pub use serve::{ClientListener, Encryption, serve, serve_with};
+pub(crate) use app::app_with;
+pub use app::{App, app};
+pub(crate) use serve::{ClientListener, Encryption};
+pub use serve::{serve, serve_with};

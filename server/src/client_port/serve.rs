@@ -30,7 +30,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
 /// A bound client listener that is not served yet.
 #[derive(Debug)]
-pub enum ClientListener {
+pub(crate) enum ClientListener {
     /// A TCP socket.
     Tcp(std::net::TcpListener),
     /// A Unix socket. Its file is removed when the server stops.
@@ -54,7 +54,7 @@ impl ClientListener {
     ///
     /// # Errors
     /// If the operating system reports an error for the socket.
-    pub async fn serve_as<B: Backend>(
+    pub(crate) async fn serve_as<B: Backend>(
         self,
         app: App<B>,
         tls: Encryption,
@@ -95,7 +95,7 @@ pub async fn serve_with<B: Backend>(
 
 /// Selects the encrypted connections of a port.
 #[derive(Clone, Debug)]
-pub enum Encryption {
+pub(crate) enum Encryption {
     /// None.
     Never,
     /// All.

@@ -26,7 +26,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Name of the file that identifies the directory's owner.
-pub const IDENTITY: &str = "identity";
+pub(crate) const IDENTITY: &str = "identity";
 const RESTORING: &str = "restoring";
 const MAGIC: &[u8; 8] = b"ASSAYDIR";
 const VERSION: u32 = 1;
@@ -36,7 +36,7 @@ const KEPT_FOR_FOLLOWERS: usize = 5000;
 /// Locks a data directory against a second server. The lock is released when dropped, and by the kernel whenever the
 /// process ends.
 #[derive(Debug)]
-pub struct Lock(#[expect(dead_code, reason = "held, never read")] Flock<fs::File>);
+pub(crate) struct Lock(#[expect(dead_code, reason = "held, never read")] Flock<fs::File>);
 
 impl Lock {
     /// Locks the directory `dir`, which is created if needed.
@@ -44,7 +44,7 @@ impl Lock {
     /// # Errors
     /// [`OpenError::Locked`] if another process holds the lock, [`OpenError::HalfRestored`] if a [`Restoring`] was
     /// interrupted.
-    pub fn acquire(dir: &Path) -> Result<Lock, OpenError> {
+    pub(crate) fn acquire(dir: &Path) -> Result<Lock, OpenError> {
         private::create_dir(dir).doing("create", dir)?;
         let path = dir.join("lock");
         let file = private::options().write(true).create(true).truncate(false).open(&path);
@@ -65,7 +65,7 @@ impl Lock {
 /// Marks a directory while a backup is restored into it. Otherwise a server could mistake a partial directory for that
 /// of a new member, and serve an empty store.
 #[derive(Debug)]
-pub struct Restoring {
+pub(crate) struct Restoring {
     dir: PathBuf,
 }
 
@@ -74,7 +74,7 @@ impl Restoring {
     ///
     /// # Errors
     /// [`OpenError::Io`].
-    pub fn begin(dir: &Path) -> Result<Restoring, OpenError> {
+    pub(crate) fn begin(dir: &Path) -> Result<Restoring, OpenError> {
         let marker = dir.join(RESTORING);
         let made = private::options().write(true).create_new(true).open(&marker);
         made.and_then(|_| flush(dir)).doing("create", &marker)?;
@@ -85,7 +85,7 @@ impl Restoring {
     ///
     /// # Errors
     /// [`OpenError::Io`].
-    pub fn end(self) -> Result<(), OpenError> {
+    pub(crate) fn end(self) -> Result<(), OpenError> {
         let marker = self.dir.join(RESTORING);
         fs::remove_file(&marker).and_then(|()| flush(&self.dir)).doing("remove", &marker)
     }

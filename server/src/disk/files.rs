@@ -69,7 +69,7 @@ pub trait AppendFile: Debug + Send + 'static {
 
 /// The operating system's files.
 #[derive(Clone, Debug)]
-pub struct RealFiles {
+pub(crate) struct RealFiles {
     /// Whether to flush at all; `false` trades durability for speed (`--unsafe-no-fsync`).
     pub fsync: bool,
     /// Counts flushes and written bytes.
@@ -78,7 +78,7 @@ pub struct RealFiles {
 
 /// A file of the operating system.
 #[derive(Debug)]
-pub struct RealFile {
+pub(crate) struct RealFile {
     file: fs::File,
     /// Position of the next append; reserved bytes follow.
     end: u64,

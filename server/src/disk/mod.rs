@@ -17,9 +17,11 @@ mod snapshot;
 mod tests;
 mod wal;
 
-pub use data_dir::{Birth, DataDir, IDENTITY, Lock, Opened, Restoring};
+pub use data_dir::{Birth, DataDir, Opened};
+pub(crate) use data_dir::{IDENTITY, Lock, Restoring};
 pub use error::{Identity, OpenError, SaveError};
-pub use files::{AppendFile, Files, RealFile, RealFiles};
+pub(crate) use files::RealFiles;
+pub use files::{AppendFile, Files};
 pub use peers::{Introduction, KnownPeers, Meeting};
-pub use snapshot::{FLUSH_BYTES, ImageReader, ImageWriter, Images};
-pub use wal::{Obsolete, Wal};
+pub use snapshot::{ImageReader, ImageWriter, Images};
+pub use wal::Wal;

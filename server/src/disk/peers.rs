@@ -93,7 +93,7 @@ impl<F: Files> KnownPeers<F> {
     }
 
     /// The description of this member's directory for its peers.
-    pub fn introduction(&self) -> Introduction {
+    pub(crate) fn introduction(&self) -> Introduction {
         self.own
     }
 
@@ -101,22 +101,16 @@ impl<F: Files> KnownPeers<F> {
     ///
     /// # Errors
     /// An error of the disk.
-    pub fn count_on(&mut self, others: BTreeSet<NodeId>) -> io::Result<bool> {
+    pub(crate) fn count_on(&mut self, others: BTreeSet<NodeId>) -> io::Result<bool> {
         self.others = others;
         self.admit()
-    }
-
-    /// Whether this directory is recorded for the peer.
-    pub fn knows(&self, peer: NodeId, introduction: Introduction) -> bool {
-        planted!(DirectoryIgnored => return true);
-        self.peers.get(&peer).is_some_and(|known| known.directory == introduction.directory)
     }
 
     /// Compares a peer's directory with the record. If there is none yet, records it durably.
     ///
     /// # Errors
     /// An error of the disk; then this member must not communicate with the peer.
-    pub fn meet(&mut self, peer: NodeId, introduction: Introduction) -> io::Result<Meeting> {
+    pub(crate) fn meet(&mut self, peer: NodeId, introduction: Introduction) -> io::Result<Meeting> {
         planted!(DirectoryIgnored => return Ok(Meeting::Known { early: true }));
         if let Some(known) = self.peers.get(&peer) {
             let same = known.directory == introduction.directory;
@@ -137,7 +131,7 @@ impl<F: Files> KnownPeers<F> {
     ///
     /// # Errors
     /// An error of the disk.
-    pub fn vouched(&mut self, by: NodeId, early: bool) -> io::Result<bool> {
+    pub(crate) fn vouched(&mut self, by: NodeId, early: bool) -> io::Result<bool> {
         self.recorded_by.insert(by, early);
         self.admit()
     }

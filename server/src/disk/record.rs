@@ -14,16 +14,16 @@ use raft::ready::Write;
 use raft::types::{Entry, HardState, LogIndex, SnapshotMeta};
 
 /// Size of the header in bytes.
-pub const HEADER_BYTES: usize = 24;
+pub(crate) const HEADER_BYTES: usize = 24;
 /// Maximum payload in bytes. A turn is limited by the node's queues to far less.
-pub const PAYLOAD_BYTES_MAX: usize = 1 << 30;
+pub(crate) const PAYLOAD_BYTES_MAX: usize = 1 << 30;
 
 const KIND_CHECKPOINT: u8 = 1;
 const KIND_TURN: u8 = 2;
 
 /// The content of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Record {
+pub(crate) enum Record {
     /// The first record of each segment: a summary of all earlier segments, except for their entries.
     Checkpoint {
         /// The newest hard state.
@@ -44,7 +44,7 @@ pub enum Record {
 
 /// The fields before the payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Header {
+pub(crate) struct Header {
     /// Checksum of the rest of the record.
     pub crc: u32,
     /// Payload size in bytes.
@@ -59,7 +59,7 @@ pub struct Header {
 
 /// Why the bytes at a position are not the expected record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InvalidRecord {
+pub(crate) enum InvalidRecord {
     /// The file ends within the record.
     Incomplete,
     /// The checksum does not match.
@@ -87,7 +87,7 @@ impl std::fmt::Display for InvalidRecord {
 }
 
 /// Appends a checkpoint record to `out`.
-pub fn put_checkpoint(
+pub(crate) fn put_checkpoint(
     out: &mut Vec<u8>,
     seed: u32,
     number: u64,
@@ -101,7 +101,7 @@ pub fn put_checkpoint(
 }
 
 /// Appends the record of one turn to `out`.
-pub fn put_turn(out: &mut Vec<u8>, seed: u32, number: u64, durable: u32, write: &Write) {
+pub(crate) fn put_turn(out: &mut Vec<u8>, seed: u32, number: u64, durable: u32, write: &Write) {
     let start = begin(out, number, durable, KIND_TURN);
     out.put_u8(write.install.is_some().into());
     if let Some(meta) = &write.install {
@@ -133,7 +133,7 @@ fn end(out: &mut [u8], start: usize, seed: u32) {
 }
 
 /// The header at the front of `bytes`, if they contain the whole record. The checksum is not verified.
-pub fn header(bytes: &[u8]) -> Option<Header> {
+pub(crate) fn header(bytes: &[u8]) -> Option<Header> {
     let word = |at: usize| Some(u32::from_le_bytes(bytes.get(at..at + 4)?.try_into().ok()?));
     let crc = word(0)?;
     let len = word(4)?;
@@ -145,7 +145,7 @@ pub fn header(bytes: &[u8]) -> Option<Header> {
 }
 
 /// Whether the checksum of the record at the front of `bytes` matches.
-pub fn checksum_matches(bytes: &[u8], header: &Header, seed: u32) -> bool {
+pub(crate) fn checksum_matches(bytes: &[u8], header: &Header, seed: u32) -> bool {
     planted!(ChecksumIgnored => return true);
     let covered = &bytes[4..HEADER_BYTES + header.len as usize];
     crc32c::crc32c_append(seed, covered) == header.crc
@@ -155,7 +155,7 @@ pub fn checksum_matches(bytes: &[u8], header: &Header, seed: u32) -> bool {
 ///
 /// # Errors
 /// Why it is not record `number` of the segment with this seed.
-pub fn read(bytes: &[u8], seed: u32, number: u64) -> Result<(Record, usize), InvalidRecord> {
+pub(crate) fn read(bytes: &[u8], seed: u32, number: u64) -> Result<(Record, usize), InvalidRecord> {
     let header = header(bytes).ok_or(InvalidRecord::Incomplete)?;
     if !checksum_matches(bytes, &header, seed) {
         return Err(InvalidRecord::Checksum);
@@ -191,7 +191,7 @@ pub(super) mod plant {
     use super::*;
 
     /// Record `number`, if it is the last one and its missing bytes are taken as zeros, and the length of `bytes`.
-    pub fn untorn(bytes: &[u8], number: u64) -> Option<(Record, usize)> {
+    pub(crate) fn untorn(bytes: &[u8], number: u64) -> Option<(Record, usize)> {
         let head = bytes.get(..HEADER_BYTES)?;
         let len = u32::from_le_bytes(head[4..8].try_into().ok()?) as usize;
         let named = u64::from_le_bytes(head[8..16].try_into().ok()?);

@@ -10,7 +10,7 @@ use super::segment;
 
 /// The result of reading a segment.
 #[derive(Debug)]
-pub struct Scan {
+pub(crate) struct Scan {
     /// The valid records with their offsets.
     pub records: Vec<(usize, Record)>,
     /// The state of the segment's end.
@@ -19,7 +19,7 @@ pub struct Scan {
 
 /// How a segment ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum End {
+pub(crate) enum End {
     /// The segment ends after its last record.
     Clean,
     /// Only zeros follow the last record: space that was reserved.
@@ -46,7 +46,7 @@ pub enum End {
 }
 
 /// Reads the records of a segment; `bytes` includes its header.
-pub fn scan(bytes: &[u8], header: &segment::Header) -> Scan {
+pub(crate) fn scan(bytes: &[u8], header: &segment::Header) -> Scan {
     let seed = header.seed();
     let mut number = header.first_record;
     let mut at = segment::HEADER_BYTES;

@@ -12,18 +12,18 @@ use bytes::BufMut;
 use std::path::Path;
 
 /// Size of the header in bytes.
-pub const HEADER_BYTES: usize = 64;
+pub(crate) const HEADER_BYTES: usize = 64;
 /// Size in bytes at which a new segment is begun.
-pub const SEGMENT_BYTES: u64 = 64 << 20;
+pub(crate) const SEGMENT_BYTES: u64 = 64 << 20;
 /// Version of the log format.
-pub const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 1;
 
 const MAGIC: &[u8; 8] = b"ASSAYLOG";
 const SUFFIX: &str = ".log";
 
 /// The owner and the position of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Header {
+pub(crate) struct Header {
     /// The cluster and the member.
     pub identity: Identity,
     /// Sequence number of the segment, from 1, without gaps.
@@ -36,7 +36,7 @@ pub struct Header {
 
 impl Header {
     /// Appends the header's bytes.
-    pub fn put(&self, out: &mut Vec<u8>) {
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
         let start = out.len();
         out.put_slice(MAGIC);
         out.put_u32_le(VERSION);
@@ -52,7 +52,7 @@ impl Header {
     }
 
     /// The seed of its records' checksums.
-    pub fn seed(&self) -> u32 {
+    pub(crate) fn seed(&self) -> u32 {
         let words = [self.identity.cluster, self.identity.node.0, self.seq];
         crc32c::crc32c(words.map(u64::to_le_bytes).as_flattened())
     }
@@ -61,7 +61,7 @@ impl Header {
     ///
     /// # Errors
     /// Damage, an unsupported version, or a file of another cluster or member.
-    pub fn read(bytes: &[u8], path: &Path, seq: u64, identity: Identity) -> Result<Header, OpenError> {
+    pub(crate) fn read(bytes: &[u8], path: &Path, seq: u64, identity: Identity) -> Result<Header, OpenError> {
         let damaged = |why: &str| OpenError::Damaged { file: path.into(), offset: 0, why: why.into() };
         let Some(bytes) = bytes.get(..HEADER_BYTES) else {
             return Err(damaged("the header is incomplete"));
@@ -89,12 +89,12 @@ impl Header {
 }
 
 /// The name of segment `seq`.
-pub fn name(seq: u64) -> String {
+pub(crate) fn name(seq: u64) -> String {
     format!("{seq:016x}{SUFFIX}")
 }
 
 /// The sequence number in a segment's name; `None` for other files.
-pub fn parse_name(name: &str) -> Option<u64> {
+pub(crate) fn parse_name(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(SUFFIX)?;
     if digits.len() != 16 { None } else { u64::from_str_radix(digits, 16).ok() }
 }

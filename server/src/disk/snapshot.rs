@@ -26,9 +26,9 @@ const SUFFIX: &str = ".img";
 const DAMAGED_SUFFIX: &str = ".damaged";
 const FOOTER: u32 = u32::MAX;
 /// Maximum size of a chunk when reading, in bytes.
-pub const CHUNK_BYTES_MAX: usize = 64 << 20;
+pub(crate) const CHUNK_BYTES_MAX: usize = 64 << 20;
 /// Written data is flushed in steps of this many bytes, so that the log's flushes never wait for a whole image.
-pub const FLUSH_BYTES: u64 = 1 << 20;
+pub(crate) const FLUSH_BYTES: u64 = 1 << 20;
 /// Number of images to keep: the newest one and a fallback.
 const IMAGES_KEPT: usize = 2;
 
@@ -108,7 +108,7 @@ impl<F: Files> Images<F> {
     ///
     /// # Errors
     /// As [`read`](Self::read), and if there is no such image.
-    pub fn read_at(&self, index: LogIndex) -> Result<ImageReader<F::Reader>, OpenError> {
+    pub(crate) fn read_at(&self, index: LogIndex) -> Result<ImageReader<F::Reader>, OpenError> {
         let images = self.list().doing("list", &self.dir)?;
         match images.into_iter().find(|(at, _)| *at == index) {
             Some((_, path)) => self.read(&path),
@@ -121,21 +121,11 @@ impl<F: Files> Images<F> {
         self.files.evict(&reader.path, reader.offset);
     }
 
-    /// Last entry of the newest image, intact or not.
-    ///
-    /// # Errors
-    /// An error of the operating system, or if there is no image.
-    pub fn newest_index(&self) -> Result<LogIndex, OpenError> {
-        let images = self.list().doing("list", &self.dir)?;
-        let missing = || OpenError::Missing { place: self.dir.clone(), what: "the snapshot image".into() };
-        images.first().map(|(index, _)| *index).ok_or_else(missing)
-    }
-
     /// Reads all images from the newest on and returns the first intact one. Damaged ones are reported in the log.
     ///
     /// # Errors
     /// An error of the operating system, or the newest image's error if none is intact.
-    pub fn newest(&self) -> Result<SnapshotMeta, OpenError> {
+    pub(crate) fn newest(&self) -> Result<SnapshotMeta, OpenError> {
         let mut fault = None;
         for (_, path) in self.list().doing("list", &self.dir)? {
             match self.read(&path).and_then(|mut image| {
@@ -161,7 +151,7 @@ impl<F: Files> Images<F> {
     ///
     /// # Errors
     /// An error of the operating system.
-    pub fn set_aside_after(&self, index: LogIndex) -> Result<(), OpenError> {
+    pub(crate) fn set_aside_after(&self, index: LogIndex) -> Result<(), OpenError> {
         let damaged_images: Vec<PathBuf> = self
             .list()
             .doing("list", &self.dir)?
@@ -190,7 +180,7 @@ impl<F: Files> Images<F> {
     ///
     /// # Errors
     /// An error of the operating system.
-    pub fn remove_older(&self) -> io::Result<LogIndex> {
+    pub(crate) fn remove_older(&self) -> io::Result<LogIndex> {
         let images = self.list()?;
         let kept = &images[..images.len().min(IMAGES_KEPT)];
         for (_, path) in images[kept.len()..].iter().rev() {
@@ -246,7 +236,7 @@ impl<F: Files> ImageWriter<F> {
     ///
     /// # Errors
     /// The operating system's; the image must be given up then.
-    pub fn chunk(&mut self, chunk: &[u8]) -> io::Result<()> {
+    pub(crate) fn chunk(&mut self, chunk: &[u8]) -> io::Result<()> {
         assert!(chunk.len() <= CHUNK_BYTES_MAX, "a chunk of {} bytes", chunk.len());
         let file = self.file.as_mut().expect("only finish takes it");
         self.at.add_chunk(chunk);
@@ -333,7 +323,7 @@ impl<R: Read> ImageReader<R> {
     ///
     /// # Errors
     /// Damage, or an error of the operating system.
-    pub fn chunk(&mut self) -> Result<Option<Vec<u8>>, OpenError> {
+    pub(crate) fn chunk(&mut self) -> Result<Option<Vec<u8>>, OpenError> {
         if self.ended {
             return Ok(None);
         }

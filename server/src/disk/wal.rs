@@ -62,7 +62,7 @@ pub struct Recovered {
 /// Segments that are no longer needed.
 #[derive(Debug)]
 #[must_use = "the files are still there"]
-pub struct Obsolete<F: Files> {
+pub(crate) struct Obsolete<F: Files> {
     files: F,
     dir: PathBuf,
     names: Vec<String>,
@@ -73,7 +73,7 @@ impl<F: Files> Obsolete<F> {
     ///
     /// # Errors
     /// An error of the operating system; the remaining files are removed another time.
-    pub fn remove(self) -> std::io::Result<usize> {
+    pub(crate) fn remove(self) -> std::io::Result<usize> {
         for name in &self.names {
             self.files.remove(&self.dir.join(name))?;
         }
@@ -181,7 +181,7 @@ impl<F: Files> Wal<F> {
     }
 
     /// Returns the segments without entries after `index` for removal. Images up to there must already be durable.
-    pub fn release(&mut self, index: LogIndex) -> Obsolete<F> {
+    pub(crate) fn release(&mut self, index: LogIndex) -> Obsolete<F> {
         planted!(SegmentReleasedEarly => let index = index.next());
         let all_but_last = &self.segments[..self.segments.len() - 1];
         let count = all_but_last.iter().take_while(|segment| segment.last_index <= index).count();

@@ -27,7 +27,7 @@ const NO_PAGE: &str = "404 page not found\n";
 
 /// Handles all requests on the client port that are not gRPC.
 #[derive(Debug)]
-pub struct Gateway<B> {
+pub(crate) struct Gateway<B> {
     api: Arc<Api<B>>,
     metrics: Arc<Metrics>,
     healthy: Counter,
@@ -37,13 +37,13 @@ pub struct Gateway<B> {
 
 impl<B: Backend> Gateway<B> {
     /// Creates a gateway to the operations of `api`.
-    pub fn new(api: Arc<Api<B>>, metrics: Arc<Metrics>) -> Gateway<B> {
+    pub(crate) fn new(api: Arc<Api<B>>, metrics: Arc<Metrics>) -> Gateway<B> {
         let calls = Calls::new(Arc::clone(&api));
         Gateway { api, metrics, healthy: Counter::default(), unhealthy: Counter::default(), calls }
     }
 
     /// Handles one request; errors are returned as responses too. Calls are counted like those over gRPC.
-    pub async fn handle<R>(
+    pub(crate) async fn handle<R>(
         &self,
         request: Request<R>,
         counters: &Arc<MethodCounters>,
@@ -70,7 +70,7 @@ impl<B: Backend> Gateway<B> {
     }
 
     /// Serves the pages for monitoring, `/metrics` and the health checks, and nothing else.
-    pub async fn watched(
+    pub(crate) async fn watched(
         &self,
         method: &Method,
         uri: &Uri,

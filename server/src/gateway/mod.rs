@@ -23,7 +23,7 @@ mod websocket;
 mod tests;
 
 pub use body::Body;
-pub use http::Gateway;
+pub(crate) use http::Gateway;
 pub(crate) use http::text;
 pub(crate) use json::fuzz;
 pub use routes::paths_of;

@@ -15,7 +15,7 @@ use std::io::{self, Read};
 
 /// Maximum size of a frame in bytes. An append of `max_append_bytes`, or of a single entry of the maximum size, is far
 /// smaller.
-pub const FRAME_BYTES_MAX: usize = 64 << 20;
+pub(crate) const FRAME_BYTES_MAX: usize = 64 << 20;
 /// Size in bytes of the header before the kind.
 const HEADER_BYTES: usize = 8;
 /// Read buffer size in bytes.
@@ -23,7 +23,7 @@ const READ_BYTES: usize = 64 << 10;
 
 /// The content of a frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Frame {
+pub(crate) enum Frame {
     /// A message between members.
     Message(PeerMessage),
     /// A keep-alive request with a number.
@@ -46,7 +46,7 @@ pub enum Frame {
 
 /// Why a connection cannot continue.
 #[derive(Debug, thiserror::Error)]
-pub enum FrameError {
+pub(crate) enum FrameError {
     /// The connection failed or ended.
     #[error("{0}")]
     Io(io::Error),
@@ -76,25 +76,25 @@ impl From<DecodeError> for FrameError {
 }
 
 mod kind {
-    pub const RAFT: u8 = 1;
-    pub const PROPOSE: u8 = 2;
-    pub const PROPOSE_REFUSED: u8 = 3;
-    pub const READ_INDEX: u8 = 4;
-    pub const READ_INDEXED: u8 = 5;
-    pub const PING: u8 = 6;
-    pub const PONG: u8 = 7;
-    pub const LEASE_QUERY: u8 = 8;
-    pub const LEASE_ANSWER: u8 = 9;
-    pub const IMAGE_BEGIN: u8 = 16;
-    pub const IMAGE_CHUNK: u8 = 17;
-    pub const IMAGE_END: u8 = 18;
-    pub const IMAGE_STORED: u8 = 19;
-    pub const QUESTION: u8 = 24;
-    pub const ANSWER: u8 = 25;
+    pub(crate) const RAFT: u8 = 1;
+    pub(crate) const PROPOSE: u8 = 2;
+    pub(crate) const PROPOSE_REFUSED: u8 = 3;
+    pub(crate) const READ_INDEX: u8 = 4;
+    pub(crate) const READ_INDEXED: u8 = 5;
+    pub(crate) const PING: u8 = 6;
+    pub(crate) const PONG: u8 = 7;
+    pub(crate) const LEASE_QUERY: u8 = 8;
+    pub(crate) const LEASE_ANSWER: u8 = 9;
+    pub(crate) const IMAGE_BEGIN: u8 = 16;
+    pub(crate) const IMAGE_CHUNK: u8 = 17;
+    pub(crate) const IMAGE_END: u8 = 18;
+    pub(crate) const IMAGE_STORED: u8 = 19;
+    pub(crate) const QUESTION: u8 = 24;
+    pub(crate) const ANSWER: u8 = 25;
 }
 
 /// Appends a frame to `out`.
-pub fn put(out: &mut Vec<u8>, frame: &Frame) {
+pub(crate) fn put(out: &mut Vec<u8>, frame: &Frame) {
     let start = out.len();
     out.put_u64_le(0); // length and checksum, filled in at the end
     match frame {
@@ -127,7 +127,7 @@ pub fn put(out: &mut Vec<u8>, frame: &Frame) {
 }
 
 /// Appends the frame of a message to `out`.
-pub fn put_peer_message(out: &mut Vec<u8>, message: &PeerMessage) {
+pub(crate) fn put_peer_message(out: &mut Vec<u8>, message: &PeerMessage) {
     let start = out.len();
     out.put_u64_le(0);
     put_message(out, message);
@@ -188,17 +188,17 @@ fn put_message(out: &mut Vec<u8>, message: &PeerMessage) {
 }
 
 mod body {
-    pub const PRE_VOTE: u8 = 1;
-    pub const PRE_VOTE_REPLY: u8 = 2;
-    pub const VOTE: u8 = 3;
-    pub const VOTE_REPLY: u8 = 4;
-    pub const APPEND: u8 = 5;
-    pub const APPENDED: u8 = 6;
-    pub const APPEND_REJECTED: u8 = 7;
-    pub const HEARTBEAT: u8 = 8;
-    pub const HEARTBEAT_REPLY: u8 = 9;
-    pub const INSTALL_SNAPSHOT: u8 = 10;
-    pub const TIMEOUT_NOW: u8 = 11;
+    pub(crate) const PRE_VOTE: u8 = 1;
+    pub(crate) const PRE_VOTE_REPLY: u8 = 2;
+    pub(crate) const VOTE: u8 = 3;
+    pub(crate) const VOTE_REPLY: u8 = 4;
+    pub(crate) const APPEND: u8 = 5;
+    pub(crate) const APPENDED: u8 = 6;
+    pub(crate) const APPEND_REJECTED: u8 = 7;
+    pub(crate) const HEARTBEAT: u8 = 8;
+    pub(crate) const HEARTBEAT_REPLY: u8 = 9;
+    pub(crate) const INSTALL_SNAPSHOT: u8 = 10;
+    pub(crate) const TIMEOUT_NOW: u8 = 11;
 }
 
 /// Appends a Raft message, without its sender and receiver.
@@ -254,7 +254,7 @@ pub(crate) fn put_raft(out: &mut Vec<u8>, message: &Message) {
 ///
 /// # Errors
 /// If the frame is malformed.
-pub fn decode(content: Bytes, from: NodeId, to: NodeId) -> Result<Frame, DecodeError> {
+pub(crate) fn decode(content: Bytes, from: NodeId, to: NodeId) -> Result<Frame, DecodeError> {
     let mut bytes = Decoder::new(content);
     let frame = match bytes.u8()? {
         kind::RAFT => Frame::Message(PeerMessage::Raft(take_raft(&mut bytes, from, to)?)),
@@ -342,13 +342,13 @@ pub(crate) fn take_raft(bytes: &mut Decoder, from: NodeId, to: NodeId) -> Result
 
 /// Splits a stream of bytes into frames.
 #[derive(Debug, Default)]
-pub struct FrameBuffer {
+pub(crate) struct FrameBuffer {
     bytes: BytesMut,
 }
 
 impl FrameBuffer {
     /// Appends received bytes.
-    pub fn push(&mut self, bytes: &[u8]) {
+    pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
     }
 
@@ -357,7 +357,7 @@ impl FrameBuffer {
     ///
     /// # Errors
     /// The stream is invalid; nothing after this point can be read.
-    pub fn next(&mut self) -> Result<Option<Bytes>, FrameError> {
+    pub(crate) fn next(&mut self) -> Result<Option<Bytes>, FrameError> {
         let Some(header) = self.bytes.get(..HEADER_BYTES) else { return Ok(None) };
         let len = u32::from_le_bytes(header[..4].try_into().expect("4 bytes")) as usize;
         let crc = u32::from_le_bytes(header[4..].try_into().expect("4 bytes"));
@@ -374,7 +374,7 @@ impl FrameBuffer {
 
 /// Reads frames from a connection between `from` and `to`.
 #[derive(Debug)]
-pub struct FrameReader<R> {
+pub(crate) struct FrameReader<R> {
     stream: R,
     buffer: FrameBuffer,
     scratch: Vec<u8>,
@@ -384,17 +384,17 @@ pub struct FrameReader<R> {
 
 impl<R: Read> FrameReader<R> {
     /// Creates a reader for the frames that `from` sends to `to` over `stream`.
-    pub fn new(stream: R, from: NodeId, to: NodeId) -> FrameReader<R> {
+    pub(crate) fn new(stream: R, from: NodeId, to: NodeId) -> FrameReader<R> {
         FrameReader { stream, buffer: FrameBuffer::default(), scratch: vec![0; READ_BYTES], from, to }
     }
 
     /// The underlying stream.
-    pub fn get_ref(&self) -> &R {
+    pub(crate) fn get_ref(&self) -> &R {
         &self.stream
     }
 
     /// The underlying stream, for writing.
-    pub fn get_mut(&mut self) -> &mut R {
+    pub(crate) fn get_mut(&mut self) -> &mut R {
         &mut self.stream
     }
 
@@ -402,7 +402,7 @@ impl<R: Read> FrameReader<R> {
     ///
     /// # Errors
     /// The stream is invalid; nothing after this point can be read.
-    pub fn buffered(&mut self) -> Result<Option<Frame>, FrameError> {
+    pub(crate) fn buffered(&mut self) -> Result<Option<Frame>, FrameError> {
         match self.buffer.next()? {
             Some(content) => Ok(Some(decode(content, self.from, self.to)?)),
             None => Ok(None),
@@ -413,7 +413,7 @@ impl<R: Read> FrameReader<R> {
     ///
     /// # Errors
     /// An error of the stream.
-    pub fn fill(&mut self) -> io::Result<usize> {
+    pub(crate) fn fill(&mut self) -> io::Result<usize> {
         loop {
             match self.stream.read(&mut self.scratch) {
                 Ok(count) => {
@@ -430,7 +430,7 @@ impl<R: Read> FrameReader<R> {
     ///
     /// # Errors
     /// The stream is invalid or has ended.
-    pub fn frame(&mut self) -> Result<Frame, FrameError> {
+    pub(crate) fn frame(&mut self) -> Result<Frame, FrameError> {
         loop {
             if let Some(frame) = self.buffered()? {
                 return Ok(frame);

@@ -13,7 +13,7 @@ const TO: NodeId = NodeId(2);
 ///
 /// # Panics
 /// If a decoded value changes when it is encoded and decoded again.
-pub fn fuzz(bytes: &[u8]) {
+pub(crate) fn fuzz(bytes: &[u8]) {
     let own = Party { cluster: 5, node: TO };
     let _ = handshake::answer(&mut Cursor::new(bytes.to_vec()), own, true, |_| false);
     let mut buffer = FrameBuffer::default();

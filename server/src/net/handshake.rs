@@ -16,7 +16,7 @@ use std::fmt;
 use std::io::{self, Read, Write};
 
 /// Version of the peer protocol.
-pub const VERSION: u16 = 1;
+pub(crate) const VERSION: u16 = 1;
 const MAGIC: &[u8; 8] = b"ASSAYNET";
 const BYTES: usize = 40;
 /// The first bytes of a TLS connection: a handshake record with major version 3.
@@ -41,7 +41,7 @@ impl Purpose {
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Purpose {
+pub(crate) enum Purpose {
     /// Messages from the caller, as long as the connection lasts.
     Messages,
     /// A single image from the caller.
@@ -52,7 +52,7 @@ pub enum Purpose {
 
 /// The identity of one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Party {
+pub(crate) struct Party {
     pub cluster: u64,
     /// The member.
     pub node: NodeId,
@@ -60,7 +60,7 @@ pub struct Party {
 
 /// Why a connection was not established.
 #[derive(Debug)]
-pub enum HandshakeError {
+pub(crate) enum HandshakeError {
     /// The connection failed.
     Io(io::Error),
     /// The other side does not use this protocol.
@@ -215,7 +215,7 @@ impl HandshakeMessage {
 ///
 /// # Errors
 /// The difference between both sides, or the connection's error.
-pub fn call(
+pub(crate) fn call(
     stream: &mut (impl Read + Write),
     own: Party,
     to: NodeId,
@@ -228,7 +228,7 @@ pub fn call(
 ///
 /// # Errors
 /// As [`call`].
-pub fn call_introducing(
+pub(crate) fn call_introducing(
     stream: &mut (impl Read + Write),
     own: Party,
     to: NodeId,
@@ -262,7 +262,7 @@ fn check_result(code: u8) -> Result<(), HandshakeError> {
 ///
 /// # Errors
 /// As [`call`].
-pub fn call_as_non_member(stream: &mut (impl Read + Write)) -> Result<(), HandshakeError> {
+pub(crate) fn call_as_non_member(stream: &mut (impl Read + Write)) -> Result<(), HandshakeError> {
     let code = Purpose::Question.code();
     let call = HandshakeMessage { version: VERSION, code, introduces: false, cluster: 0, own: 0, other: 0 };
     stream.write_all(&call.bytes())?;
@@ -275,7 +275,7 @@ pub fn call_as_non_member(stream: &mut (impl Read + Write)) -> Result<(), Handsh
 
 /// An accepted call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Call {
+pub(crate) struct Call {
     /// The caller, if it is a member.
     pub caller: Option<NodeId>,
     /// The purpose of the connection.
@@ -289,7 +289,7 @@ pub struct Call {
 ///
 /// # Errors
 /// The difference between both sides, which the caller was told too; or the connection's error.
-pub fn answer(
+pub(crate) fn answer(
     stream: &mut (impl Read + Write),
     own: Party,
     introduces: bool,

@@ -18,7 +18,7 @@ use std::time::Duration;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Reads an image, chunk by chunk.
-pub trait ImageSource: Send + 'static {
+pub(crate) trait ImageSource: Send + 'static {
     /// The next chunk; `None` after the last one.
     ///
     /// # Errors
@@ -28,7 +28,7 @@ pub trait ImageSource: Send + 'static {
 
 /// Sends an image and `message`, an `InstallSnapshot`, to the message's receiver. Returns `Ok` once the receiver has
 /// stored the image.
-pub fn send(
+pub(crate) fn send(
     addresses: &[Address],
     settings: &Settings,
     message: &Message,
@@ -69,7 +69,7 @@ pub(crate) fn write(
 }
 
 /// Receives an image that `caller` sends over this connection.
-pub fn receive(
+pub(crate) fn receive(
     mut reader: FrameReader<PeerStream>,
     caller: NodeId,
     receiver: &dyn Receiver,

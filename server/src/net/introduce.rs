@@ -22,7 +22,7 @@ const REFUSED: u8 = 0xff;
 ///
 /// # Errors
 /// Why either side refused, or the connection's error.
-pub fn call(
+pub(crate) fn call(
     stream: &mut (impl Read + Write),
     own: Party,
     to: NodeId,
@@ -56,7 +56,7 @@ pub fn call(
 ///
 /// # Errors
 /// The caller's directory is not the recorded one, or the connection failed.
-pub fn answer(
+pub(crate) fn answer(
     stream: &mut (impl Read + Write),
     caller: NodeId,
     own: Introduction,

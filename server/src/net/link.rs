@@ -40,7 +40,7 @@ const BACKOFF_REFUSED: Duration = Duration::from_secs(1);
 
 /// The sending half of a link. Dropping it ends the link.
 #[derive(Debug)]
-pub struct Link {
+pub(crate) struct Link {
     shared: Arc<LinkState>,
     thread: Option<thread::JoinHandle<()>>,
 }
@@ -118,7 +118,7 @@ impl State {
 
 impl Link {
     /// Starts a thread that connects to member `to` at one of `addresses`, and reconnects when necessary.
-    pub fn start(
+    pub(crate) fn start(
         to: NodeId,
         addresses: Vec<Address>,
         settings: Settings,
@@ -133,7 +133,7 @@ impl Link {
 
     /// Queues a message; [`flush`](Self::flush) sends it. Returns `false` if it is certain that the message will not be
     /// sent.
-    pub fn queue(&self, message: &PeerMessage) -> bool {
+    pub(crate) fn queue(&self, message: &PeerMessage) -> bool {
         let mut state = self.shared.state.lock();
         if state.stream.is_none()
             || state.broken
@@ -146,7 +146,7 @@ impl Link {
     }
 
     /// Sends queued messages as far as the socket accepts them without blocking; the link's thread sends the rest.
-    pub fn flush(&self) {
+    pub(crate) fn flush(&self) {
         let mut state = self.shared.state.lock();
         let Some(stream) = state.stream.clone() else { return };
         if state.pending.is_empty() {

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// Accepts connections until it is dropped.
 #[derive(Debug)]
-pub struct Listener {
+pub(crate) struct Listener {
     shared: Arc<Listening>,
     listeners: Vec<TcpListener>,
     threads: Vec<thread::JoinHandle<()>>,
@@ -51,7 +51,11 @@ impl Listener {
     ///
     /// # Errors
     /// An error of the operating system.
-    pub fn start(ports: Vec<Port>, settings: Settings, receiver: Arc<dyn Receiver>) -> io::Result<Listener> {
+    pub(crate) fn start(
+        ports: Vec<Port>,
+        settings: Settings,
+        receiver: Arc<dyn Receiver>,
+    ) -> io::Result<Listener> {
         let shared = Arc::new(Listening {
             settings,
             stopped: AtomicBool::new(false),

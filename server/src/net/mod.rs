@@ -22,10 +22,11 @@ mod tests;
 
 pub(crate) use frame::{put_raft, take_raft};
 pub(crate) use fuzz::fuzz;
-pub use handshake::Party;
-pub use image::ImageSource;
-pub use network::Network;
-pub use question::ask;
+pub(crate) use handshake::Party;
+pub(crate) use image::ImageSource;
+pub(crate) use network::Network;
+pub(crate) use question::ask;
 pub use receiver::{ImageSink, Receiver};
-pub use settings::{Port, Settings};
-pub use socket::Address;
+pub use settings::Port;
+pub(crate) use settings::Settings;
+pub(crate) use socket::Address;

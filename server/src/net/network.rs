@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::{io, thread};
 
 /// All connections of a member. Dropping it closes them.
-pub struct Network {
+pub(crate) struct Network {
     settings: Settings,
     receiver: Arc<dyn Receiver>,
     peers: BTreeMap<NodeId, Peer>,
@@ -30,7 +30,11 @@ impl Network {
     ///
     /// # Errors
     /// An error of the operating system.
-    pub fn start(settings: Settings, ports: Vec<Port>, receiver: Arc<dyn Receiver>) -> io::Result<Network> {
+    pub(crate) fn start(
+        settings: Settings,
+        ports: Vec<Port>,
+        receiver: Arc<dyn Receiver>,
+    ) -> io::Result<Network> {
         let listener = Listener::start(ports, settings.clone(), receiver.clone())?;
         let (peers, queued) = (BTreeMap::new(), BTreeSet::new());
         Ok(Network { settings, receiver, peers, queued, _listener: listener })
@@ -40,7 +44,7 @@ impl Network {
     ///
     /// # Errors
     /// An error of the operating system.
-    pub fn set_peers(&mut self, peers: &BTreeMap<NodeId, Vec<Address>>) -> io::Result<()> {
+    pub(crate) fn set_peers(&mut self, peers: &BTreeMap<NodeId, Vec<Address>>) -> io::Result<()> {
         let outdated: Vec<NodeId> = (self.peers.iter())
             .filter(|(id, peer)| peers.get(id) != Some(&peer.addresses))
             .map(|(id, _)| *id)
@@ -62,7 +66,7 @@ impl Network {
 
     /// Queues a message until [`flush`](Self::flush). Returns `false` if it is certain that the message will not be
     /// sent.
-    pub fn queue(&mut self, to: NodeId, message: &PeerMessage) -> bool {
+    pub(crate) fn queue(&mut self, to: NodeId, message: &PeerMessage) -> bool {
         let queued = self.peers.get(&to).is_some_and(|peer| peer.link.queue(message));
         if queued {
             self.queued.insert(to);
@@ -71,7 +75,7 @@ impl Network {
     }
 
     /// Sends all queued messages.
-    pub fn flush(&mut self) {
+    pub(crate) fn flush(&mut self) {
         while let Some(id) = self.queued.pop_first() {
             if let Some(peer) = self.peers.get(&id) {
                 peer.link.flush();
@@ -80,7 +84,7 @@ impl Network {
     }
 
     /// Sends an image and its `InstallSnapshot` message in the background. The outcome is reported to the receiver.
-    pub fn send_image(&self, message: Message, mut source: Box<dyn ImageSource>) {
+    pub(crate) fn send_image(&self, message: Message, mut source: Box<dyn ImageSource>) {
         let to = message.to;
         let Some(peer) = self.peers.get(&to) else { return self.receiver.image_sent(to, false) };
         let (addresses, receiver) = (peer.addresses.clone(), self.receiver.clone());

@@ -23,7 +23,12 @@ const QUESTION_BYTES_MAX: u64 = 64 << 10;
 ///
 /// # Errors
 /// An error of the connection, or the reason why the other side refused.
-pub fn ask(address: &Address, settings: &Settings, to: Option<NodeId>, question: Bytes) -> io::Result<Bytes> {
+pub(crate) fn ask(
+    address: &Address,
+    settings: &Settings,
+    to: Option<NodeId>,
+    question: Bytes,
+) -> io::Result<Bytes> {
     let mut stream = socket::connect(address, settings).map_err(io::Error::other)?;
     let handshake_result = match to {
         Some(to) => handshake::call(&mut stream, settings.own, to, Purpose::Question),
@@ -52,7 +57,7 @@ pub(crate) fn exchange(
 }
 
 /// Answers a question from member `from`, or from a server outside the cluster if `None`.
-pub fn serve(
+pub(crate) fn serve(
     mut stream: impl Read + Write,
     own: NodeId,
     from: Option<NodeId>,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Settings shared by all connections.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// This member.
     pub own: Party,
     /// Interval of pings on a connection.

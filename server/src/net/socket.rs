@@ -21,7 +21,7 @@ const CONNECT_MAX: Duration = Duration::from_millis(500);
 
 /// The address on which a member listens for peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Address {
+pub(crate) struct Address {
     /// `host:port`, or the path of a Unix socket, which contains a slash.
     pub host_port: String,
     /// Whether connections are encrypted.
@@ -30,7 +30,7 @@ pub struct Address {
 
 impl Address {
     /// The address in a peer URL.
-    pub fn of_url(url: &str) -> Address {
+    pub(crate) fn of_url(url: &str) -> Address {
         let (scheme, host_port) = url.split_once("://").unwrap_or(("http", url));
         let relative_path = scheme.starts_with("unix") && !host_port.contains('/');
         Address {
@@ -67,7 +67,7 @@ impl fmt::Display for Address {
 ///
 /// # Errors
 /// The error of the last attempt; why a certificate was refused by either side; or that this member has none.
-pub fn connect(address: &Address, settings: &Settings) -> Result<PeerStream, HandshakeError> {
+pub(crate) fn connect(address: &Address, settings: &Settings) -> Result<PeerStream, HandshakeError> {
     if address.is_path() {
         let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
         socket.connect_timeout(&SockAddr::unix(&address.host_port)?, settings.election.min(CONNECT_MAX))?;
@@ -102,14 +102,14 @@ fn encrypt(stream: TcpStream, address: &Address, settings: &Settings) -> Result<
 }
 
 /// Accepts a connection. Returns it with a description of the caller's address.
-pub fn accept(listener: &TcpListener) -> io::Result<(TcpStream, String)> {
+pub(crate) fn accept(listener: &TcpListener) -> io::Result<(TcpStream, String)> {
     let (socket, from) = SockRef::from(listener).accept()?;
     let from = from.as_socket().map_or_else(|| "a Unix socket".to_owned(), |address| address.to_string());
     Ok((socket.into(), from))
 }
 
 /// Sets the options and timeouts of a peer connection.
-pub fn prepare(stream: &TcpStream, settings: &Settings) -> io::Result<()> {
+pub(crate) fn prepare(stream: &TcpStream, settings: &Settings) -> io::Result<()> {
     stream.set_read_timeout(Some(settings.election))?;
     stream.set_write_timeout(Some(settings.election))?;
     if SockRef::from(stream).domain()? == Domain::UNIX {

@@ -11,14 +11,14 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A connection between members.
 #[derive(Debug)]
-pub struct PeerStream {
+pub(crate) struct PeerStream {
     socket: TcpStream,
     session: Option<Box<Connection>>,
 }
 
 impl PeerStream {
     /// Creates a connection without encryption.
-    pub fn plain(socket: TcpStream) -> PeerStream {
+    pub(crate) fn plain(socket: TcpStream) -> PeerStream {
         PeerStream { socket, session: None }
     }
 
@@ -26,7 +26,7 @@ impl PeerStream {
     ///
     /// # Errors
     /// An error of the socket, or the reason why either side refused the other.
-    pub fn encrypted(
+    pub(crate) fn encrypted(
         mut socket: TcpStream,
         session: Result<Connection, rustls::Error>,
     ) -> Result<PeerStream, HandshakeError> {
@@ -47,18 +47,18 @@ impl PeerStream {
     }
 
     /// The underlying socket.
-    pub fn socket(&self) -> &TcpStream {
+    pub(crate) fn socket(&self) -> &TcpStream {
         &self.socket
     }
 
     /// The socket and its TLS session, if there is one.
-    pub fn into_parts(self) -> (TcpStream, Option<Box<Connection>>) {
+    pub(crate) fn into_parts(self) -> (TcpStream, Option<Box<Connection>>) {
         (self.socket, self.session)
     }
 }
 
 /// Reads and decrypts available data. Returns the number of bytes read from the socket.
-pub fn receive(session: &mut Connection, from: &mut (impl Read + Write)) -> io::Result<usize> {
+pub(crate) fn receive(session: &mut Connection, from: &mut (impl Read + Write)) -> io::Result<usize> {
     let count = session.read_tls(from)?;
     if let Err(error) = session.process_new_packets() {
         // Sends a TLS alert with the reason, if the other side still reads.
@@ -69,7 +69,7 @@ pub fn receive(session: &mut Connection, from: &mut (impl Read + Write)) -> io::
 }
 
 /// Encrypts `plain` and appends the result to `sealed`.
-pub fn seal(session: &mut Connection, mut plain: &[u8], sealed: &mut Vec<u8>) -> io::Result<()> {
+pub(crate) fn seal(session: &mut Connection, mut plain: &[u8], sealed: &mut Vec<u8>) -> io::Result<()> {
     while !plain.is_empty() {
         let taken = session.writer().write(plain)?;
         plain = &plain[taken..];

@@ -67,7 +67,7 @@ async fn differences(node: &Node) -> Vec<Difference> {
 ///
 /// # Errors
 /// A description of the difference.
-pub async fn compare_at_start(node: &Node) -> Result<(), String> {
+pub(crate) async fn compare_at_start(node: &Node) -> Result<(), String> {
     match differences(node).await.into_iter().next() {
         Some(difference) => Err(difference.why),
         None => Ok(()),
@@ -75,7 +75,7 @@ pub async fn compare_at_start(node: &Node) -> Result<(), String> {
 }
 
 /// Compares the members at this interval while this member leads, and raises the CORRUPT alarm for those that differ.
-pub async fn compare_again_and_again(node: Node, every: Duration) {
+pub(crate) async fn compare_again_and_again(node: Node, every: Duration) {
     loop {
         crate::runtime::sleep(every).await;
         if node.status().role != Role::Leader {

@@ -7,7 +7,7 @@
 //! leases. Requests wait in tokio tasks.
 mod announce;
 mod apply_loop;
-pub mod corruption;
+pub(crate) mod corruption;
 mod group_commit;
 mod handle;
 mod images;
@@ -17,7 +17,7 @@ mod options;
 mod outside;
 mod parts;
 mod peers;
-pub mod questions;
+pub(crate) mod questions;
 mod queue;
 mod raft_loop;
 mod running;

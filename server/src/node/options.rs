@@ -42,8 +42,3 @@ pub struct Options {
     #[cfg(feature = "plant")]
     pub plant: Option<crate::plant::Plant>,
 }
-
-impl Options {
-    /// etcd's value of [`Options::catch_up_entries`].
-    pub const CATCH_UP_ENTRIES: u64 = crate::flags::CATCH_UP_ENTRIES;
-}

@@ -53,7 +53,7 @@ impl Question {
 
 /// The answer to [`Question::Members`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MembersAnswer {
+pub(crate) struct MembersAnswer {
     pub cluster_id: u64,
     /// The initial members of the cluster.
     pub birth: Roster,
@@ -76,7 +76,7 @@ impl MembersAnswer {
     ///
     /// # Errors
     /// If the bytes are malformed.
-    pub fn decode(bytes: Bytes) -> Result<MembersAnswer, DecodeError> {
+    pub(crate) fn decode(bytes: Bytes) -> Result<MembersAnswer, DecodeError> {
         let malformed = DecodeError::Tag { what: "list of members", got: 0 };
         let mut from = Decoder::new(bytes);
         let cluster_id = from.u64()?;
@@ -132,7 +132,7 @@ pub(super) fn answer(shared: &Shared, from: Option<NodeId>, question: Bytes) -> 
 
 /// A member's progress at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub(crate) struct Standing {
     /// Last entry applied.
     pub applied: LogIndex,
     /// Newest revision.
@@ -145,7 +145,7 @@ pub struct Standing {
 
 impl Standing {
     /// The progress of a state, with the hash at `revision` (0: the newest).
-    pub fn of(state: &StateMachine, revision: i64) -> Standing {
+    pub(crate) fn of(state: &StateMachine, revision: i64) -> Standing {
         let (applied, kv) = (state.applied(), state.kv());
         let hash = kv.hash_kv(revision).ok().map(|hash| hash.hash);
         Standing { applied, revision: kv.revision(), compact_revision: kv.compact_revision(), hash }
@@ -165,7 +165,7 @@ impl Standing {
     ///
     /// # Errors
     /// If the bytes are malformed. They are empty if the member did not answer the question.
-    pub fn decode(bytes: Bytes) -> Result<Standing, DecodeError> {
+    pub(crate) fn decode(bytes: Bytes) -> Result<Standing, DecodeError> {
         let mut from = Decoder::new(bytes);
         let applied = from.index()?;
         let revision = from.u64()?;

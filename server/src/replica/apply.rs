@@ -11,12 +11,12 @@ use crate::state_machine::{Outcome, StateMachine};
 use bytes::Bytes;
 use prost::Message as _;
 use raft::rare;
-use raft::types::{Entry, LogIndex, Membership, NodeId, Payload, SnapshotMeta};
+use raft::types::{Entry, LogIndex, NodeId, Payload, SnapshotMeta};
 use std::collections::BTreeMap;
 
 /// Answers to requests of this member.
 #[derive(Debug, Default)]
-pub struct Answers {
+pub(crate) struct Answers {
     /// Applied proposals: the caller's number and the outcome.
     pub outcomes: Vec<(u64, Outcome)>,
     /// Reads that may be served now.
@@ -25,7 +25,7 @@ pub struct Answers {
 
 /// Entries that are decoded for applying, which needs no access to the state.
 #[derive(Debug)]
-pub struct Batch(Vec<Prepared>);
+pub(crate) struct Batch(Vec<Prepared>);
 
 #[derive(Debug)]
 struct Prepared {
@@ -36,7 +36,7 @@ struct Prepared {
 
 impl Batch {
     /// Decodes the commands of the entries.
-    pub fn prepare(entries: Vec<Entry>) -> Batch {
+    pub(crate) fn prepare(entries: Vec<Entry>) -> Batch {
         let prepare = |entry: Entry| {
             let command = match &entry.payload {
                 Payload::Command(bytes) => Command::decode(bytes.clone()).ok().map(|mut command| {
@@ -51,7 +51,7 @@ impl Batch {
     }
 
     /// Whether the commands only concern single keys, so that applying them takes microseconds.
-    pub fn is_quick(&self) -> bool {
+    pub(crate) fn is_quick(&self) -> bool {
         self.0.iter().filter_map(|prepared| prepared.command.as_ref()).all(|command| match &command.request {
             Some(Request::Put(_)) | None => true,
             Some(Request::Txn(txn)) => concerns_single_keys(txn),
@@ -60,7 +60,7 @@ impl Batch {
     }
 
     /// The entries as they were.
-    pub fn into_entries(self) -> Vec<Entry> {
+    pub(crate) fn into_entries(self) -> Vec<Entry> {
         self.0.into_iter().map(|prepared| prepared.entry).collect()
     }
 }
@@ -116,7 +116,7 @@ fn is_void(command: &Command, entry: &Entry) -> bool {
 
 /// A member's information about its applied state.
 #[derive(Debug)]
-pub struct Applier {
+pub(crate) struct Applier {
     id: NodeId,
     epoch: u64,
     /// Identifies the state: the last applied entry, its term, and its membership.
@@ -129,7 +129,7 @@ pub struct Applier {
 
 impl Applier {
     /// Continues from the state that `meta` identifies. Only commands of this `id` and `epoch` are answered.
-    pub fn new(id: NodeId, epoch: u64, meta: SnapshotMeta) -> Applier {
+    pub(crate) fn new(id: NodeId, epoch: u64, meta: SnapshotMeta) -> Applier {
         Applier {
             id,
             epoch,
@@ -141,25 +141,20 @@ impl Applier {
     }
 
     /// Identifies the current state.
-    pub fn meta(&self) -> &SnapshotMeta {
+    pub(crate) fn meta(&self) -> &SnapshotMeta {
         &self.meta
     }
 
     /// Last entry applied.
-    pub fn applied(&self) -> LogIndex {
+    pub(crate) fn applied(&self) -> LogIndex {
         self.meta.index
-    }
-
-    /// Last membership applied.
-    pub fn membership(&self) -> &Membership {
-        &self.meta.membership
     }
 
     /// Applies entries. Skips entries that the state already contains because of an image.
     ///
     /// # Panics
     /// If an entry is missing in between; Raft delivers them without gaps.
-    pub fn apply(&mut self, state: &mut StateMachine, batch: Batch, answers: &mut Answers) {
+    pub(crate) fn apply(&mut self, state: &mut StateMachine, batch: Batch, answers: &mut Answers) {
         for Prepared { entry, command } in batch.0 {
             if entry.index <= self.meta.index {
                 continue;
@@ -195,7 +190,7 @@ impl Applier {
     }
 
     /// Answers reads once their index is applied.
-    pub fn wait(&mut self, decided: Decided, answers: &mut Answers) {
+    pub(crate) fn wait(&mut self, decided: Decided, answers: &mut Answers) {
         let served = decided.index <= self.meta.index;
         planted!(ReadBeforeApplied => let served = true);
         if served {
@@ -209,7 +204,7 @@ impl Applier {
     ///
     /// # Panics
     /// If the image is older than the state.
-    pub fn installed(&mut self, meta: SnapshotMeta, answers: &mut Answers) {
+    pub(crate) fn installed(&mut self, meta: SnapshotMeta, answers: &mut Answers) {
         let (old, new) = (self.meta.index, meta.index);
         assert!(new >= old, "an image of {new} replaces a state at {old}");
         self.meta = meta;
@@ -235,7 +230,7 @@ mod plant {
 
     impl Applier {
         /// Planted bug: applies the entry at `index` a second time.
-        pub fn apply_again(&mut self, index: LogIndex) {
+        pub(crate) fn apply_again(&mut self, index: LogIndex) {
             self.again = Some(index);
         }
 

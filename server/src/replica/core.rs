@@ -20,7 +20,7 @@ const UNAPPLIED_MAX: u64 = 5000;
 
 /// The parameters of a replica, in addition to Raft's own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Random for each start. Distinguishes the requests of this process from earlier ones.
     pub epoch: u64,
     /// Ticks after which a request is refused if there is no leader.
@@ -130,7 +130,7 @@ struct Parked {
 
 /// The logic of a member, without I/O, clock and threads.
 #[derive(Debug)]
-pub struct Replica {
+pub(crate) struct Replica {
     raft: Traced,
     settings: Settings,
     now: u64,
@@ -157,7 +157,7 @@ pub struct Replica {
 
 impl Replica {
     /// Creates a replica from a Raft node and a state machine that has applied everything up to `applied`.
-    pub fn new(raft: Raft, settings: Settings, applied: LogIndex) -> Replica {
+    pub(crate) fn new(raft: Raft, settings: Settings, applied: LogIndex) -> Replica {
         Replica {
             leader: raft.leader(),
             committed: raft.commit(),
@@ -179,18 +179,18 @@ impl Replica {
     }
 
     /// Records all further inputs and outputs of Raft.
-    pub fn record(&mut self, recorder: Box<dyn Recorder>) {
+    pub(crate) fn record(&mut self, recorder: Box<dyn Recorder>) {
         self.raft.record(recorder);
     }
 
     /// Releases applied entries without waiting for an image on disk. The host must then answer `InstallSnapshot` with
     /// an image of its current state.
-    pub fn set_log_window(&mut self, window: LogWindow) {
+    pub(crate) fn set_log_window(&mut self, window: LogWindow) {
         self.log_window = Some(window);
     }
 
     /// The Raft node, for inspection.
-    pub fn raft(&self) -> &Raft {
+    pub(crate) fn raft(&self) -> &Raft {
         &self.raft
     }
 
@@ -201,7 +201,7 @@ impl Replica {
     ///
     /// # Panics
     /// If an invariant of Raft is broken; then the node must stop.
-    pub fn step(&mut self, input: Input) -> Result<(), StepError> {
+    pub(crate) fn step(&mut self, input: Input) -> Result<(), StepError> {
         match input {
             Input::Tick => self.tick(),
             Input::Propose { number, command } => {
@@ -242,12 +242,12 @@ impl Replica {
     }
 
     /// Whether a round of reads is in progress; new reads wait for its end.
-    pub fn has_reads_under_way(&self) -> bool {
+    pub(crate) fn has_reads_under_way(&self) -> bool {
         self.reads.rounds() >= ROUNDS_MAX
     }
 
     /// Whether [`turn`](Self::turn) would return any output.
-    pub fn has_turn(&self) -> bool {
+    pub(crate) fn has_turn(&self) -> bool {
         self.raft.has_ready()
             || !self.outgoing.is_empty()
             || !self.refused.is_empty()
@@ -256,7 +256,7 @@ impl Replica {
     }
 
     /// Returns the output of all steps since the last call.
-    pub fn turn(&mut self) -> Turn {
+    pub(crate) fn turn(&mut self) -> Turn {
         self.update_leader();
         self.begin_reads();
         assert!(self.reads.rounds() <= ROUNDS_MAX, "{} rounds of reads are in flight", self.reads.rounds());

@@ -5,7 +5,7 @@ use raft::types::{Entry, LogIndex, Payload};
 /// An image is due after `snapshot_count` entries, if their commands have at least half the size of the last image. So a
 /// large state is not written again and again for a few entries.
 #[derive(Debug)]
-pub struct ImagePolicy {
+pub(crate) struct ImagePolicy {
     snapshot_count: u64,
     /// Last entry of the newest image.
     last: LogIndex,
@@ -17,34 +17,34 @@ pub struct ImagePolicy {
 
 impl ImagePolicy {
     /// Creates the policy of a member whose newest image ends at `last`.
-    pub fn new(snapshot_count: u64, last: LogIndex) -> ImagePolicy {
+    pub(crate) fn new(snapshot_count: u64, last: LogIndex) -> ImagePolicy {
         ImagePolicy { snapshot_count, last, bytes_since: 0, image_bytes: 0 }
     }
 
     /// Counts applied commands.
-    pub fn count(&mut self, command_bytes: usize) {
+    pub(crate) fn count(&mut self, command_bytes: usize) {
         self.bytes_since += command_bytes as u64;
     }
 
     /// Whether an image is due after the entry `applied`.
-    pub fn is_due(&self, applied: LogIndex) -> bool {
+    pub(crate) fn is_due(&self, applied: LogIndex) -> bool {
         applied.0 >= self.last.0 + self.snapshot_count && self.bytes_since >= self.image_bytes / 2
     }
 
     /// Records that an image up to `index` was begun or installed.
-    pub fn restart(&mut self, index: LogIndex) {
+    pub(crate) fn restart(&mut self, index: LogIndex) {
         self.last = index;
         self.bytes_since = 0;
     }
 
     /// Records the size of an image written.
-    pub fn set_image_bytes(&mut self, bytes: u64) {
+    pub(crate) fn set_image_bytes(&mut self, bytes: u64) {
         self.image_bytes = bytes;
     }
 }
 
 /// Returns the size in bytes of the commands in these entries.
-pub fn command_bytes(entries: &[Entry]) -> usize {
+pub(crate) fn command_bytes(entries: &[Entry]) -> usize {
     let bytes = |entry: &Entry| match &entry.payload {
         Payload::Command(command) => command.len(),
         Payload::Empty | Payload::Membership { .. } => 0,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// The applied entries that a member keeps in memory for slow followers. The log on disk is not affected.
 #[derive(Debug)]
-pub struct LogWindow {
+pub(crate) struct LogWindow {
     bytes: usize,
     entries_min: u64,
     absence_ticks: u64,
@@ -24,7 +24,7 @@ pub struct LogWindow {
 impl LogWindow {
     /// Keeps between `bytes` and twice as many, and at least `entries_min` entries. A leader also keeps the entries
     /// that a follower lacks, until the follower has been inactive for `absence_ticks`.
-    pub fn new(bytes: usize, entries_min: u64, absence_ticks: u64) -> LogWindow {
+    pub(crate) fn new(bytes: usize, entries_min: u64, absence_ticks: u64) -> LogWindow {
         let (mark, counted, counted_bytes, absences) = Default::default();
         LogWindow { bytes, entries_min, absence_ticks, mark, counted, counted_bytes, absences }
     }

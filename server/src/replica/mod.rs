@@ -10,19 +10,20 @@ mod command;
 mod core;
 mod image_policy;
 mod log_window;
-pub mod office;
-pub mod peer;
+pub(crate) mod office;
+pub(crate) mod peer;
 mod reads;
 #[cfg(test)]
 mod tests;
 mod traced;
 mod turn;
 
-pub use self::core::{Input, Replica, Settings, Turn};
-pub use apply::{Answers, Applier, Batch};
+pub use self::core::{Input, Turn};
+pub(crate) use self::core::{Replica, Settings};
+pub(crate) use apply::{Answers, Applier, Batch};
 pub use command::command;
-pub use image_policy::{ImagePolicy, command_bytes};
-pub use log_window::LogWindow;
+pub(crate) use image_policy::{ImagePolicy, command_bytes};
+pub(crate) use log_window::LogWindow;
 pub use peer::{Outgoing, PeerMessage, Refusal, Tag};
 pub use reads::Decided;
 pub use traced::Recorder;

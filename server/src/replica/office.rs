@@ -12,7 +12,7 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 /// The functions of a member that the lease code needs.
-pub trait Office: Sync {
+pub(crate) trait Office: Sync {
     /// The term that this member leads, as far as it knows.
     fn leading(&self) -> Option<Term>;
 
@@ -58,14 +58,14 @@ pub trait Office: Sync {
 /// Leases that have expired and are to be revoked.
 #[derive(Debug)]
 #[must_use = "nobody can renew them until they are ended or given back"]
-pub struct Expired {
+pub(crate) struct Expired {
     term: Term,
     ids: Vec<i64>,
 }
 
 /// Returns the expired leases, if this member leads; `None` if there are none. Must be called again only after the
 /// previous ones have been [revoked](Expired::end).
-pub fn expired<O: Office>(office: &O) -> Option<Expired> {
+pub(crate) fn expired<O: Office>(office: &O) -> Option<Expired> {
     let Some(term) = office.leading() else {
         office.lessor(Lessor::demote);
         return None;
@@ -77,7 +77,7 @@ pub fn expired<O: Office>(office: &O) -> Option<Expired> {
 
 impl Expired {
     /// Revokes the leases.
-    pub async fn end<O: Office>(self, office: &O) {
+    pub(crate) async fn end<O: Office>(self, office: &O) {
         let Expired { term, mut ids } = self;
         while !ids.is_empty() {
             let expire = LeaseExpire { term: term.0, ids: ids.clone() };
@@ -105,7 +105,7 @@ impl Expired {
 }
 
 /// Writes the checkpoints that are due, if this member leads. Must be called again only after it has returned.
-pub async fn write_checkpoints<O: Office>(office: &O) {
+pub(crate) async fn write_checkpoints<O: Office>(office: &O) {
     while let Some(term) = office.leading() {
         let (applied, now, max) = (office.applied().0, office.now(), office.expire_max());
         let checkpoints = office.in_office(term, |lessor| lessor.begin_batch(term.0, now, max));
@@ -148,7 +148,7 @@ async fn term_ends<O: Office>(office: &O, term: Term) {
 }
 
 /// Answers a peer's question about leases.
-pub async fn answer<O: Office>(office: &O, query: LeaseQuery) -> LeaseAnswer {
+pub(crate) async fn answer<O: Office>(office: &O, query: LeaseQuery) -> LeaseAnswer {
     let LeaseQuery { renew, ids } = query;
     let times = match office.leading() {
         Some(term) => times_here(office, term, &ids, renew).await.ok().flatten(),
@@ -167,7 +167,7 @@ pub async fn answer<O: Office>(office: &O, query: LeaseQuery) -> LeaseAnswer {
 ///
 /// # Errors
 /// As for `Backend::lease_times`.
-pub async fn times<O: Office>(
+pub(crate) async fn times<O: Office>(
     office: &O,
     ids: &[i64],
     renew: bool,

@@ -70,12 +70,12 @@ impl Turn {
 
 impl Unsaved {
     /// Whether the turn has anything to write.
-    pub fn writes(&self) -> bool {
+    pub(crate) fn writes(&self) -> bool {
         !self.ready.write().is_empty()
     }
 
     /// Returns Raft's output, to simulate a write that is interrupted.
-    pub fn into_ready(self) -> Ready {
+    pub(crate) fn into_ready(self) -> Ready {
         self.ready
     }
 

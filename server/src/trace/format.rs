@@ -20,20 +20,20 @@ pub(super) const RECORD_HEADER_BYTES: usize = 8;
 pub(super) const RECORD_BYTES_MAX: usize = 1 << 30;
 
 mod kind {
-    pub const START: u8 = 1;
-    pub const TICK: u8 = 2;
-    pub const RECEIVE: u8 = 3;
-    pub const PERSISTED: u8 = 4;
-    pub const PROPOSE: u8 = 5;
-    pub const PROPOSE_MEMBERSHIP: u8 = 6;
-    pub const READ: u8 = 7;
-    pub const TRANSFER: u8 = 8;
-    pub const SNAPSHOT_TAKEN: u8 = 9;
-    pub const SNAPSHOT_REPORT: u8 = 10;
-    pub const UNREACHABLE: u8 = 11;
-    pub const CAMPAIGN: u8 = 12;
-    pub const TURN: u8 = 20;
-    pub const GAP: u8 = 21;
+    pub(crate) const START: u8 = 1;
+    pub(crate) const TICK: u8 = 2;
+    pub(crate) const RECEIVE: u8 = 3;
+    pub(crate) const PERSISTED: u8 = 4;
+    pub(crate) const PROPOSE: u8 = 5;
+    pub(crate) const PROPOSE_MEMBERSHIP: u8 = 6;
+    pub(crate) const READ: u8 = 7;
+    pub(crate) const TRANSFER: u8 = 8;
+    pub(crate) const SNAPSHOT_TAKEN: u8 = 9;
+    pub(crate) const SNAPSHOT_REPORT: u8 = 10;
+    pub(crate) const UNREACHABLE: u8 = 11;
+    pub(crate) const CAMPAIGN: u8 = 12;
+    pub(crate) const TURN: u8 = 20;
+    pub(crate) const GAP: u8 = 21;
 }
 
 /// The initial state of a Raft node.

@@ -39,7 +39,6 @@ pub enum TraceError {
 pub struct Reader {
     bytes: Bytes,
     at: usize,
-    torn: bool,
 }
 
 impl Reader {
@@ -55,17 +54,12 @@ impl Reader {
         if format != FORMAT {
             return Err(TraceError::Format(format));
         }
-        Ok(Reader { bytes, at: HEADER_BYTES, torn: false })
+        Ok(Reader { bytes, at: HEADER_BYTES })
     }
 
     /// Offset of the next record in bytes.
     pub fn offset(&self) -> usize {
         self.at
-    }
-
-    /// Whether the last record was incomplete. Only valid after the last record was read.
-    pub fn is_torn(&self) -> bool {
-        self.torn
     }
 
     /// Reads the next record; `None` after the last one.
@@ -99,7 +93,6 @@ impl Reader {
     }
 
     fn tear(&mut self) -> Option<Record> {
-        self.torn = true;
         self.at = self.bytes.len();
         None
     }

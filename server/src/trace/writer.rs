@@ -131,20 +131,20 @@ mod tests {
         digests
     }
 
-    fn records(bytes: &[u8]) -> Result<(Vec<Record>, bool), TraceError> {
+    fn records(bytes: &[u8]) -> Result<Vec<Record>, TraceError> {
         let mut reader = Reader::new(Bytes::copy_from_slice(bytes))?;
         let mut records = Vec::new();
         while let Some(record) = reader.record()? {
             records.push(record);
         }
-        Ok((records, reader.is_torn()))
+        Ok(records)
     }
 
     /// Waits until the file contains this many turns, because its thread writes it in the background.
     fn written(path: &Path, turns: usize) -> Vec<u8> {
         loop {
             let bytes = fs::read(path).expect("it is there");
-            let (records, _) = records(&bytes).expect("what is there is whole");
+            let records = records(&bytes).expect("what is there is whole");
             let starts = records.iter().filter(|record| matches!(record, Record::Start(_))).count();
             let inputs = records.iter().filter(|record| matches!(record, Record::Persisted(_))).count();
             if starts > 0 && inputs >= turns {
@@ -162,8 +162,7 @@ mod tests {
         written(&path, 3);
         let second = traced(&path);
         let bytes = written(&path, 6);
-        let (records, torn) = records(&bytes).expect("whole");
-        assert!(!torn);
+        let records = records(&bytes).expect("whole");
         let digests: Vec<u64> = records
             .iter()
             .filter_map(|record| if let Record::Turn { digest, .. } = record { Some(*digest) } else { None })
@@ -179,9 +178,9 @@ mod tests {
         let path = dir.path().join("trace");
         traced(&path);
         let bytes = written(&path, 3);
-        let (all, _) = records(&bytes).expect("whole");
-        let (fewer, torn) = records(&bytes[..bytes.len() - 1]).expect("a torn end");
-        assert!(torn && fewer.len() == all.len() - 1);
+        let all = records(&bytes).expect("whole");
+        let fewer = records(&bytes[..bytes.len() - 1]).expect("a torn end");
+        assert_eq!(fewer.len(), all.len() - 1);
         let mut flipped = bytes.clone();
         flipped[40] ^= 1;
         assert_eq!(records(&flipped), Err(TraceError::Checksum { offset: 16 }));

@@ -72,7 +72,7 @@ impl Shared {
     }
 
     /// Whether the key was deleted.
-    pub fn is_delete(&self) -> bool {
+    pub(crate) fn is_delete(&self) -> bool {
         self.event.r#type == i32::from(EventType::Delete)
     }
 

@@ -60,7 +60,7 @@ impl Hub {
     }
 
     /// Like [`Hub::new`], with other limits than a server's.
-    pub fn with_limits(revision: i64, limits: Limits) -> Hub {
+    pub(crate) fn with_limits(revision: i64, limits: Limits) -> Hub {
         let registry = Registry::new(revision);
         Hub {
             limits,
@@ -88,7 +88,7 @@ impl Hub {
     }
 
     /// Whether there are any watchers. Revisions published without events are read from history if necessary.
-    pub fn is_watched(&self) -> bool {
+    pub(crate) fn is_watched(&self) -> bool {
         self.watched.load(Acquire)
     }
 
@@ -97,7 +97,7 @@ impl Hub {
     ///
     /// # Panics
     /// If the revisions of the changes do not rise, or exceed `newest`.
-    pub fn publish(&self, newest: i64, changes: Vec<RevisionEvents>) {
+    pub(crate) fn publish(&self, newest: i64, changes: Vec<RevisionEvents>) {
         assert!(
             changes
                 .iter()
@@ -145,7 +145,7 @@ impl Hub {
     }
 
     /// Does the work that [`run`](Self::run) would wake up for, in place of its thread.
-    pub fn pass_on_if_due(&self) {
+    pub(crate) fn pass_on_if_due(&self) {
         let is_due = self.is_due(&self.inbox.lock());
         if is_due {
             self.pass_on();
@@ -163,7 +163,7 @@ impl Hub {
     }
 
     /// Distributes all changes published so far.
-    pub fn pass_on(&self) {
+    pub(crate) fn pass_on(&self) {
         let mut inbox = self.inbox.lock();
         let blocks = std::mem::take(&mut inbox.blocks);
         inbox.bytes = 0;
@@ -216,7 +216,7 @@ impl Hub {
     }
 
     /// The revision up to which all events are in the outboxes of the registered watches.
-    pub fn delivered(&self) -> watch::Receiver<i64> {
+    pub(crate) fn delivered(&self) -> watch::Receiver<i64> {
         self.delivered.subscribe()
     }
 
@@ -233,7 +233,7 @@ impl Hub {
     }
 
     /// Number of watches that read history.
-    pub fn slow_count(&self) -> u64 {
+    pub(crate) fn slow_count(&self) -> u64 {
         self.slow.get()
     }
 

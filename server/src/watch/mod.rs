@@ -30,5 +30,5 @@ mod tests;
 pub use block::{Block, Shared};
 pub use hub::{Hub, Slow};
 pub use limits::Limits;
-pub use outbox::{Item, Lagging, Outbox};
+pub use outbox::{Item, Outbox};
 pub use registry::{Filters, Interest, Ticket};

@@ -63,7 +63,7 @@ impl Item {
 
 /// A watch that was removed from the hub because it lags behind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Lagging {
+pub(crate) struct Lagging {
     /// The previous registration of the watch.
     pub ticket: Ticket,
     /// The stream's id of the watch.
@@ -150,7 +150,7 @@ impl Outbox {
 
     /// Returns the watches that were removed from the hub. Must be called only after all items were taken, because
     /// those precede the missed events.
-    pub fn take_lagging(&self) -> Vec<Lagging> {
+    pub(crate) fn take_lagging(&self) -> Vec<Lagging> {
         let mut state = self.state.lock();
         if state.items.is_empty() { std::mem::take(&mut state.lagging) } else { Vec::new() }
     }

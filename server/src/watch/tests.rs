@@ -1,6 +1,7 @@
 //! Compares the hub with a plain list of watchers.
 
-use super::{Filters, Hub, Interest, Item, Lagging, Outbox, Ticket};
+use super::outbox::Lagging;
+use super::{Filters, Hub, Interest, Item, Outbox, Ticket};
 use crate::proto::mvccpb::{Event, KeyValue};
 use crate::state_machine::RevisionEvents;
 use bytes::Bytes;

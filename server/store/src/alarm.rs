@@ -19,7 +19,7 @@ pub struct Alarms(BTreeSet<(i32, u64)>);
 
 impl Alarms {
     /// Creates the alarms from a list as returned by [`Alarms::list`].
-    pub fn from_list(list: &[AlarmMember]) -> Alarms {
+    pub(crate) fn from_list(list: &[AlarmMember]) -> Alarms {
         Alarms(list.iter().map(|alarm| (alarm.alarm, alarm.member_id)).collect())
     }
 

@@ -61,12 +61,6 @@ impl Decoder {
         Ok(self.0.get_u8())
     }
 
-    /// Reads a 16-bit integer.
-    pub fn u16(&mut self) -> Result<u16, DecodeError> {
-        self.need(2)?;
-        Ok(self.0.get_u16_le())
-    }
-
     /// Reads a 32-bit integer.
     pub fn u32(&mut self) -> Result<u32, DecodeError> {
         self.need(4)?;
@@ -125,7 +119,7 @@ impl Decoder {
     }
 
     /// Reads an optional node id; 0 stands for `None`.
-    pub fn node_option(&mut self) -> Result<Option<NodeId>, DecodeError> {
+    pub(crate) fn node_option(&mut self) -> Result<Option<NodeId>, DecodeError> {
         Ok(Some(self.u64()?).filter(|id| *id != 0).map(NodeId))
     }
 
@@ -187,7 +181,7 @@ impl Decoder {
 
 /// Size in bytes from which a command is stored in memory of its own. Then the state can keep a value within the
 /// command's memory without keeping other data alive.
-pub const OWNED_BYTES: usize = 512;
+pub(crate) const OWNED_BYTES: usize = 512;
 
 fn owned(command: Bytes) -> Bytes {
     if command.len() < OWNED_BYTES { command } else { Bytes::copy_from_slice(&command) }
@@ -216,7 +210,7 @@ fn put_nodes(out: &mut Vec<u8>, nodes: &BTreeSet<NodeId>) {
 }
 
 /// Appends a membership.
-pub fn put_membership(out: &mut Vec<u8>, membership: &Membership) {
+pub(crate) fn put_membership(out: &mut Vec<u8>, membership: &Membership) {
     put_nodes(out, &membership.voters);
     put_nodes(out, &membership.outgoing);
     put_nodes(out, &membership.learners);
@@ -237,7 +231,7 @@ pub fn put_hard_state(out: &mut Vec<u8>, state: &HardState) {
 }
 
 /// Appends an entry.
-pub fn put_entry(out: &mut Vec<u8>, entry: &Entry) {
+pub(crate) fn put_entry(out: &mut Vec<u8>, entry: &Entry) {
     out.put_u64_le(entry.term.0);
     out.put_u64_le(entry.index.0);
     match &entry.payload {

@@ -5,14 +5,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A certificate authority with its files in a folder.
-pub struct Authority {
+pub(crate) struct Authority {
     dir: PathBuf,
     issuer: Issuer<'static, KeyPair>,
 }
 
 impl Authority {
     /// Creates an authority, and writes its certificate to ca.pem.
-    pub fn new(dir: &Path) -> Authority {
+    pub(crate) fn new(dir: &Path) -> Authority {
         let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().unwrap();
@@ -22,7 +22,7 @@ impl Authority {
     }
 
     /// Signs a certificate, and writes NAME.pem and NAME.key.
-    pub fn sign(&self, name: &str) {
+    pub(crate) fn sign(&self, name: &str) {
         let names = vec!["localhost".to_string(), "127.0.0.1".to_string()];
         let mut params = CertificateParams::new(names).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -33,7 +33,7 @@ impl Authority {
     }
 
     /// The path of a file of `name`.
-    pub fn file(&self, name: &str, ending: &str) -> PathBuf {
+    pub(crate) fn file(&self, name: &str, ending: &str) -> PathBuf {
         self.dir.join(format!("{name}.{ending}"))
     }
 }

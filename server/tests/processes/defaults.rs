@@ -38,7 +38,7 @@ async fn floods_on_all_ports_leave_files_for_the_log() {
     const HARD_LIMIT: usize = 150;
     let (mut fleet, metrics) = (Fleet::of(1), HeldPort::any().unwrap());
     let metrics_url = format!("http://{}", metrics.address());
-    let flags = [&format!("--listen-metrics-urls={metrics_url}"), "--snapshot-count=5"];
+    let flags = [&format!("--listen-metrics-urls={metrics_url}")[..], "--snapshot-count=5"];
     fleet.spawn_by(after(&format!("ulimit -Sn 30 && ulimit -Hn {HARD_LIMIT}")), 0, &flags);
     let first = fleet.channel(0);
     serves(first.clone()).await;

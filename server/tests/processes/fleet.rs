@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use tonic::transport::{Channel, Endpoint};
 
 /// Timeout that no correct run reaches.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 struct Process {
     client_url: String,
@@ -26,14 +26,14 @@ struct Process {
 }
 
 /// Servers named n0, n1, and so on, each with its own data directory and ports.
-pub struct Fleet {
+pub(crate) struct Fleet {
     dir: tempfile::TempDir,
     processes: Vec<Process>,
 }
 
 impl Fleet {
     /// Creates `count` servers without starting them.
-    pub fn of(count: usize) -> Fleet {
+    pub(crate) fn of(count: usize) -> Fleet {
         let process = |_| {
             let ports = [(); 2].map(|()| HeldPort::any().unwrap());
             let [client_url, peer_url] = ports.each_ref().map(|port| format!("http://{}", port.address()));
@@ -44,7 +44,7 @@ impl Fleet {
     }
 
     /// Creates `count` servers with https peer URLs, without starting them.
-    pub fn with_encrypted_peers(count: usize) -> Fleet {
+    pub(crate) fn with_encrypted_peers(count: usize) -> Fleet {
         let mut fleet = Fleet::of(count);
         for process in &mut fleet.processes {
             process.peer_url = process.peer_url.replace("http://", "https://");
@@ -52,23 +52,23 @@ impl Fleet {
         fleet
     }
 
-    pub fn peer_url(&self, at: usize) -> &str {
+    pub(crate) fn peer_url(&self, at: usize) -> &str {
         &self.processes[at].peer_url
     }
 
-    pub fn client_url(&self, at: usize) -> &str {
+    pub(crate) fn client_url(&self, at: usize) -> &str {
         &self.processes[at].client_url
     }
 
-    pub fn data_dir(&self, at: usize) -> PathBuf {
+    pub(crate) fn data_dir(&self, at: usize) -> PathBuf {
         self.dir.path().join(format!("n{at}"))
     }
 
-    pub fn log(&self, at: usize) -> String {
+    pub(crate) fn log(&self, at: usize) -> String {
         std::fs::read_to_string(self.log_file(at)).unwrap_or_default()
     }
 
-    pub async fn wait_for_log(&self, at: usize, text: &str) {
+    pub(crate) async fn wait_for_log(&self, at: usize, text: &str) {
         let begun = Instant::now();
         while !self.log(at).contains(text) {
             assert!(begun.elapsed() < PATIENCE, "n{at} never says {text:?}");
@@ -77,21 +77,21 @@ impl Fleet {
     }
 
     /// A directory for files of the test.
-    pub fn dir(&self) -> &Path {
+    pub(crate) fn dir(&self) -> &Path {
         self.dir.path()
     }
 
     /// Sends SIGTERM to a server, like a supervisor.
-    pub fn terminate(&self, at: usize) {
+    pub(crate) fn terminate(&self, at: usize) {
         self.signal(at, Signal::SIGTERM);
     }
 
     /// Pauses a server (SIGSTOP): it does not respond, but its connections stay open.
-    pub fn pause(&self, at: usize) {
+    pub(crate) fn pause(&self, at: usize) {
         self.signal(at, Signal::SIGSTOP);
     }
 
-    pub fn resume(&self, at: usize) {
+    pub(crate) fn resume(&self, at: usize) {
         self.signal(at, Signal::SIGCONT);
     }
 
@@ -106,7 +106,7 @@ impl Fleet {
     }
 
     /// Starts a server as one of `members`, with additional flags. Its log is appended to.
-    pub fn spawn(&mut self, at: usize, members: &[usize], more: &[&str]) {
+    pub(crate) fn spawn(&mut self, at: usize, members: &[usize], more: &[&str]) {
         let members: Vec<String> =
             members.iter().map(|n| format!("n{n}={}", self.processes[*n].peer_url)).collect();
         let initial_cluster = format!("--initial-cluster={}", members.join(","));
@@ -115,7 +115,7 @@ impl Fleet {
     }
 
     /// Starts `members` as a cluster, and waits until each of them serves.
-    pub async fn start_cluster(&mut self, members: &[usize], more: &[&str]) {
+    pub(crate) async fn start_cluster(&mut self, members: &[usize], more: &[&str]) {
         for &at in members {
             self.spawn(at, members, more);
         }
@@ -125,17 +125,17 @@ impl Fleet {
     }
 
     /// Starts a server with its name, directory and URLs. Flags in `more` can override them.
-    pub fn spawn_with(&mut self, at: usize, more: &[&str]) {
+    pub(crate) fn spawn_with(&mut self, at: usize, more: &[&str]) {
         self.spawn_as(Path::new(env!("CARGO_BIN_EXE_assay-server")), at, more);
     }
 
     /// Like [`spawn_with`](Self::spawn_with), with another program.
-    pub fn spawn_as(&mut self, program: &Path, at: usize, more: &[&str]) {
+    pub(crate) fn spawn_as(&mut self, program: &Path, at: usize, more: &[&str]) {
         self.spawn_by(Command::new(program), at, more);
     }
 
     /// Like [`spawn_with`](Self::spawn_with), with a command that takes the flags.
-    pub fn spawn_by(&mut self, mut command: Command, at: usize, more: &[&str]) {
+    pub(crate) fn spawn_by(&mut self, mut command: Command, at: usize, more: &[&str]) {
         let log = std::fs::File::options().create(true).append(true).open(self.log_file(at)).unwrap();
         let process = &self.processes[at];
         let child = command
@@ -154,7 +154,7 @@ impl Fleet {
     }
 
     /// Kills a server with SIGKILL, if it runs.
-    pub fn kill(&mut self, at: usize) {
+    pub(crate) fn kill(&mut self, at: usize) {
         if let Some(mut child) = self.processes[at].child.take() {
             child.kill().unwrap();
             child.wait().unwrap();
@@ -162,7 +162,7 @@ impl Fleet {
     }
 
     /// Waits until a server exits by itself.
-    pub async fn ends(&mut self, at: usize) -> ExitStatus {
+    pub(crate) async fn ends(&mut self, at: usize) -> ExitStatus {
         let mut child = self.processes[at].child.take().unwrap();
         let begun = Instant::now();
         loop {
@@ -179,11 +179,11 @@ impl Fleet {
     }
 
     /// A connection to a server, which is established on first use.
-    pub fn channel(&self, at: usize) -> Channel {
+    pub(crate) fn channel(&self, at: usize) -> Channel {
         channel(&self.processes[at].client_url)
     }
 
-    pub async fn leader(&self, among: &[usize]) -> usize {
+    pub(crate) async fn leader(&self, among: &[usize]) -> usize {
         let begun = Instant::now();
         loop {
             for at in among {
@@ -223,7 +223,7 @@ fn tail(path: &Path) -> String {
 }
 
 /// Waits until a member serves a linearizable read. Returns the time that this took.
-pub async fn serves(channel: Channel) -> Duration {
+pub(crate) async fn serves(channel: Channel) -> Duration {
     let begun = Instant::now();
     let mut kv = KvClient::new(channel);
     let read = RangeRequest { key: "k".into(), ..RangeRequest::default() };
@@ -235,7 +235,7 @@ pub async fn serves(channel: Channel) -> Duration {
 }
 
 /// Clients that write each key once, and record the acknowledged ones.
-pub struct Writers {
+pub(crate) struct Writers {
     stop: Arc<AtomicBool>,
     urls: Arc<Mutex<Vec<String>>>,
     tasks: Vec<tokio::task::JoinHandle<Vec<String>>>,
@@ -243,7 +243,7 @@ pub struct Writers {
 
 impl Writers {
     /// Starts to write through the servers at `urls`. After an error, a writer switches to the next one.
-    pub fn start(count: usize, urls: Vec<String>) -> Writers {
+    pub(crate) fn start(count: usize, urls: Vec<String>) -> Writers {
         let stop = Arc::new(AtomicBool::new(false));
         let urls = Arc::new(Mutex::new(urls));
         let tasks =
@@ -252,12 +252,12 @@ impl Writers {
     }
 
     /// Continues through other servers.
-    pub fn go_through(&self, urls: Vec<String>) {
+    pub(crate) fn go_through(&self, urls: Vec<String>) {
         *self.urls.lock().unwrap() = urls;
     }
 
     /// Stops writing. Returns the acknowledged keys.
-    pub async fn stop(self) -> Vec<String> {
+    pub(crate) async fn stop(self) -> Vec<String> {
         self.stop.store(true, Relaxed);
         let mut acknowledged = Vec::new();
         for task in self.tasks {
@@ -294,7 +294,7 @@ async fn write(writer: usize, urls: Arc<Mutex<Vec<String>>>, stop: Arc<AtomicBoo
 }
 
 /// Checks that a server has all acknowledged keys.
-pub async fn has_all(channel: Channel, acknowledged: &[String], who: &str) {
+pub(crate) async fn has_all(channel: Channel, acknowledged: &[String], who: &str) {
     serves(channel.clone()).await;
     let all = RangeRequest { key: "w".into(), range_end: "x".into(), ..RangeRequest::default() };
     let mut kv = KvClient::new(channel).max_decoding_message_size(1 << 30);

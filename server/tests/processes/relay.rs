@@ -16,7 +16,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 const HELLO: usize = 40;
 
 /// A relay in front of each server's peer port.
-pub struct Relays {
+pub(crate) struct Relays {
     urls: Vec<String>,
     cut: Arc<Mutex<BTreeSet<u64>>>,
     /// Ids of the members behind the relays, once they are known.
@@ -25,7 +25,7 @@ pub struct Relays {
 
 impl Relays {
     /// Starts relays to the servers that listen on these URLs. They run until the test process ends.
-    pub fn to(urls: &[&str]) -> Relays {
+    pub(crate) fn to(urls: &[&str]) -> Relays {
         let cut = Arc::<Mutex<BTreeSet<u64>>>::default();
         let members = Arc::<Mutex<Vec<u64>>>::default();
         let relay = |(at, url): (usize, &&str)| {
@@ -47,23 +47,23 @@ impl Relays {
     }
 
     /// The URL at which a server's peers reach it.
-    pub fn url(&self, at: usize) -> &str {
+    pub(crate) fn url(&self, at: usize) -> &str {
         &self.urls[at]
     }
 
     /// Sets the ids of the members, in the order of the relays. Must be called before the first cut.
-    pub fn name(&self, members: Vec<u64>) {
+    pub(crate) fn name(&self, members: Vec<u64>) {
         *self.members.lock().unwrap() = members;
     }
 
     /// Cuts a member off from all others, in both directions.
-    pub fn cut(&self, at: usize) {
+    pub(crate) fn cut(&self, at: usize) {
         let member = self.members.lock().unwrap()[at];
         self.cut.lock().unwrap().insert(member);
     }
 
     /// Heals all cuts.
-    pub fn heal(&self) {
+    pub(crate) fn heal(&self) {
         self.cut.lock().unwrap().clear();
     }
 }

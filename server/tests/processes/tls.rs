@@ -36,7 +36,7 @@ async fn version(address: &str, authority: &Authority, name: Option<&str>) -> io
     version_with(address, config).await
 }
 
-pub async fn version_with(address: &str, config: ClientConfig) -> io::Result<String> {
+pub(crate) async fn version_with(address: &str, config: ClientConfig) -> io::Result<String> {
     let socket = TcpStream::connect(address).await?;
     let server = ServerName::try_from("localhost").map_err(io::Error::other)?;
     let mut socket = TlsConnector::from(Arc::new(config)).connect(server, socket).await?;

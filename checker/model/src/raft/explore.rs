@@ -7,9 +7,13 @@ use std::time::Instant;
 
 use super::{ALWAYS, Action, RaftModel, Search, State, properties};
 
+/// The result of a search with stateright.
 pub struct Explored {
+    /// Number of different states.
     pub distinct: usize,
+    /// Number of states, with repetitions.
     pub generated: usize,
+    /// Length of the longest path.
     pub depth: usize,
     /// Whether every state within the bounds was checked.
     pub is_finished: bool,

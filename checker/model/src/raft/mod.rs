@@ -41,7 +41,7 @@ mod walk;
 pub use action::{Act, Action, Reconfiguration};
 pub use bounds::{Bounds, Named};
 pub use explore::Explored;
-pub use properties::ALWAYS;
+pub(crate) use properties::ALWAYS;
 pub use replay::{Replay, Replayed};
 pub use script::{Script, ScriptError};
 pub use search::{Counterexample, End, Progress, Report, Search};

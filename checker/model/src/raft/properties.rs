@@ -21,7 +21,7 @@ pub(super) fn sometimes(bounds: &Bounds) -> Vec<(u8, &'static str)> {
 }
 
 /// The names of the properties that must always hold.
-pub const ALWAYS: [&str; 10] = [
+pub(crate) const ALWAYS: [&str; 10] = [
     "election safety",
     "log matching",
     "leader completeness",

@@ -45,12 +45,12 @@ impl Replay {
     }
 
     /// Creates an initial state in which writes reach the disk immediately, unless [`Replay::hold`] delays them.
-    pub fn with_quick_disks(bounds: &Bounds) -> Replay {
+    pub(crate) fn with_quick_disks(bounds: &Bounds) -> Replay {
         Replay { held: Some(BTreeSet::new()), ..Replay::new(bounds) }
     }
 
     /// Sets whether a node's writes wait for [`Act::Persist`] from now on.
-    pub fn hold(&mut self, id: NodeId, hold: bool) {
+    pub(crate) fn hold(&mut self, id: NodeId, hold: bool) {
         let held = self.held.get_or_insert_default();
         if hold {
             held.insert(id)
@@ -60,7 +60,7 @@ impl Replay {
     }
 
     /// Returns the number of a node's pending writes.
-    pub fn unsaved(&self, id: NodeId) -> usize {
+    pub(crate) fn unsaved(&self, id: NodeId) -> usize {
         self.nodes.get(position(id)).map_or(0, |node| node.unsaved.len())
     }
 
@@ -70,7 +70,7 @@ impl Replay {
     }
 
     /// Returns whether a node's writes currently wait for [`Act::Persist`].
-    pub fn is_slow(&self, id: NodeId) -> bool {
+    pub(crate) fn is_slow(&self, id: NodeId) -> bool {
         self.held.as_ref().map_or_else(|| self.used.slow(&self.bounds), |held| held.contains(&id))
     }
 

@@ -6,7 +6,7 @@ use raft::{Durable, Input, MembershipChange, NodeId, SnapshotMeta};
 use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
+pub(crate) enum Action {
     Tick,
     TickAll,
     Deliver,
@@ -43,7 +43,7 @@ const WEIGHTS: [(Action, usize); 15] = [
     (Action::Campaign, 4),
 ];
 
-pub fn draw_weights(rng: &mut TestRng, churn: bool) -> Vec<(Action, usize)> {
+pub(crate) fn draw_weights(rng: &mut TestRng, churn: bool) -> Vec<(Action, usize)> {
     let draw = |(action, weight)| match action {
         Action::Campaign if churn => (action, 12 * weight),
         Action::Tick
@@ -74,7 +74,7 @@ const LATE_MAX: usize = 20;
 
 impl World {
     /// The phase in which any action may happen.
-    pub fn storm(&mut self) {
+    pub(crate) fn storm(&mut self) {
         let total: usize = self.setup.weights.iter().map(|(_, weight)| weight).sum();
         for _ in 0..self.setup.steps {
             let mut at = self.rng.below(total);
@@ -179,7 +179,7 @@ impl World {
         }
     }
 
-    pub fn propose(&mut self, id: NodeId) {
+    pub(crate) fn propose(&mut self, id: NodeId) {
         let leaders = self.leaders();
         let asked = self.rng.pick(&leaders).unwrap_or(id);
         self.next_command += 1;

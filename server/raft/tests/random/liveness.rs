@@ -10,7 +10,7 @@ const TIMEOUTS_MAX: u32 = 60;
 const TIMEOUTS_CALM: u32 = 6;
 
 impl World {
-    pub fn heal_and_converge(&mut self) {
+    pub(crate) fn heal_and_converge(&mut self) {
         self.note(|| "HEAL".to_string());
         self.cut.clear();
         let late = std::mem::take(&mut self.late);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// The record of an omniscient observer.
 #[derive(Default)]
-pub struct Observer {
+pub(crate) struct Observer {
     leaders: BTreeMap<Term, NodeId>,
     votes: BTreeMap<(NodeId, Term), NodeId>,
     /// For each entry that was ever in a log: the term of the entry before it, and its payload.
@@ -23,21 +23,21 @@ pub struct Observer {
 }
 
 impl Observer {
-    pub fn committed(&self) -> LogIndex {
+    pub(crate) fn committed(&self) -> LogIndex {
         LogIndex(self.committed.len() as u64)
     }
 
-    pub fn saw(&mut self, what: &'static str) {
+    pub(crate) fn saw(&mut self, what: &'static str) {
         *self.seen.entry(what).or_default() += 1;
     }
 
-    pub fn read_asked(&mut self, id: ReadId) {
+    pub(crate) fn read_asked(&mut self, id: ReadId) {
         let committed = self.committed();
         self.reads.insert(id, committed);
     }
 
     /// Linearizability of reads: a read sees everything that was committed before it was requested.
-    pub fn read_decided(&mut self, id: ReadId, index: Option<LogIndex>) {
+    pub(crate) fn read_decided(&mut self, id: ReadId, index: Option<LogIndex>) {
         let asked_at = self.reads.remove(&id).unwrap_or_else(|| panic!("{id:?} was answered twice"));
         if let Some(index) = index {
             self.reads_served += 1;
@@ -50,7 +50,7 @@ impl Observer {
     }
 
     /// At most one vote per term, even across crashes.
-    pub fn sent(&mut self, message: &Message) {
+    pub(crate) fn sent(&mut self, message: &Message) {
         match message.body {
             raft::Body::InstallSnapshot { .. } => self.saw("an image is sent"),
             raft::Body::TimeoutNow => self.saw("leadership is handed over"),
@@ -65,7 +65,7 @@ impl Observer {
     }
 
     /// Log Matching: entries with the same index and term are equal, and so are all entries before them.
-    pub fn written(&mut self, raft: &Raft, entries: &[Entry]) {
+    pub(crate) fn written(&mut self, raft: &Raft, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         let before = LogIndex(first.index.0 - 1);
         let mut prev = raft.log().term_at(before).expect("the log holds what it writes");
@@ -84,7 +84,12 @@ impl Observer {
     }
 
     /// Election Safety, Leader Completeness and State Machine Safety, after a step of one node.
-    pub fn stepped(&mut self, raft: &Raft, commit_before: LogIndex, servers: &BTreeMap<NodeId, Server>) {
+    pub(crate) fn stepped(
+        &mut self,
+        raft: &Raft,
+        commit_before: LogIndex,
+        servers: &BTreeMap<NodeId, Server>,
+    ) {
         self.check_commit(raft, commit_before, servers);
         if raft.role() == Role::Leader {
             self.check_leader(raft);
@@ -149,13 +154,13 @@ impl Observer {
 
     /// Every node has the same state and membership after the same entry, whether it applied all entries or started
     /// from an image.
-    pub fn reached(&mut self, id: NodeId, app: &App) {
+    pub(crate) fn reached(&mut self, id: NodeId, app: &App) {
         let known = self.states.entry(app.applied).or_insert_with(|| app.clone());
         assert!(known == app, "state machine safety: {id} reached {app:?}, elsewhere that is {known:?}");
     }
 
     /// State Machine Safety: applied entries are the committed ones.
-    pub fn applied(&mut self, id: NodeId, entry: &Entry) {
+    pub(crate) fn applied(&mut self, id: NodeId, entry: &Entry) {
         let known = self.committed.get(entry.index.0 as usize - 1).map(|(known, _)| known);
         assert!(known == Some(entry), "state machine safety: {id} applies {entry:?}, committed is {known:?}");
     }

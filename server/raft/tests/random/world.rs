@@ -12,7 +12,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The parameters of a run, all derived from its seed.
 #[derive(Clone, Debug)]
-pub struct Setup {
+pub(crate) struct Setup {
     pub seed: u64,
     pub nodes: u64,
     pub steps: usize,
@@ -29,7 +29,7 @@ pub struct Setup {
 }
 
 impl Setup {
-    pub fn draw(seed: u64, nodes: u64) -> Setup {
+    pub(crate) fn draw(seed: u64, nodes: u64) -> Setup {
         let mut rng = TestRng::new(seed.wrapping_mul(31).wrapping_add(nodes));
         let heartbeat_ticks = rng.between(1, 2) as u32;
         // Causes many elections that interrupt the work of the last leader: figure 8 of the Raft paper needs four.
@@ -62,7 +62,7 @@ impl Setup {
 
 /// A state machine whose state is the list of all applied entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct App {
+pub(crate) struct App {
     pub applied: LogIndex,
     pub chain: u64,
     pub membership: Membership,
@@ -82,12 +82,12 @@ impl App {
 }
 
 #[derive(Clone, Debug)]
-pub struct Image {
+pub(crate) struct Image {
     pub meta: SnapshotMeta,
     pub app: App,
 }
 
-pub struct Server {
+pub(crate) struct Server {
     /// `None` while crashed.
     pub raft: Option<Raft>,
     pub disk: Disk,
@@ -101,12 +101,12 @@ pub struct Server {
 }
 
 #[derive(Clone)]
-pub struct Packet {
+pub(crate) struct Packet {
     pub message: Message,
     pub image: Option<Image>,
 }
 
-pub struct World {
+pub(crate) struct World {
     pub setup: Setup,
     pub rng: TestRng,
     pub servers: BTreeMap<NodeId, Server>,
@@ -122,7 +122,7 @@ pub struct World {
 }
 
 impl World {
-    pub fn new(setup: Setup) -> World {
+    pub(crate) fn new(setup: Setup) -> World {
         let rng = TestRng::new(setup.seed ^ 0x5eed);
         let mut world = World {
             rng,
@@ -143,13 +143,13 @@ impl World {
         world
     }
 
-    pub fn note(&self, text: impl FnOnce() -> String) {
+    pub(crate) fn note(&self, text: impl FnOnce() -> String) {
         if self.trace {
             println!("{}", text());
         }
     }
 
-    pub fn add(&mut self, id: NodeId, durable: Durable) {
+    pub(crate) fn add(&mut self, id: NodeId, durable: Durable) {
         let server = Server {
             raft: None,
             disk: Disk::new(durable),
@@ -162,31 +162,31 @@ impl World {
         self.restart(id);
     }
 
-    pub fn ids(&self) -> Vec<NodeId> {
+    pub(crate) fn ids(&self) -> Vec<NodeId> {
         self.servers.keys().copied().collect()
     }
 
-    pub fn alive(&self) -> Vec<NodeId> {
+    pub(crate) fn alive(&self) -> Vec<NodeId> {
         let alive = self.servers.iter().filter(|(_, server)| server.raft.is_some());
         alive.map(|(&id, _)| id).collect()
     }
 
-    pub fn raft(&self, id: NodeId) -> Option<&Raft> {
+    pub(crate) fn raft(&self, id: NodeId) -> Option<&Raft> {
         self.servers.get(&id)?.raft.as_ref()
     }
 
-    pub fn server(&mut self, id: NodeId) -> &mut Server {
+    pub(crate) fn server(&mut self, id: NodeId) -> &mut Server {
         self.servers.get_mut(&id).expect("it was added")
     }
 
     /// Nodes that believe to be the leader.
-    pub fn leaders(&self) -> Vec<NodeId> {
+    pub(crate) fn leaders(&self) -> Vec<NodeId> {
         let leads = |id: &NodeId| self.raft(*id).is_some_and(|raft| raft.role() == Role::Leader);
         self.ids().into_iter().filter(leads).collect()
     }
 
     /// Crashes a node; a random part of its unsynced writes is lost.
-    pub fn crash(&mut self, id: NodeId) {
+    pub(crate) fn crash(&mut self, id: NodeId) {
         let unsynced = self.servers[&id].disk.unsynced();
         let kept = self.rng.between(0, unsynced);
         #[cfg(feature = "plant")]
@@ -206,7 +206,7 @@ impl World {
         server.marks.clear();
     }
 
-    pub fn restart(&mut self, id: NodeId) {
+    pub(crate) fn restart(&mut self, id: NodeId) {
         let mut config = Config { id, seed: self.rng.next(), ..self.setup.config.clone() };
         config.id = id;
         #[cfg(feature = "plant")]
@@ -238,7 +238,7 @@ impl World {
     }
 
     /// Steps a running node and checks the invariants. Some turns consist of several steps.
-    pub fn step(&mut self, id: NodeId, input: Input) -> Result<(), StepError> {
+    pub(crate) fn step(&mut self, id: NodeId, input: Input) -> Result<(), StepError> {
         self.note(|| format!("  {id} <- {input:?}"));
         let server = self.servers.get_mut(&id).expect("it was added");
         let raft = server.raft.as_mut().expect("it is alive");
@@ -272,7 +272,7 @@ impl World {
         result
     }
 
-    pub fn take_ready(&mut self, id: NodeId) {
+    pub(crate) fn take_ready(&mut self, id: NodeId) {
         let Some(server) = self.servers.get_mut(&id) else { return };
         let Some(raft) = &mut server.raft else { return };
         if !raft.has_ready() {
@@ -306,7 +306,7 @@ impl World {
     }
 
     /// Writes the oldest unwritten turn. Returns whether there was one.
-    pub fn save(&mut self, id: NodeId) -> bool {
+    pub(crate) fn save(&mut self, id: NodeId) -> bool {
         let server = self.server(id);
         let Some(turn) = server.turns.pop_front() else { return false };
         let Ok(saved) = turn.save(&mut server.disk);
@@ -316,7 +316,7 @@ impl World {
     }
 
     /// Reports all written turns to the core. Returns whether there were any.
-    pub fn tell_persisted(&mut self, id: NodeId) -> bool {
+    pub(crate) fn tell_persisted(&mut self, id: NodeId) -> bool {
         let server = self.server(id);
         let Some(&mark) = server.marks.back() else { return false };
         server.marks.clear();
@@ -342,7 +342,7 @@ impl World {
     }
 
     /// Delivers a packet, if the link and the receiver are up.
-    pub fn deliver(&mut self, packet: Packet) {
+    pub(crate) fn deliver(&mut self, packet: Packet) {
         let Packet { message, image } = packet;
         let (from, to) = (message.from, message.to);
         let arrives = !self.cut.contains(&(from, to)) && self.raft(to).is_some();
@@ -362,7 +362,7 @@ impl World {
         }
     }
 
-    pub fn ask_read(&mut self, id: NodeId) {
+    pub(crate) fn ask_read(&mut self, id: NodeId) {
         let read = ReadId(self.next_read);
         self.next_read += 1;
         self.observer.read_asked(read);
@@ -372,7 +372,7 @@ impl World {
     }
 
     /// Equal for equal runs.
-    pub fn fingerprint(&self) -> u64 {
+    pub(crate) fn fingerprint(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for (id, server) in &self.servers {
             (id, &server.raft, &server.app).hash(&mut hasher);

@@ -5,7 +5,7 @@ use crate::disk::Disk;
 use raft::{Body, Config, Durable, Input, LogIndex, Membership, Message, NodeId, Raft, Ready, Role, Term};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-pub struct Server {
+pub(crate) struct Server {
     /// `None` while crashed.
     pub raft: Option<Raft>,
     pub disk: Disk,
@@ -20,7 +20,7 @@ pub struct Server {
 }
 
 #[derive(Default)]
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub servers: BTreeMap<NodeId, Server>,
     /// In-flight messages per link, in the order of sending.
     pub network: BTreeMap<(NodeId, NodeId), VecDeque<Message>>,
@@ -34,14 +34,14 @@ pub struct Cluster {
 type CommandResult = Result<(), Box<dyn std::error::Error>>;
 
 impl Cluster {
-    pub fn start(&mut self, config: Config, membership: &Membership) -> CommandResult {
+    pub(crate) fn start(&mut self, config: Config, membership: &Membership) -> CommandResult {
         for id in membership.nodes() {
             self.add(Config { id, ..config.clone() }, Durable::bootstrap(membership.clone()))?;
         }
         Ok(())
     }
 
-    pub fn add(&mut self, config: Config, durable: Durable) -> CommandResult {
+    pub(crate) fn add(&mut self, config: Config, durable: Durable) -> CommandResult {
         let raft = Raft::new(config.clone(), durable.clone())?;
         let role = (raft.role(), raft.term());
         let (disk, turns) = (Disk::new(durable), VecDeque::new());
@@ -52,21 +52,21 @@ impl Cluster {
         Ok(())
     }
 
-    pub fn config(&self) -> Result<Config, String> {
+    pub(crate) fn config(&self) -> Result<Config, String> {
         let server = self.servers.values().next().ok_or("no cluster was started")?;
         Ok(server.config.clone())
     }
 
-    pub fn server(&mut self, id: NodeId) -> Result<&mut Server, String> {
+    pub(crate) fn server(&mut self, id: NodeId) -> Result<&mut Server, String> {
         self.servers.get_mut(&id).ok_or_else(|| format!("there is no {id}"))
     }
 
-    pub fn raft(&mut self, id: NodeId) -> Result<&mut Raft, String> {
+    pub(crate) fn raft(&mut self, id: NodeId) -> Result<&mut Raft, String> {
         self.server(id)?.raft.as_mut().ok_or_else(|| format!("{id} is down"))
     }
 
     /// Steps a node through several inputs that form one turn.
-    pub fn step_all(&mut self, id: NodeId, inputs: impl IntoIterator<Item = Input>) -> CommandResult {
+    pub(crate) fn step_all(&mut self, id: NodeId, inputs: impl IntoIterator<Item = Input>) -> CommandResult {
         for input in inputs {
             if let Err(error) = self.raft(id)?.step(input) {
                 self.lines.push(format!("{id} refuses: {error}"));
@@ -76,7 +76,7 @@ impl Cluster {
     }
 
     /// Hands out the output of the steps and, unless the disk is held, makes it durable.
-    pub fn finish_turns(&mut self, id: NodeId) -> CommandResult {
+    pub(crate) fn finish_turns(&mut self, id: NodeId) -> CommandResult {
         loop {
             while self.raft(id)?.has_ready() {
                 self.give_out(id)?;
@@ -116,7 +116,7 @@ impl Cluster {
     }
 
     /// Writes the oldest waiting turn.
-    pub fn persist_one(&mut self, id: NodeId) -> CommandResult {
+    pub(crate) fn persist_one(&mut self, id: NodeId) -> CommandResult {
         let server = self.server(id)?;
         let Some(turn) = server.turns.pop_front() else { return Err("no turn waits".into()) };
         let line = format::write(id, turn.write());
@@ -128,7 +128,7 @@ impl Cluster {
     }
 
     /// Writes all waiting turns.
-    pub fn persist(&mut self, id: NodeId) -> CommandResult {
+    pub(crate) fn persist(&mut self, id: NodeId) -> CommandResult {
         while !self.server(id)?.turns.is_empty() {
             self.persist_one(id)?;
         }
@@ -145,7 +145,7 @@ impl Cluster {
     }
 
     /// Delivers the next message of a link, or loses it if the link is cut.
-    pub fn deliver_one(&mut self, link: (NodeId, NodeId)) -> CommandResult {
+    pub(crate) fn deliver_one(&mut self, link: (NodeId, NodeId)) -> CommandResult {
         let Some(message) = self.network.get_mut(&link).and_then(VecDeque::pop_front) else { return Ok(()) };
         let (from, to) = link;
         let arrives = !self.cut.contains(&link) && self.raft(to).is_ok();
@@ -163,14 +163,18 @@ impl Cluster {
     }
 
     /// Delivers the `number`th message ever sent on a link, counted from 1, even if it was delivered or lost before.
-    pub fn receive(&mut self, link: (NodeId, NodeId), number: usize) -> CommandResult {
+    pub(crate) fn receive(&mut self, link: (NodeId, NodeId), number: usize) -> CommandResult {
         let sent = self.sent.get(&link).and_then(|sent| sent.get(number.checked_sub(1)?)).cloned();
         let message = sent.ok_or_else(|| format!("{} sent {} no message {number}", link.0, link.1))?;
         self.step_all(link.1, [Input::Receive(message)])
     }
 
     /// Delivers in-flight messages; the replies to them stay in flight.
-    pub fn deliver(&mut self, chosen: impl Fn((NodeId, NodeId)) -> bool, count: usize) -> CommandResult {
+    pub(crate) fn deliver(
+        &mut self,
+        chosen: impl Fn((NodeId, NodeId)) -> bool,
+        count: usize,
+    ) -> CommandResult {
         let links: Vec<((NodeId, NodeId), usize)> = self
             .network
             .iter()
@@ -186,7 +190,7 @@ impl Cluster {
     }
 
     /// Loses in-flight messages.
-    pub fn lose(&mut self, chosen: impl Fn((NodeId, NodeId)) -> bool) -> CommandResult {
+    pub(crate) fn lose(&mut self, chosen: impl Fn((NodeId, NodeId)) -> bool) -> CommandResult {
         let before = self.cut.clone();
         self.cut.extend(self.network.keys().copied().filter(|link| chosen(*link)));
         self.deliver(chosen, usize::MAX)?;
@@ -195,7 +199,7 @@ impl Cluster {
     }
 
     /// Delivers all messages until none is in flight.
-    pub fn settle(&mut self) -> CommandResult {
+    pub(crate) fn settle(&mut self) -> CommandResult {
         for _ in 0..1_000 {
             if self.network.values().all(VecDeque::is_empty) {
                 return Ok(());
@@ -205,7 +209,7 @@ impl Cluster {
         Err("the nodes keep each other busy".into())
     }
 
-    pub fn crash(&mut self, id: NodeId) -> CommandResult {
+    pub(crate) fn crash(&mut self, id: NodeId) -> CommandResult {
         let server = self.server(id)?;
         server.raft = None;
         #[cfg(feature = "plant")]
@@ -220,7 +224,7 @@ impl Cluster {
         Ok(())
     }
 
-    pub fn restart(&mut self, id: NodeId) -> CommandResult {
+    pub(crate) fn restart(&mut self, id: NodeId) -> CommandResult {
         let server = self.server(id)?;
         let raft = Raft::new(server.config.clone(), server.disk.durable.clone())?;
         server.role = (raft.role(), raft.term());
@@ -231,7 +235,7 @@ impl Cluster {
     }
 
     /// Reports a stored state image to the core.
-    pub fn snapshot(&mut self, id: NodeId, index: LogIndex, keep: u64) -> CommandResult {
+    pub(crate) fn snapshot(&mut self, id: NodeId, index: LogIndex, keep: u64) -> CommandResult {
         self.step_all(id, [Input::SnapshotTaken { index, keep }])?;
         let meta = self.raft(id)?.snapshot().clone();
         let first = self.raft(id)?.first_index();
@@ -242,7 +246,7 @@ impl Cluster {
     }
 
     /// State Machine Safety. Raft paper, figure 3.
-    pub fn check_agreement(&self) -> Result<(), String> {
+    pub(crate) fn check_agreement(&self) -> Result<(), String> {
         let alive: Vec<&Raft> = self.servers.values().filter_map(|server| server.raft.as_ref()).collect();
         for one in &alive {
             for other in &alive {

@@ -127,7 +127,7 @@ enum Command {
 }
 
 #[derive(Default)]
-pub struct Runner {
+pub(crate) struct Runner {
     cluster: Cluster,
     #[cfg(feature = "plant")]
     mutation: Option<raft::Mutation>,
@@ -142,7 +142,7 @@ impl TryFrom<&goldenscript::Command> for Step {
 }
 
 /// One command of a script.
-pub struct Step(Command);
+pub(crate) struct Step(Command);
 
 impl goldenscript::Runner for Runner {
     type Command = Step;
@@ -160,7 +160,7 @@ impl goldenscript::Runner for Runner {
 impl Runner {
     /// Plants a bug in the nodes.
     #[cfg(feature = "plant")]
-    pub fn plant(&mut self, mutation: Option<raft::Mutation>) {
+    pub(crate) fn plant(&mut self, mutation: Option<raft::Mutation>) {
         self.mutation = mutation;
     }
 

@@ -4,7 +4,7 @@ use raft::log::Log;
 use raft::progress::{Progress, ProgressState};
 use raft::{Body, Entry, Message, NodeId, Payload, SnapshotMeta, Write};
 
-pub fn entry(entry: &Entry) -> String {
+pub(crate) fn entry(entry: &Entry) -> String {
     let payload = match &entry.payload {
         Payload::Empty => "-".to_string(),
         Payload::Command(command) => String::from_utf8_lossy(command).into_owned(),
@@ -13,7 +13,7 @@ pub fn entry(entry: &Entry) -> String {
     format!("{}@{} {payload}", entry.index, entry.term)
 }
 
-pub fn entries(entries: &[Entry]) -> String {
+pub(crate) fn entries(entries: &[Entry]) -> String {
     let entries: Vec<String> = entries.iter().map(entry).collect();
     format!("[{}]", entries.join(", "))
 }
@@ -22,7 +22,7 @@ fn image(meta: &SnapshotMeta) -> String {
     format!("{}@{} {}", meta.index, meta.term, meta.membership)
 }
 
-pub fn message(message: &Message) -> String {
+pub(crate) fn message(message: &Message) -> String {
     let Message { from, to, term, body } = message;
     let answer = |granted: &bool| if *granted { "granted" } else { "refused" };
     let body = match body {
@@ -51,7 +51,7 @@ pub fn message(message: &Message) -> String {
 }
 
 /// Returns `None` if only the commit index advances, which need not be durable.
-pub fn write(id: NodeId, write: &Write) -> Option<String> {
+pub(crate) fn write(id: NodeId, write: &Write) -> Option<String> {
     if !write.must_sync {
         return None;
     }
@@ -69,13 +69,13 @@ pub fn write(id: NodeId, write: &Write) -> Option<String> {
     Some(line)
 }
 
-pub fn log(log: &Log) -> Vec<String> {
+pub(crate) fn log(log: &Log) -> Vec<String> {
     let term = log.term_at(log.base_index()).expect("the base's term is known");
     let base = format!("base {}@{term}", log.base_index());
     std::iter::once(base).chain(log.entries().map(entry)).collect()
 }
 
-pub fn progress(id: NodeId, peer: &Progress) -> String {
+pub(crate) fn progress(id: NodeId, peer: &Progress) -> String {
     let state = match &peer.state {
         ProgressState::Probe { sent: false } => "probes".to_string(),
         ProgressState::Probe { sent: true } => "probes, waits".to_string(),

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Default)]
-pub struct MemoryFiles(Arc<Mutex<Disk>>);
+pub(crate) struct MemoryFiles(Arc<Mutex<Disk>>);
 
 #[derive(Clone, Debug, Default)]
 struct Disk {
@@ -29,21 +29,21 @@ struct Content {
 }
 
 #[derive(Debug)]
-pub struct MemoryFile(MemoryFiles, usize);
+pub(crate) struct MemoryFile(MemoryFiles, usize);
 
 impl MemoryFiles {
     /// Makes every operation fail after `operations` more.
-    pub fn fail_after(&self, operations: u64) {
+    pub(crate) fn fail_after(&self, operations: u64) {
         self.0.lock().budget = Some(operations);
     }
 
     /// Makes every flush fail, or ends that.
-    pub fn fail_sync(&self, fail: bool) {
+    pub(crate) fn fail_sync(&self, fail: bool) {
         self.0.lock().fail_sync = fail;
     }
 
     /// The disk after a power loss, without any bytes or names that were not flushed.
-    pub fn after_power_loss(&self) -> MemoryFiles {
+    pub(crate) fn after_power_loss(&self) -> MemoryFiles {
         let mut disk = self.0.lock().clone();
         disk.names = disk.durable_names.clone();
         for content in &mut disk.contents {
@@ -55,16 +55,16 @@ impl MemoryFiles {
     }
 
     /// An independent copy.
-    pub fn fork(&self) -> MemoryFiles {
+    pub(crate) fn fork(&self) -> MemoryFiles {
         MemoryFiles(Arc::new(Mutex::new(self.0.lock().clone())))
     }
 
-    pub fn len(&self, path: &Path) -> usize {
+    pub(crate) fn len(&self, path: &Path) -> usize {
         self.read(path).unwrap().len()
     }
 
     /// Changes the bytes of a file directly, to simulate damage.
-    pub fn edit(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
+    pub(crate) fn edit(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
         let mut disk = self.0.lock();
         let id = disk.names[path];
         let content = &mut disk.contents[id];
@@ -72,7 +72,7 @@ impl MemoryFiles {
         content.flushed = content.bytes.len();
     }
 
-    pub fn names(&self) -> Vec<PathBuf> {
+    pub(crate) fn names(&self) -> Vec<PathBuf> {
         self.0.lock().names.keys().cloned().collect()
     }
 

@@ -8,4 +8,5 @@ mod range;
 mod store;
 
 pub use check::{Needs, Principal, needs_of, range_needs, txn_needs};
-pub use store::{AuthStore, ROOT, User};
+pub(crate) use store::ROOT;
+pub use store::{AuthStore, User};

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Name of the user and of the role with all permissions.
-pub const ROOT: &str = "root";
+pub(crate) const ROOT: &str = "root";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct User {
@@ -250,7 +250,7 @@ impl AuthStore {
     }
 
     /// Restores the users and roles from a message.
-    pub fn from_record(state: AuthState) -> AuthStore {
+    pub(crate) fn from_record(state: AuthState) -> AuthStore {
         let user = |user: UserRecord| {
             let UserRecord { name, hash, roles, since, emptied } = user;
             let no_password = hash.is_empty() && !emptied;

@@ -38,7 +38,7 @@ pub fn change_to_propose(roster: &Roster, raft: &Raft) -> Option<MembershipChang
 /// A new voter is first added as a learner, and gets its vote once it has caught up. So a member that was not started,
 /// or is far behind, never counts towards a majority (Raft thesis, section 4.2.1). Additions and promotions are made
 /// before removals, so that the removals have the majority that they need.
-pub fn next_change(
+pub(crate) fn next_change(
     roster: &Roster,
     membership: &Membership,
     caught_up: impl Fn(NodeId) -> bool,

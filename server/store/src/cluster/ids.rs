@@ -17,7 +17,7 @@ pub fn joining_member_id(peer_urls: &[String], unix_s: u64) -> NodeId {
 }
 
 /// Id of a cluster: the first 8 bytes of the SHA-1 of its initial members' ids in order.
-pub fn cluster_id<'a>(members: impl IntoIterator<Item = &'a NodeId>) -> u64 {
+pub(crate) fn cluster_id<'a>(members: impl IntoIterator<Item = &'a NodeId>) -> u64 {
     let mut ids: Vec<u64> = members.into_iter().map(|id| id.0).collect();
     ids.sort_unstable();
     let bytes: Vec<u8> = ids.into_iter().flat_map(u64::to_be_bytes).collect();

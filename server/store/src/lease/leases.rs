@@ -48,7 +48,7 @@ pub struct Leases {
 impl Leases {
     /// Creates leases from ids in ascending order with their TTLs in seconds. Returns `None` if the order or a TTL is
     /// invalid. The leases were granted by the entry `applied` at the latest.
-    pub fn from_pairs(pairs: Vec<(i64, i64)>, applied: LogIndex) -> Option<Leases> {
+    pub(crate) fn from_pairs(pairs: Vec<(i64, i64)>, applied: LogIndex) -> Option<Leases> {
         let is_ordered = pairs.windows(2).all(|pair| pair[0].0 < pair[1].0);
         let mut leases = Leases::default();
         for (id, ttl_s) in pairs {

@@ -140,12 +140,12 @@ impl Store {
     }
 
     /// The keys whose lease was changed by writes since the last call, in order.
-    pub fn take_moved(&mut self) -> Vec<Moved> {
+    pub(crate) fn take_moved(&mut self) -> Vec<Moved> {
         mem::take(&mut self.moved)
     }
 
     /// All keys attached to a lease, with the lease, in key order.
-    pub fn leased(&self) -> impl Iterator<Item = (&Key, i64)> {
+    pub(crate) fn leased(&self) -> impl Iterator<Item = (&Key, i64)> {
         let all = self.visible(KeyRange::From(b""), i64::MAX);
         all.map(|(key, version)| (key, version.lease())).filter(|(_, lease)| *lease != 0)
     }

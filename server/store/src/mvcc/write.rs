@@ -56,7 +56,7 @@ impl Store {
     }
 
     /// Deletes the existing ones of these keys in order, at a new revision if there are any.
-    pub fn delete_keys(&mut self, keys: impl IntoIterator<Item = Key>) {
+    pub(crate) fn delete_keys(&mut self, keys: impl IntoIterator<Item = Key>) {
         planted!(self, KeyOutlivesLease => return self.delete_existing(keys.into_iter().skip(1)));
         planted!(RevokeStopsEarly => return self.delete_existing(keys.into_iter().take(128)));
         self.delete_existing(keys);

@@ -36,7 +36,7 @@ impl Export {
 
 /// A state that is being created from the parts of an [`Export`].
 #[derive(Debug, Default)]
-pub struct Parts {
+pub(crate) struct Parts {
     history: Import,
     /// Users and roles.
     pub auth: AuthState,
@@ -75,7 +75,7 @@ impl Parts {
     ///
     /// # Errors
     /// If the write cannot follow the previous ones.
-    pub fn push(&mut self, record: Record) -> Result<(), Damage> {
+    pub(crate) fn push(&mut self, record: Record) -> Result<(), Damage> {
         self.history.push(record)
     }
 
@@ -83,7 +83,7 @@ impl Parts {
     ///
     /// # Errors
     /// If the parts are inconsistent.
-    pub fn finish(self, revision: i64, compacted: i64) -> Result<StateMachine, RestoreError> {
+    pub(crate) fn finish(self, revision: i64, compacted: i64) -> Result<StateMachine, RestoreError> {
         let leases = Leases::from_pairs(self.leases, LogIndex::ZERO).ok_or(RestoreError::Leases)?;
         let kv = self.history.finish(revision, compacted, |lease| leases.contains(lease))?;
         let head = ImageHead {

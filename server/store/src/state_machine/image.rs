@@ -143,11 +143,6 @@ impl StateMachine {
     pub fn owns(&self, image: &Image) -> bool {
         self.kv.owns(&image.kv)
     }
-
-    /// Ends an image, whether it is complete or not; dropping it does the same.
-    pub fn end_image(&self, image: Image) {
-        drop(image);
-    }
 }
 
 /// Whether these are the first pieces of a chunk, but not all.

@@ -13,6 +13,7 @@ mod restore;
 mod tests;
 
 pub use apply::{AppliedEffects, Outcome, Response, RevisionEvents, StateMachine};
-pub use export::{Export, Parts};
+pub use export::Export;
+pub(crate) use export::Parts;
 pub use image::Image;
 pub use restore::{Restore, RestoreError};

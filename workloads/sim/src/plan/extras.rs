@@ -1,8 +1,8 @@
 //! The parts of a plan that are drawn after its cluster and its random faults: rare workloads, small limits, probes and
 //! scenarios.
 //!
-//! Users repeat a run by its seed, so the plan of a seed must not change. Every choice therefore keeps its random
-//! stream, and its place among the draws from that stream. A new choice takes a new stream.
+//! The searches for planted bugs try only the first seeds. So a new choice takes a new stream, which leaves the rest of
+//! those plans as they are.
 
 use super::{Plan, stream};
 use crate::faults::{Fault, FaultKind, LeaderFault};

@@ -261,7 +261,7 @@ proptest! {
             steps.iter().for_each(|step| advance(&mut state, step));
         }
         prop_assert_eq!(image.applied(), applied);
-        state.end_image(image);
+        drop(image);
         let mut restored = restoring.finish().expect("an image can be read");
         prop_assert_eq!((restored.applied(), restored.kv().hash()), (applied, hash));
         prop_assert_eq!(chunks(&restored, 64), whole.clone());

@@ -63,6 +63,6 @@ fn advance(state: &mut StateMachine, step: &Step) {
 fn chunks(state: &StateMachine, max_bytes: usize) -> Vec<Vec<u8>> {
     let mut image = state.begin_image();
     let chunks = std::iter::from_fn(|| state.image_chunk(&mut image, max_bytes)).collect();
-    state.end_image(image);
+    drop(image);
     chunks
 }

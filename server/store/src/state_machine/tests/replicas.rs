@@ -97,7 +97,7 @@ fn physical_compaction_ends_with_the_scrub() {
     assert_eq!(state.kv().size_bytes(), held, "and are freed later");
     let image = state.begin_image();
     assert_eq!(state.scrub(100), Scrub::Pinned, "an image needs everything that it began with");
-    state.end_image(image);
+    drop(image);
     assert_eq!(state.scrub(1), Scrub::More);
     while state.scrub(1) == Scrub::More {}
     assert!(state.kv().compaction_done());

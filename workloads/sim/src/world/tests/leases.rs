@@ -75,7 +75,10 @@ fn with_aged_lease(plan: &Plan) -> World {
 fn remaining_s(world: &mut World, at: usize, renew: bool) -> u64 {
     let (member, answer) = (world.members[at].node().expect("the member is up"), Arc::new(Mutex::new(None)));
     let (node, slot) = (member.node(), Arc::clone(&answer));
-    member.spawn(async move { *slot.lock() = Some(node.lease_times(vec![LEASE.id], renew).await) });
+    member.spawn(async move {
+        let times = node.lease_times(vec![LEASE.id], renew).await;
+        *slot.lock() = Some(times);
+    });
     world.step(at, Effects::default());
     world.reach("the member answers", |_| answer.lock().is_some());
     let times = answer.lock().take().expect("an answer").expect("the cluster has a leader");
