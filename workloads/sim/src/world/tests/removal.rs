@@ -55,6 +55,9 @@ fn joined_member_reaches_a_moved_one_during_its_removal() {
     world.reach("the leader applies the move", |world| world.has_applied(LEADER, &update));
     world.restart_moved(&update);
     world.converge();
+    // Either member may win the election after the restart.
+    world.elect(LEADER);
+    world.converge();
     world.request_removal(LEADER);
     assert_removal_completes(world);
 }
