@@ -108,5 +108,3 @@ pub struct RemainingKeys {
     /// The remaining keys.
     pub keys: Vec<String>,
 }
-
-pub use crate::compat::answers::*;

@@ -101,7 +101,7 @@ impl Budget {
     ///
     /// # Errors
     /// [`Stop`] if it must stop.
-    pub fn go_on(&self) -> Result<(), Stop> {
+    pub(crate) fn go_on(&self) -> Result<(), Stop> {
         if self.cancel.is_cancelled() {
             return Err(Stop::Cancelled);
         }
@@ -146,7 +146,7 @@ impl Budget {
     }
 
     /// Releases reserved room.
-    pub fn give_back(&self, states: usize) {
+    pub(crate) fn give_back(&self, states: usize) {
         self.states.fetch_sub(states, Ordering::Relaxed);
     }
 }

@@ -51,7 +51,6 @@ pub mod budget;
 pub mod calls;
 mod check;
 mod checks;
-mod compat;
 pub mod decode;
 pub mod gap;
 pub mod history;
@@ -77,9 +76,5 @@ pub mod workloads;
 pub use check::check;
 pub use check::misfit;
 pub use history::History;
-#[cfg(feature = "models")]
-pub use model::raft_invariants;
-#[cfg(feature = "models")]
-pub use model::{self as models};
 pub use options::{Cancel, Engine, Options};
 pub use verdict::{Anomaly, AnomalyKind, CheckReport, CheckResult, Verdict, Why, Witness};

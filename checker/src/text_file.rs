@@ -1,11 +1,10 @@
-//! Text files as people and programs save them. They are converted to UTF-8 with newlines: a byte-order mark is removed,
-//! UTF-16 (which Windows shells write) is decoded, and `\r` becomes `\n` if a file uses only `\r` as line ends.
+//! Reads text files as UTF-8. A byte-order mark is removed, and one of UTF-16, which Windows shells write, selects that encoding.
 
 use std::fs::File;
-use std::io::{self, Cursor, Read};
+use std::io::{self, Read};
 use std::path::Path;
 
-const CHUNK_BYTES: u64 = 1 << 16;
+use encoding_rs_io::DecodeReaderBytesBuilder;
 
 const CONFIGURATION_MIB_MAX: u64 = 1;
 /// Maximum size of any other text file in MiB.
@@ -14,7 +13,7 @@ const TEXT_MIB_MAX: u64 = 1024;
 /// Reads a text file of at most 1 GiB.
 ///
 /// # Errors
-/// If the file cannot be read, is larger, or is neither UTF-8 nor UTF-16.
+/// If the file cannot be read, is larger, or cannot be decoded.
 pub fn read(path: &Path) -> io::Result<String> {
     read_at_most(path, TEXT_MIB_MAX)
 }
@@ -37,99 +36,33 @@ fn read_at_most(path: &Path, mib_max: u64) -> io::Result<String> {
     }
     // Pipes and devices have no length.
     let mut file = file.take(bytes_max + 1);
-    let mut text = String::new();
-    let read = plain_text(&mut file).and_then(|mut plain| plain.read_to_string(&mut text));
-    match read {
-        _ if file.limit() == 0 => Err(too_large()),
-        Ok(_) => Ok(text),
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-            Err(io::Error::new(error.kind(), "the text is neither UTF-8 nor UTF-16"))
-        }
-        Err(error) => Err(error),
+    let mut bytes = Vec::new();
+    decoded(&mut file).read_to_end(&mut bytes)?;
+    if file.limit() == 0 {
+        return Err(too_large());
     }
-}
-
-/// Converts the text of an input to UTF-8 with newlines.
-pub(crate) fn plain_text<'a>(input: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
-    let mut input = utf8(input)?;
-    let mut start = Vec::new();
-    input.by_ref().take(CHUNK_BYTES).read_to_end(&mut start)?;
-    let returns_only = start.contains(&b'\r') && !start.contains(&b'\n');
-    let input = Cursor::new(start).chain(input);
-    Ok(if returns_only { Box::new(Newlines(input)) } else { Box::new(input) })
-}
-
-/// Replaces carriage returns by newlines.
-struct Newlines<R>(R);
-
-impl<R: Read> Read for Newlines<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.0.read(buffer)?;
-        buffer[..read].iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
-        Ok(read)
+    let invalid = |cause| io::Error::new(io::ErrorKind::InvalidData, cause);
+    if let Some(cause) = unsupported(&bytes) {
+        return Err(invalid(cause));
     }
+    String::from_utf8(bytes).map_err(|_| invalid("the text is neither UTF-8 nor UTF-16; save it as UTF-8"))
 }
 
-/// Converts two bytes to a number, in the byte order of the file.
-type Unit = fn([u8; 2]) -> u16;
-
-fn utf8<'a>(mut input: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
-    let mut start = Vec::new();
-    input.by_ref().take(3).read_to_end(&mut start)?;
-    let (number, mark): (Option<Unit>, usize) = match start.as_slice() {
-        [0xef, 0xbb, 0xbf] => (None, 3),
-        [0xff, 0xfe, ..] => (Some(u16::from_le_bytes), 2),
-        [0xfe, 0xff, ..] => (Some(u16::from_be_bytes), 2),
-        // Without a byte-order mark: all supported formats begin with an ASCII character.
-        [1..=0x7f, 0, ..] => (Some(u16::from_le_bytes), 0),
-        [0, 1..=0x7f, ..] => (Some(u16::from_be_bytes), 0),
-        _ => (None, 0),
-    };
-    let input = Cursor::new(start.split_off(mark)).chain(input);
-    Ok(match number {
-        None => Box::new(input),
-        Some(number) => Box::new(Utf16 { input, number, raw: Vec::new(), text: Cursor::default() }),
-    })
+/// Converts an input to UTF-8. Invalid UTF-8 passes unchanged, so that a parser can name its line.
+pub fn decoded<R: Read>(input: R) -> impl Read {
+    DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input)
 }
 
-struct Utf16<R> {
-    input: R,
-    number: Unit,
-    /// An incomplete character at the end of the last chunk.
-    raw: Vec<u8>,
-    text: Cursor<Vec<u8>>,
-}
-
-impl<R: Read> Read for Utf16<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        loop {
-            let read = self.text.read(buffer)?;
-            if read > 0 || buffer.is_empty() {
-                return Ok(read);
-            }
-            let more = self.input.by_ref().take(CHUNK_BYTES).read_to_end(&mut self.raw)?;
-            if self.raw.is_empty() {
-                return Ok(0);
-            }
-            self.decode(more == 0);
+/// Returns why a decoded text with this start would be misread, with the remedy.
+pub(crate) fn unsupported(start: &[u8]) -> Option<&'static str> {
+    match start {
+        [1..=0x7f, 0, ..] | [0, 1..=0x7f, ..] => {
+            Some("the text seems to be UTF-16 without a byte-order mark; save it as UTF-8")
         }
-    }
-}
-
-impl<R> Utf16<R> {
-    fn decode(&mut self, last: bool) {
-        let number = self.number;
-        let mut units: Vec<u16> =
-            self.raw.chunks(2).map(|pair| number([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
-        let half =
-            self.raw.len() % 2 == 1 || units.last().is_some_and(|unit| (0xd800..0xdc00).contains(unit));
-        if half && !last {
-            units.pop();
-        }
-        let decoded = self.raw.len().min(2 * units.len());
-        self.raw.drain(..decoded);
-        let text = char::decode_utf16(units).map(|letter| letter.unwrap_or(char::REPLACEMENT_CHARACTER));
-        self.text = Cursor::new(text.collect::<String>().into_bytes());
+        _ if !start.contains(&b'\n') && start.trim_ascii_end().contains(&b'\r') => Some(
+            "the lines end with a carriage return alone; save the file with the line ends of Unix or Windows",
+        ),
+        _ => None,
     }
 }
 
@@ -137,36 +70,38 @@ impl<R> Utf16<R> {
 mod tests {
     use super::*;
 
-    fn read(bytes: &[u8]) -> String {
-        let mut text = String::new();
-        plain_text(bytes).and_then(|mut input| input.read_to_string(&mut text)).expect("reads");
-        text
-    }
-
-    #[test]
-    fn carriage_returns_alone_end_lines() {
-        assert_eq!(read(b"; a\r{}\r"), "; a\n{}\n");
-        assert_eq!(read(b"; a\r\n{\r}"), "; a\r\n{\r}");
+    fn read_bytes(bytes: &[u8]) -> Result<String, String> {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, bytes).expect("writes");
+        read(file.path()).map_err(|error| error.to_string())
     }
 
     #[test]
     fn byte_order_marks_are_dropped_and_utf16_is_decoded() {
-        // Longer than a chunk, with a surrogate pair at the chunk boundary.
-        let long = format!("{{:a \"{}😀ä\"}}", "x".repeat(32_761));
-        for text in ["", "{", "{}", "{:a \"ä😀\"}\n", &long] {
-            let units: Vec<u16> = text.encode_utf16().collect();
-            let le: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
-            let be: Vec<u8> = units.iter().flat_map(|unit| unit.to_be_bytes()).collect();
+        for text in ["", "{", "{:a \"ä😀\"}\r\n"] {
+            let le: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let be: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
             for (mark, bytes) in [
                 (&b""[..], text.as_bytes()),
                 (b"\xef\xbb\xbf", text.as_bytes()),
                 (b"\xff\xfe", &le),
                 (b"\xfe\xff", &be),
-                (b"", &le),
-                (b"", &be),
             ] {
-                assert_eq!(read(&[mark, bytes].concat()), text, "{mark:?}");
+                assert_eq!(read_bytes(&[mark, bytes].concat()).as_deref(), Ok(text), "{mark:?}");
             }
+        }
+    }
+
+    #[test]
+    fn undecodable_file_is_refused_with_the_cause() {
+        for (bytes, cause) in [
+            (&b"a\0=\0"[..], "UTF-16 without a byte-order mark"),
+            (b"\0a\0=", "UTF-16 without a byte-order mark"),
+            (b"a = 1\rb = 2\r", "carriage return alone"),
+            (b"a = '\xe4'", "neither UTF-8 nor UTF-16"),
+        ] {
+            let error = read_bytes(bytes).expect_err("is refused");
+            assert!(error.contains(cause), "{error}");
         }
     }
 

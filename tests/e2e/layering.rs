@@ -229,7 +229,7 @@ fn only_the_import_guesses() {
         let allowed: &[&str] = match name.to_str().expect("a name in UTF-8") {
             _ if name.starts_with("history/import") => continue,
             // The seam, and its only caller.
-            "imported.rs" | "compat.rs" => &["import::"],
+            "imported.rs" => &["import::"],
             "check.rs" => &["imported::"],
             // The types of a history say where it came from, and know nothing of the import.
             _ if name.starts_with("history") => &["origin()", "Origin", "is_foreign"],

@@ -18,5 +18,6 @@ mod refusal;
 #[cfg(test)]
 mod tests;
 
-pub use candidates::{Candidates, Objection};
+pub use candidates::Candidates;
+pub(crate) use candidates::Objection;
 pub use record::{BEHIND_COMPACTION, Call, Caller, Failure, Scope, Turn};

@@ -38,7 +38,7 @@ pub struct Log {
 
 /// How consumers share the messages of a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Consumers {
+pub(crate) enum Consumers {
     /// Each poll names the offset at which it begins.
     #[default]
     Independent,

@@ -148,6 +148,6 @@ fn unknown(operation: &Operation) -> ProblemKind {
 }
 
 /// Formats an error for a witness.
-pub fn error_text(error: &OpError) -> String {
+pub(crate) fn error_text(error: &OpError) -> String {
     if error.text.is_empty() { error.kind.clone() } else { format!("{}: {}", error.kind, error.text) }
 }

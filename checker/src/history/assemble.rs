@@ -294,7 +294,7 @@ impl History {
 
     /// Returns the store's revision at the start of the load, if the runner recorded it: the `revision` of an
     /// observation `base`.
-    pub fn base_revision(&self) -> Option<i64> {
+    pub(crate) fn base_revision(&self) -> Option<i64> {
         let base = self.observations.iter().find(|observation| observation.f == "base")?;
         // Ignore numbers that cannot be the revision of a store.
         base.value.get("revision")?.as_i64().filter(|revision| (1..1 << 60).contains(revision))
@@ -351,7 +351,7 @@ impl History {
     }
 
     /// Returns the faults that were active between two times, in nanoseconds.
-    pub fn faults_between(&self, from_t: u64, to_t: u64) -> impl Iterator<Item = &Fault> {
+    pub(crate) fn faults_between(&self, from_t: u64, to_t: u64) -> impl Iterator<Item = &Fault> {
         self.faults.iter().filter(move |fault| fault.overlaps(from_t, to_t))
     }
 }
@@ -450,7 +450,7 @@ impl Builder {
     }
 
     /// Gives access to the header, for callers that know its content only at the end.
-    pub fn header_mut(&mut self) -> &mut Header {
+    pub(crate) fn header_mut(&mut self) -> &mut Header {
         &mut self.history.header
     }
 

@@ -15,7 +15,7 @@ pub const VERSION: u32 = 1;
 
 /// Value of [`Header::clock`] for a history that knows only the order of events within each process. Positions then say
 /// nothing about the order of events of different processes.
-pub const CLOCK_SESSIONS: &str = "sessions";
+pub(crate) const CLOCK_SESSIONS: &str = "sessions";
 
 /// Value of [`Header::clock`] for a history without times, which knows only the order of its events.
 pub(crate) const CLOCK_POSITION: &str = "position";

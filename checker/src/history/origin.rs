@@ -33,7 +33,7 @@ impl Origin {
     }
 
     /// Returns whether the store is known to have been empty at the start.
-    pub fn starts_empty(&self) -> bool {
+    pub(crate) fn starts_empty(&self) -> bool {
         !self.foreign || self.start_known
     }
 

@@ -16,7 +16,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// Maximum time that a line stays in the recorder's buffer.
-pub const FLUSH_EVERY: Duration = Duration::from_millis(100);
+pub(crate) const FLUSH_EVERY: Duration = Duration::from_millis(100);
 
 /// Name of the observation that records, during the load, which leader a member knows. Its value has `leader` (a name,
 /// null if the member knows no leader) and `term`, or `error` if the member did not respond.

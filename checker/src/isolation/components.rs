@@ -8,7 +8,7 @@ const UNSEEN: u32 = u32::MAX;
 
 /// The kinds of walks that connect nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WalkRule {
+pub(crate) enum WalkRule {
     /// All walks.
     All,
     /// Walks without two adjacent anti-dependencies. The graph is walked with two places per node: `2 n` if `n` was
@@ -57,7 +57,7 @@ impl WalkRule {
 
 /// Finds components in subsets of a graph's nodes, repeatedly, with memory that is allocated once.
 #[derive(Debug)]
-pub struct Components<'a> {
+pub(crate) struct Components<'a> {
     graph: &'a Graph,
     walks: WalkRule,
     /// Order of the first visit.
@@ -172,5 +172,3 @@ impl<'a> Components<'a> {
         found.push(component);
     }
 }
-
-pub use crate::compat::components::*;

@@ -50,7 +50,7 @@ pub enum Order {
 
 /// A cycle of transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cycle {
+pub(crate) struct Cycle {
     /// Its kind.
     pub shape: Shape,
     /// The additional order that it needs.
@@ -153,7 +153,7 @@ pub fn cycles(graph: &Graph, budget: &Budget) -> Result<FoundCycles, Stop> {
 ///
 /// # Errors
 /// [`Stop`] if the budget runs out first.
-pub fn shortest_cycle(graph: &Graph, mask: Mask, budget: &Budget) -> Result<Vec<(Node, Mask)>, Stop> {
+pub(crate) fn shortest_cycle(graph: &Graph, mask: Mask, budget: &Budget) -> Result<Vec<(Node, Mask)>, Stop> {
     let nodes = 0..graph.nodes() as Node;
     let found = Components::new(graph, WalkRule::All).find(nodes, mask, |_| true, &mut budget.pace())?;
     let Some(component) = found.into_iter().next() else { return Ok(Vec::new()) };
@@ -432,5 +432,3 @@ impl<'a> CycleSearch<'a> {
         order
     }
 }
-
-pub use crate::compat::cycles::*;

@@ -8,7 +8,7 @@ use crate::budget::{Budget, Stop};
 
 /// The reason for a dependency between two transactions, for reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Reason {
+pub(crate) struct Reason {
     /// The list or register.
     pub key: Key,
     /// The value that the first transaction wrote, or the last one that it read; `None` if there was none.
@@ -71,7 +71,7 @@ fn next_writer(list: &ListVersions<'_>, len: usize) -> Option<Txn> {
 }
 
 /// Returns the reason why one transaction precedes another, if a list shows a dependency of kind `why`.
-pub fn list_reason(
+pub(crate) fn list_reason(
     lists: &Lists,
     versions: &lists::Versions,
     from: Txn,
@@ -123,7 +123,7 @@ pub fn list_reason(
 ///
 /// # Errors
 /// [`Stop`] if the budget runs out first.
-pub fn of_registers(
+pub(crate) fn of_registers(
     registers: &Registers,
     versions: &registers::Versions,
     budget: &Budget,
@@ -157,7 +157,7 @@ fn next_writers(versions: &registers::Versions, version: &RegisterVersion) -> Ve
 }
 
 /// Returns the reason why one transaction precedes another, if a register shows a dependency of kind `why`.
-pub fn register_reason(versions: &registers::Versions, from: Txn, to: Txn, why: Mask) -> Option<Reason> {
+pub(crate) fn register_reason(versions: &registers::Versions, from: Txn, to: Txn, why: Mask) -> Option<Reason> {
     versions.versions.iter().find_map(|version| {
         let first = match why {
             WW | WR => version.writer == Some(from),

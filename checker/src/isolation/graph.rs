@@ -13,20 +13,20 @@ use super::txns::{NEVER, Txn, Txns, number};
 use crate::budget::{Budget, Pace, Stop};
 
 /// The reasons why one node precedes another, as a bit set.
-pub type Mask = u8;
+pub(crate) type Mask = u8;
 
 /// Write dependency: the second transaction overwrote the first one's version.
 pub const WW: Mask = 1;
 /// Read dependency: the second transaction read the first one's version.
-pub const WR: Mask = 2;
+pub(crate) const WR: Mask = 2;
 /// Process order: one process ran the first transaction and then the second.
-pub const PR: Mask = 4;
+pub(crate) const PR: Mask = 4;
 /// Real-time order: the first transaction returned before the second began.
-pub const RT: Mask = 8;
+pub(crate) const RT: Mask = 8;
 /// Anti-dependency: the second transaction overwrote the version that the first one read.
 pub const RW: Mask = 16;
 /// An edge out of a joint.
-pub const LINK: Mask = 32;
+pub(crate) const LINK: Mask = 32;
 
 /// All reasons, the easiest to explain first.
 const ALL: [Mask; 6] = [WW, WR, PR, RT, RW, LINK];
@@ -36,7 +36,7 @@ pub type Node = u32;
 
 /// A directed graph of transactions and joints.
 #[derive(Clone, Debug)]
-pub struct Graph {
+pub(crate) struct Graph {
     txns: usize,
     /// The first joint of real-time order; these are the last nodes.
     time: Node,
@@ -62,7 +62,7 @@ impl Graph {
     }
 
     /// Returns the edges out of a node, those with the easiest reasons first.
-    pub fn edges_of(&self, from: Node) -> impl Iterator<Item = (Node, Mask)> + '_ {
+    pub(crate) fn edges_of(&self, from: Node) -> impl Iterator<Item = (Node, Mask)> + '_ {
         let range = self.range(from);
         self.targets[range.clone()].iter().copied().zip(self.masks[range].iter().copied())
     }
@@ -146,7 +146,7 @@ impl Builder {
 
     /// Makes every transaction of `before` precede every one of `after`, except itself. The number of edges grows with
     /// the sum of both numbers, not with their product.
-    pub fn all_before(&mut self, before: &[Txn], after: &[Txn], why: Mask) {
+    pub(crate) fn all_before(&mut self, before: &[Txn], after: &[Txn], why: Mask) {
         if before.len() <= 1 || after.len() <= 1 {
             for from in before {
                 after.iter().for_each(|to| self.edge(*from, *to, why));

@@ -30,7 +30,7 @@ struct Level {
 pub const STRONGEST: &str = STRICT_SERIALIZABLE;
 
 /// The strongest level that does not require real-time order.
-pub const STRONGEST_OF_SESSIONS: &str = "strong-session-serializable";
+pub(crate) const STRONGEST_OF_SESSIONS: &str = "strong-session-serializable";
 
 /// Serializable, and linearizable for each key.
 pub(crate) const PER_KEY: &str = "serializable-per-key-linearizable";
@@ -159,7 +159,7 @@ const UNCHECKED: [(&[&str], &str); 4] = [
 
 /// The consistency levels that hold or do not hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Levels {
+pub(crate) struct Levels {
     /// The weakest levels that are violated.
     pub broken: Vec<&'static str>,
     /// Levels that are violated because they imply one in `broken`.
@@ -205,7 +205,7 @@ pub fn parse(name: &str) -> Result<&'static str, String> {
 }
 
 /// Returns those of the levels that no other one implies. All levels hold if these do.
-pub fn strongest(levels: &[&str]) -> Vec<&'static str> {
+pub(crate) fn strongest(levels: &[&str]) -> Vec<&'static str> {
     let levels: Vec<&str> = levels.iter().copied().filter_map(named).collect();
     let implied = |name: &str| levels.iter().any(|other| *other != name && implies(other, name));
     names().filter(|name| levels.contains(name) && !implied(name)).collect()
@@ -231,7 +231,7 @@ fn reaches(level: &str, other: &str) -> bool {
 }
 
 /// Returns whether an anomaly of this kind rules out a level.
-pub fn rules_out(kind: AnomalyKind, level: &str) -> bool {
+pub(crate) fn rules_out(kind: AnomalyKind, level: &str) -> bool {
     LEVELS.iter().any(|row| row.forbids.contains(&kind) && implies(level, row.name))
 }
 

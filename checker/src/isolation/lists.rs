@@ -9,14 +9,14 @@ use super::wrong::VersionAnomaly;
 use crate::budget::{Budget, Stop};
 
 pub use super::list_appends::NOBODY;
-pub use super::list_reads::ExternalRead;
+pub(crate) use super::list_reads::ExternalRead;
 
 /// Number of anomalies of one list for which the first reader is searched, since each search visits all reads.
 const REDATED_MAX: usize = 8;
 
 /// The version history of one list.
 #[derive(Clone, Copy, Debug)]
-pub struct ListVersions<'a> {
+pub(crate) struct ListVersions<'a> {
     /// The list.
     pub key: Key,
     /// The longest version that was read. It defines the order of the elements.

@@ -16,7 +16,7 @@
 //!
 //! Without anomalies and cycles, a history is strictly serializable as far as the version order is known. For lists it
 //! is known up to the appends that no read contains.
-pub mod components;
+pub(crate) mod components;
 pub mod cycles;
 pub mod dependencies;
 pub mod examples;
@@ -36,5 +36,3 @@ pub mod weak;
 mod wrong;
 
 pub use wrong::VersionAnomaly;
-
-pub use crate::compat::isolation::*;

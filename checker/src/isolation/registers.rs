@@ -186,7 +186,7 @@ impl Registers {
 
 /// A version of a register.
 #[derive(Clone, Debug)]
-pub struct RegisterVersion {
+pub(crate) struct RegisterVersion {
     /// The register.
     pub key: Key,
     /// The value; `None` for the absent value, which is the first version.
@@ -576,5 +576,3 @@ impl<'a> VersionCollector<'a> {
         }
     }
 }
-
-pub use crate::compat::registers::*;

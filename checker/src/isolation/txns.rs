@@ -39,7 +39,7 @@ impl Span {
 
 /// Transactions in order of invocation, with steps of type `S`.
 #[derive(Clone, Debug)]
-pub struct Txns<S> {
+pub(crate) struct Txns<S> {
     /// The names of the keys.
     pub keys: Vec<Arc<str>>,
     spans: Vec<Span>,
@@ -150,7 +150,7 @@ impl<S> Txns<S> {
 
 /// A step on a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ListAccess {
+pub(crate) enum ListAccess {
     /// Appends an element.
     Append {
         /// The list.
@@ -293,8 +293,6 @@ impl Lists {
 pub(crate) fn number(index: usize) -> u32 {
     u32::try_from(index).expect("a history has less than 2^32 transactions, steps and elements")
 }
-
-pub use crate::compat::txns::*;
 
 #[cfg(test)]
 mod tests {

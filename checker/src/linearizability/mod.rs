@@ -22,9 +22,8 @@ pub use call::Call;
 pub use online::{OnlineResult, OnlineSearch};
 pub use parts::{Decided, Layer, Part, decide_part, decide_parts, split};
 pub(crate) use search::{CALLS_AHEAD, Configuration, End, WIDTH_FIRST, explore};
-pub use search::{DeadEnd, Decision, QuiescentState, search, search_between, search_from_width};
+pub use search::{Decision, search, search_from_width};
+pub(crate) use search::DeadEnd;
 pub use spec::SequentialSpec;
 pub(crate) use table::{Class, Interner, Problem, SEVERAL, StateId};
-pub use trail::{LongestOrder, longest_order};
-
-pub use crate::compat::linearizability::*;
+pub(crate) use trail::longest_order;

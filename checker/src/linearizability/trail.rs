@@ -8,7 +8,7 @@ use crate::history::OpId;
 
 /// A longest legal order.
 #[derive(Clone, Debug, PartialEq)]
-pub struct LongestOrder<State> {
+pub(crate) struct LongestOrder<State> {
     /// The operations, in order.
     pub order: Vec<OpId>,
     /// The distinct states to which orders of this length lead.
@@ -17,7 +17,7 @@ pub struct LongestOrder<State> {
 
 /// Finds a legal order of as many of the calls as possible. After `steps_max` steps it returns the longest found so
 /// far. Intended for at most a few dozen calls.
-pub fn longest_order<S: SequentialSpec>(
+pub(crate) fn longest_order<S: SequentialSpec>(
     spec: &S,
     calls: &[Call<S::Op>],
     steps_max: usize,

@@ -22,7 +22,7 @@ pub type Lists = ObjectCheck<ListState>;
 
 /// The known state of one list.
 #[derive(Debug, Default)]
-pub struct ListState {
+pub(crate) struct ListState {
     elements: FxHashMap<i64, Appended>,
     /// The longest version that was read.
     order: Vec<i64>,

@@ -39,5 +39,3 @@ pub struct OnlineProgress {
     /// Parts that only the check of the whole history covers.
     pub given_up: BTreeSet<String>,
 }
-
-pub use crate::compat::online::*;

@@ -53,7 +53,7 @@ pub fn report(report: &CheckReport) -> String {
 }
 
 /// Formats the broken and the possible levels: `not read-committed; and so not ...; not ruled out: ...`.
-pub fn describe_levels(levels: &Levels) -> String {
+pub(crate) fn describe_levels(levels: &Levels) -> String {
     let mut text = format!("not {}", levels.broken.join(", not "));
     if !levels.also_broken.is_empty() {
         let _ = write!(text, "; and so not {}", levels.also_broken.join(", "));

@@ -19,7 +19,7 @@ pub(super) const STEPS_OF_AN_ANSWER: usize = 8;
 
 /// An observation of the write that created a revision, taken from a response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ObservedWrite<'a> {
+pub(crate) struct ObservedWrite<'a> {
     /// The key.
     pub key: &'a str,
     /// The value; `None` if only keys were requested.
@@ -293,7 +293,7 @@ pub(super) fn may_write(request: &Request, keys: &mut Vec<KeyRange>) {
 }
 
 /// Adds the key-value pairs that a request may put.
-pub fn may_put<'a>(request: &'a Request, pairs: &mut Vec<(&'a str, &'a str)>) {
+pub(crate) fn may_put<'a>(request: &'a Request, pairs: &mut Vec<(&'a str, &'a str)>) {
     match request {
         Request::Put(put) => pairs.push((&put.key, &put.value)),
         Request::Txn(txn) => {

@@ -37,7 +37,7 @@ pub struct Step<'a> {
 
 /// The request of a step, borrowed if possible. This keeps steps small, so that scanning a history is fast.
 #[derive(Clone, Debug, PartialEq)]
-pub enum StepRequest<'a> {
+pub(crate) enum StepRequest<'a> {
     /// A request of a recorded operation.
     There(&'a Request),
     /// A request built for this step.
@@ -57,7 +57,7 @@ impl Deref for StepRequest<'_> {
 
 /// The facts that a response tells about the store.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Expectation<'a> {
+pub(crate) enum Expectation<'a> {
     /// There was no response.
     Unknown,
     /// The full response.
@@ -84,7 +84,7 @@ impl Step<'_> {
     /// Returns the newest revision that certainly existed when the operation returned: normally the one in its
     /// response. A compaction proves only the revision that it compacts at, because the store fills in the response
     /// header later.
-    pub fn proves(&self) -> i64 {
+    pub(crate) fn proves(&self) -> i64 {
         self.proves
     }
 
@@ -154,12 +154,12 @@ pub fn from_register(
 }
 
 /// Returns the requests of `kv` operations.
-pub fn kv_requests(calls: &[Call<KvOp>]) -> Vec<(OpId, Request)> {
+pub(crate) fn kv_requests(calls: &[Call<KvOp>]) -> Vec<(OpId, Request)> {
     calls.iter().map(|call| (call.id, call.op.request.clone())).collect()
 }
 
 /// Returns the requests of `register` operations, as requests to a store.
-pub fn register_requests(calls: &[Call<RegisterOp>]) -> Vec<(OpId, Request)> {
+pub(crate) fn register_requests(calls: &[Call<RegisterOp>]) -> Vec<(OpId, Request)> {
     calls.iter().map(|call| (call.id, register_request(&call.op).0)).collect()
 }
 

@@ -149,14 +149,14 @@ impl<'a> Log<'a> {
 
     /// Returns whether a key may have been deleted between two revisions, both exclusive, without a recorded event: by
     /// a write with unknown outcome, at a revision that no acknowledged write has.
-    pub fn may_be_deleted_between(&self, key: &str, after: i64, before: i64) -> bool {
+    pub(crate) fn may_be_deleted_between(&self, key: &str, after: i64, before: i64) -> bool {
         let below = |rev: i64| self.acknowledged.partition_point(|known| *known < rev);
         let taken = below(before).saturating_sub(below(after + 1));
         self.perhaps_deleted.contains(key) && (taken as i64) < before - after - 1
     }
 
     /// Returns the acknowledged write of several keys that created a revision.
-    pub fn several_at(&self, rev: i64) -> Option<(OpId, &'a [Change])> {
+    pub(crate) fn several_at(&self, rev: i64) -> Option<(OpId, &'a [Change])> {
         self.keys_written_twice.get(&rev).copied()
     }
 
@@ -166,7 +166,7 @@ impl<'a> Log<'a> {
     }
 
     /// Returns whether a compaction at this revision or a later one was requested.
-    pub fn may_be_compacted(&self, rev: i64) -> bool {
+    pub(crate) fn may_be_compacted(&self, rev: i64) -> bool {
         self.compactions.iter().any(|compaction| *compaction >= rev)
     }
 }

@@ -26,7 +26,7 @@ pub use observed::{
     Change, Event, EventKind, PreviousState, Response, StopReason, Watch, WatchOutcome, WatchRequest,
 };
 pub(crate) use replay::replay;
-pub use violation::WatchViolation;
+pub(crate) use violation::WatchViolation;
 
 /// Returns the violated guarantees of a watch, each with its first violation only, because further ones follow from it.
 pub fn judge(watch: &Watch<'_>, log: &Log<'_>) -> Vec<WatchViolation> {
@@ -49,5 +49,3 @@ pub fn judge(watch: &Watch<'_>, log: &Log<'_>) -> Vec<WatchViolation> {
     ];
     guarantees.iter().filter_map(|check| check(watch, log)).collect()
 }
-
-pub use crate::compat::watch::*;

@@ -66,7 +66,7 @@ fn names(history: &History, operations: &[Operation]) -> Vec<String> {
 
 /// Describes when an anomaly was observed and the faults around it: `at 1.500000 s, after the kill (fault 0)`. Empty if the
 /// history has neither times nor faults.
-pub fn circumstances(history: &History, operation: &Operation) -> String {
+pub(crate) fn circumstances(history: &History, operation: &Operation) -> String {
     let to = operation.ended().unwrap_or(operation.invoked).t;
     let faults =
         faults_since_injection(history.faults(), operation.invoked.t, to).filter(|fault| took_effect(fault));

@@ -1,5 +1,7 @@
 //! Dates and times of day as text, such as `2024-05-01T12:00:00.5+02:00`, `5/1/2024 12:00:00 PM` or `12:00:00,5`.
 
+use chrono::NaiveDate;
+
 /// A time of the calendar, or of some day.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Stamp {
@@ -95,14 +97,9 @@ impl Date {
     }
 }
 
-/// Returns the days since 1970 (Hinnant, "chrono-compatible low-level date algorithms").
+/// Returns the days since 1970, or `None` if there is no such date.
 fn days(year: i64, month: i64, day: i64) -> Option<i64> {
-    if !(1..=12).contains(&month) || !(1..=31).contains(&day) || !(1900..3000).contains(&year) {
-        return None;
-    }
-    let year = if month > 2 { year } else { year - 1 };
-    let era = year.div_euclid(400);
-    let of_era = year.rem_euclid(400);
-    let of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    Some(era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468)
+    let year = i32::try_from(year).ok().filter(|year| (1900..3000).contains(year))?;
+    let date = NaiveDate::from_ymd_opt(year, month.try_into().ok()?, day.try_into().ok()?)?;
+    Some(date.to_epoch_days().into())
 }

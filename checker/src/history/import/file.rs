@@ -19,7 +19,7 @@ use super::sessions::{self, Style};
 use super::table::{self, json_rows};
 use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, unused, verbatim};
 use crate::budget::{Budget, Stop};
-use crate::text_file::plain_text;
+use crate::text_file::{decoded, unsupported};
 
 const BUFFER_BYTES: usize = 1 << 18;
 /// Number of bytes from which a mapping is proposed.
@@ -69,7 +69,7 @@ pub fn read(path: &Path) -> Result<(Form, History), ReadError> {
 /// # Errors
 /// [`ReadError`] as for [`read`]. If the budget is exceeded, it holds an [`io::Error`] of the kind
 /// [`OutOfMemory`](io::ErrorKind::OutOfMemory) or [`TimedOut`](io::ErrorKind::TimedOut).
-pub fn read_within(path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
+pub(crate) fn read_within(path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
     Mapping::default().read(path, budget)
 }
 
@@ -121,10 +121,8 @@ impl Mapping {
     /// Like [`is_table`], with this mapping.
     pub fn is_table(&self, path: &Path) -> bool {
         let (mut start, budget) = (Vec::new(), Budget::endless());
-        let text = open(path, &budget).and_then(|input| {
-            plain_text(input).map_err(|error| ReadError::new(path, 0, ReadErrorKind::Io(error)))
-        });
-        let read = text.is_ok_and(|text| text.take(1 << 12).read_to_end(&mut start).is_ok());
+        let read = open(path, &budget)
+            .is_ok_and(|input| decoded(input).take(1 << 12).read_to_end(&mut start).is_ok());
         read && table::separator(&start, self).is_some()
     }
 
@@ -177,8 +175,7 @@ fn name_of(paths: &[&Path], file: usize) -> String {
 fn concatenated<'a>(paths: &[&Path], budget: &'a Budget) -> Result<Box<dyn Read + 'a>, ReadError> {
     let mut input: Box<dyn Read + 'a> = Box::new(io::empty());
     for path in paths {
-        let text = plain_text(open(path, budget)?)
-            .map_err(|error| ReadError::new(path, 0, ReadErrorKind::Io(error)))?;
+        let text = decoded(open(path, budget)?);
         input = Box::new(input.chain(text).chain(&b"\n"[..]));
     }
     Ok(input)
@@ -277,13 +274,17 @@ type Text<'a> = BufReader<FullReader<Box<dyn Read + 'a>>>;
 /// Decodes the text of a file, and determines its format.
 fn text<'a>(input: impl Read + 'a, path: &Path, mapping: &'a Mapping) -> Result<(Form, Text<'a>), ReadError> {
     let io = |error| ReadError::new(path, 0, ReadErrorKind::Io(error));
-    let mut input = BufReader::with_capacity(BUFFER_BYTES, FullReader(plain_text(input).map_err(io)?));
+    let input: Box<dyn Read + 'a> = Box::new(decoded(input));
+    let mut input = BufReader::with_capacity(BUFFER_BYTES, FullReader(input));
     let start = input.fill_buf().map_err(io)?;
     if let Some(packed) = packed(start) {
         let why = format!(
             "this is {packed}; unpack it, and check the files in it (gzip and zstd need no unpacking)"
         );
         return Err(ReadError::new(path, 0, ReadErrorKind::Foreign(why)));
+    }
+    if let Some(cause) = unsupported(start) {
+        return Err(ReadError::new(path, 0, ReadErrorKind::Foreign(cause.to_owned())));
     }
     // The head of Jepsen's log may have any text, also that of another format.
     let is_of_jepsen = printed::has_logger(start);

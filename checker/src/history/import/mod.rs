@@ -65,8 +65,6 @@ mod versions;
 mod words;
 mod workload;
 
-pub use elements::{ElementError, Elements, Notation};
+pub use elements::{Elements, Notation};
 pub(crate) use hints::original;
 pub use mapping::Mapping;
-
-pub use crate::compat::import::*;

@@ -77,7 +77,7 @@ impl Store {
     }
 
     /// Returns whether a request may change something now; `false` only if it certainly does not.
-    pub fn may_change(&self, request: &Request) -> bool {
+    pub(crate) fn may_change(&self, request: &Request) -> bool {
         match request {
             Request::Range(_) => false,
             Request::Put(_) | Request::Compact { .. } => true,
@@ -92,7 +92,7 @@ impl Store {
 
     /// Returns whether this would be the response to a range request now. Compares with the stored pairs directly,
     /// without building a response.
-    pub fn answers_range(&self, request: &RangeRequest, answer: &Response) -> bool {
+    pub(crate) fn answers_range(&self, request: &RangeRequest, answer: &Response) -> bool {
         let RangeRequest { keys, revision, count_only, keys_only, .. } = request;
         let Response::Range { kvs, count, more } = answer else { return false };
         if self.readable(*revision).is_err() {
@@ -115,13 +115,13 @@ impl Store {
     }
 
     /// Answers a range request as if `rev` were the newest revision, ignoring compactions.
-    pub fn range_then(&self, request: &RangeRequest, rev: i64) -> Response {
+    pub(crate) fn range_then(&self, request: &RangeRequest, rev: i64) -> Response {
         let at = if request.revision > 0 { request.revision } else { rev };
         answer_range(self, request, at)
     }
 
     /// Returns whether all compares of a transaction hold at revision `rev`.
-    pub fn compares_then(&self, compares: &[Compare], rev: i64) -> bool {
+    pub(crate) fn compares_then(&self, compares: &[Compare], rev: i64) -> bool {
         compares.iter().all(|compare| self.holds(compare, rev))
     }
 

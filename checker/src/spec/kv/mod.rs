@@ -113,7 +113,7 @@ pub fn mutates(request: &Request, response: &Response) -> bool {
 }
 
 /// Returns whether a request could create a new revision.
-pub fn may_mutate(request: &Request) -> bool {
+pub(crate) fn may_mutate(request: &Request) -> bool {
     match request {
         Request::Put(_) | Request::Delete(_) => true,
         Request::Txn(txn) => txn.success.iter().chain(&txn.failure).any(may_mutate),

@@ -67,7 +67,7 @@ pub struct Pair {
 
 impl Pair {
     /// Returns the pair as it appears in a response.
-    pub fn to_key_value(&self, key: &str, keys_only: bool) -> KeyValue {
+    pub(crate) fn to_key_value(&self, key: &str, keys_only: bool) -> KeyValue {
         KeyValue {
             key: key.to_owned(),
             value: if keys_only { String::new() } else { self.value.to_string() },
@@ -230,12 +230,12 @@ impl Store {
     }
 
     /// Restores the revision of a mark. All writes since then must have been taken back before.
-    pub fn go_back(&mut self, mark: Mark) {
+    pub(crate) fn go_back(&mut self, mark: Mark) {
         (self.rev, self.digest) = (mark.rev, mark.digest);
     }
 
     /// Advances to a revision without changes to the store, for writes of other clients.
-    pub fn skip_to(&mut self, rev: i64) {
+    pub(crate) fn skip_to(&mut self, rev: i64) {
         assert!(rev >= self.rev, "revision {} cannot go back to {rev}", self.rev);
         self.rev = rev;
     }
@@ -250,7 +250,7 @@ impl Store {
     }
 
     /// Returns the pair that a put would leave if it were the next write.
-    pub fn after_put(&self, key: &str, value: Arc<str>) -> Pair {
+    pub(crate) fn after_put(&self, key: &str, value: Arc<str>) -> Pair {
         let mod_revision = self.rev + 1;
         let (create_revision, version) =
             self.get(key).map_or((mod_revision, 1), |pair| (pair.create_revision, pair.version + 1));
@@ -258,17 +258,17 @@ impl Store {
     }
 
     /// Returns the pair of a key at a revision, even if that is compacted.
-    pub fn get_at(&self, key: &str, rev: i64) -> Option<&Pair> {
+    pub(crate) fn get_at(&self, key: &str, rev: i64) -> Option<&Pair> {
         self.keys.get(key)?.at(rev)?.pair.as_ref()
     }
 
     /// Returns the revision of the latest put or deletion of a key, at or before `rev`.
-    pub fn last_change(&self, key: &str, rev: i64) -> Option<i64> {
+    pub(crate) fn last_change(&self, key: &str, rev: i64) -> Option<i64> {
         Some(self.keys.get(key)?.at(rev)?.rev)
     }
 
     /// Returns the pairs of a range at a revision, in key order.
-    pub fn range_at<'a>(
+    pub(crate) fn range_at<'a>(
         &'a self,
         keys: &KeyRange,
         rev: i64,
@@ -300,7 +300,7 @@ impl Store {
     }
 
     /// Drops all but the newest pairs. From then on the store can only answer for its newest revision.
-    pub fn forget_history(&mut self) {
+    pub(crate) fn forget_history(&mut self) {
         self.keys.retain(|_, versions| versions.newest().pair.is_some());
         for versions in self.keys.values_mut() {
             if versions.own.len() > 1 || versions.before.is_some() {

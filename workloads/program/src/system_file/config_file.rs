@@ -82,13 +82,13 @@ impl ConfigFile {
             return Err(error(&"its includes form a cycle; remove one"));
         }
         let mut bytes = Vec::new();
-        let read = fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes));
+        let read = fs::File::open(path).and_then(|file| checker::text_file::decoded(file).take(FILE_BYTES_MAX).read_to_end(&mut bytes));
         if read.map_err(|why| error(&why))? as u64 == FILE_BYTES_MAX || bytes.contains(&0) {
             return Err(error(&"it is too large or no text; name a configuration file"));
         }
         self.paths.push(path.to_owned());
         let mut lines = Vec::new();
-        for line in String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').lines() {
+        for line in String::from_utf8_lossy(&bytes).lines() {
             if let Some(included) = includes(line, path) {
                 for inner in included {
                     lines.extend(self.read_lines(&inner, depth + 1)?);

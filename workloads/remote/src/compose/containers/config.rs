@@ -203,9 +203,8 @@ fn mount(entry: &Value) -> Value {
 /// its override file.
 fn files_in(folder: &Path, variable: Option<String>) -> Result<Vec<PathBuf>, ClusterError> {
     let in_dot_env = || {
-        let text = fs::read_to_string(folder.join(".env")).ok()?;
-        let mut lines = text.trim_start_matches('\u{feff}').lines();
-        let value = lines.rfind(|line| line.starts_with("COMPOSE_FILE="))?.split_once('=')?.1;
+        let text = checker::text_file::read_configuration(&folder.join(".env")).ok()?;
+        let value = text.lines().rfind(|line| line.starts_with("COMPOSE_FILE="))?.split_once('=')?.1;
         Some(value.trim().trim_matches(['"', '\'']).to_owned())
     };
     if let Some(list) = variable.or_else(in_dot_env).filter(|list| !list.is_empty()) {
