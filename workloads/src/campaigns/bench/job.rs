@@ -152,8 +152,6 @@ pub(super) struct BenchJob {
     dir: PathBuf,
     nodes: Vec<String>,
     has_faults: bool,
-    /// Whether the load can go on beyond its planned duration.
-    moves_end: bool,
     /// Whether the final reads must wait for the nodes to converge.
     is_eventual: bool,
     /// The workload, if the history has all its operations.
@@ -208,10 +206,6 @@ impl BenchJob {
             Route::Adapters(_, store) if own_keys.is_some() => Some(Arc::clone(store)),
             Route::Adapters(..) | Route::Direct | Route::Workers(..) => None,
         };
-        let moves_end = match &generator.route {
-            Route::Workers(team, _) => team.blocking_lock().moves_end,
-            Route::Adapters(..) | Route::Direct => true,
-        };
         let stop = started.flag().child_token();
         Ok(BenchJob {
             generator,
@@ -221,7 +215,6 @@ impl BenchJob {
             dir,
             nodes,
             has_faults,
-            moves_end,
             is_eventual,
             recorded,
             traced,
@@ -297,7 +290,7 @@ impl Job for BenchJob {
     }
 
     fn waits_for_plan(&self) -> bool {
-        self.has_faults && self.moves_end
+        self.has_faults
     }
 
     /// An objective may need all the time that the plan has left for the recovery.

@@ -70,9 +70,6 @@ pub(super) enum Report {
     /// The worker's clock: monotonic time since its start.
     Clock {
         now_ns: u64,
-        /// Whether the worker knows [`Order::End`], which those of release 64fcb07b do not.
-        #[serde(default)]
-        moves_end: bool,
     },
     Interval(Box<Interval>),
     /// The load has ended. It began `late_ns` after its time.

@@ -87,7 +87,7 @@ fn work(orders: &Receiver<Order>, folder: &Path, origin: Instant, stop: &AtomicB
     let mut job: Option<Job> = None;
     while let Ok(order) = orders.recv() {
         let report = match (order, &mut job) {
-            (Order::Clock, _) => Ok(Report::Clock { now_ns: clock::ns(origin.elapsed()), moves_end: true }),
+            (Order::Clock, _) => Ok(Report::Clock { now_ns: clock::ns(origin.elapsed()) }),
             (Order::Assign(assignment), job) => Job::new(*assignment, folder, origin, stop).map(|new| {
                 *job = Some(new);
                 Report::Done

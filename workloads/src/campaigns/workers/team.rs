@@ -31,8 +31,6 @@ pub(crate) struct Team {
     crew: Crew,
     is_one_machine: bool,
     clocks: BTreeMap<usize, Reading>,
-    /// Whether all workers can go on beyond the planned duration of a load.
-    pub(crate) moves_end: bool,
     /// Number of checked keys of the current load.
     checked_keys: u64,
     /// The workers whose final reads have failed.
@@ -51,7 +49,6 @@ impl Team {
             crew,
             is_one_machine: site.is_local(),
             clocks: BTreeMap::new(),
-            moves_end: true,
             checked_keys: 0,
             unread: Failures::new(),
             may_have_written: false,
@@ -109,8 +106,7 @@ impl Team {
                 |_| Some(Order::Clock),
                 stop,
                 |worker, arrived, report| {
-                    let Report::Clock { now_ns, moves_end } = report else { return };
-                    self.moves_end &= moves_end;
+                    let Report::Clock { now_ns } = report else { return };
                     let new = Reading {
                         asked,
                         round_trip: arrived.saturating_duration_since(asked),
