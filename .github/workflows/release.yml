@@ -1,4 +1,4 @@
-# A tag such as v0.1.0 becomes a release: static programs and wheels for x86-64 and arm64, with checksums, a list of their crates
+# A tag such as v0.2.0 becomes a release: static programs and wheels for x86-64 and arm64, with checksums, a list of their crates
 # and glibc's source, and the images assay-server and assay-harness for both. Started by hand, it builds all of it and publishes nothing.
 name: release
 on:
