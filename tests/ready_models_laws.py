@@ -128,7 +128,7 @@ class Laws(unittest.TestCase):
         self.assertEqual(tried.keys(), MODELS.keys(), f"the seeds {SEEDS} do not reach every model")
 
     def test_laws_reach_every_model_and_setting(self) -> None:
-        program = (ROOT / "workloads/program/src/model/ready.rs").read_text()
+        program = (ROOT / "workloads/external/src/model/ready.rs").read_text()
         files = dict(re.findall(r'\(\s*"([^"]+)",\s*include_str!\("[^"]*/(\w+)\.py"\)', program))
         self.assertEqual(files, {workload: model.__module__ for workload, model in MODELS.items()})
         texts = "".join((ROOT / f"examples/models/{file}.py").read_text() for file in files.values())

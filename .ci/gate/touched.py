@@ -13,10 +13,10 @@ FURTHER_USERS = {
     "README.md": {"manual"},
     "ARCHITECTURE.md": {"manual"},
     "docs/": {"manual"},
-    "examples/": {"assay-program"},
+    "examples/": {"assay-external"},
     "docker-compose.yml": {"assay-remote"},
     "workloads/fuzz/": {"assay-load"},
-    "workloads/src/campaigns/mutants/": {"mutants"},
+    "workloads/src/mutants/": {"mutants"},
     "workloads/src/cli/": {"mutants"},
 }
 

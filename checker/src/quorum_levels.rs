@@ -18,7 +18,9 @@ pub(crate) enum Guarantee {
 /// A level for single operations. Each also demands that the final reads show all acknowledged writes.
 #[derive(Debug, PartialEq, Eq)]
 pub struct QuorumLevel {
+    /// The value of `--level`.
     pub name: &'static str,
+    /// The guarantee, in words.
     pub means: &'static str,
     /// A violation, in words.
     pub broken: &'static str,
@@ -35,6 +37,7 @@ const READ_YOUR_WRITES: QuorumLevel = QuorumLevel {
     guarantees: &[ReadYourWrites],
 };
 
+/// The levels, in the order in which `assay list` shows them.
 pub const ALL: &[QuorumLevel] = &[
     QuorumLevel {
         name: "read-after-write",
@@ -74,6 +77,7 @@ pub const ALL: &[QuorumLevel] = &[
 ];
 
 impl QuorumLevel {
+    /// Finds a level, in any letter case.
     pub fn named(name: &str) -> Option<&'static QuorumLevel> {
         ALL.iter().find(|level| level.name.eq_ignore_ascii_case(name))
     }

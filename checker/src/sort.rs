@@ -10,12 +10,15 @@ const INSERTION_MAX: usize = 12;
 
 /// The stable sorts of a slice.
 pub trait SharedSort<T> {
+    /// As [`slice::sort_by`].
     fn shared_sort_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
 
+    /// As [`slice::sort_by_key`].
     fn shared_sort_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
         self.shared_sort_by(|one, other| key(one).cmp(&key(other)));
     }
 
+    /// As [`slice::sort`].
     fn shared_sort(&mut self)
     where
         T: Ord,

@@ -79,6 +79,7 @@ impl Spec {
     }
 }
 
+/// A bank whose balances may fall below zero.
 pub const BANK_WITH_DEBT: &str = "bank-with-debt";
 
 /// The level of transactions that a bank may promise too.

@@ -1,1 +1,1 @@
-../../workloads/program/template/etcd.py
+../../workloads/external/template/etcd.py

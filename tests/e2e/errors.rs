@@ -1,9 +1,9 @@
 //! Provokes the errors of etcd that the driver takes as proof that a request had no effect, and looks whether it had one.
 
 use super::pair::{Pair, curl};
+use etcd::driver::{Certainty, DriverError};
 use serde_json::{Value, json};
 use tonic::{Code, Status};
-use workload::driver::{Certainty, DriverError};
 
 /// Sends a request to the JSON gateway. Returns the response, or the error as the driver would classify it.
 fn call(endpoint: &str, token: &str, path: &str, body: &Value) -> Result<Value, DriverError> {

@@ -9,6 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+const DIRECT_OUTPUT: &[&str] = &["!(io::stderr()", "!(std::io::stderr()", "!(io::stdout()", "println!("];
+const MASKED_OUTPUT: &str =
+    "`secrets::stderr` and `secrets::stdout` mask secrets and escape the text of stores";
+
 /// For each module, words that its sources must not contain outside of tests, and why.
 const FORBIDDEN: &[(&str, &[&str], &str)] = &[
     (
@@ -45,37 +49,26 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
     ("workloads/cluster/src/faults", &["proto::", "tonic", "etcd::", "System"], "faults know no store"),
     ("workloads/cluster/src/testbed", &["proto::", "tonic", "etcd::", "System::"], "hosts know no store"),
     (
-        "workloads/src/judge",
+        "workloads/judge/src",
         &["std::fs", "std::io", "std::process", "std::net", "tokio", "Instant", "println!"],
         "the judge does no IO",
     ),
-    (
-        "workloads/src/judge",
-        &["crate::report", "crate::run", "crate::request"],
-        "the judge owns the result, and knows a run only by its observations",
-    ),
-    (
-        "workloads/src/report",
-        &["crate::run", "crate::request", "crate::campaigns"],
-        "reports know only results",
-    ),
-    (
-        "workloads/src",
-        &["!(io::stderr()", "!(std::io::stderr()", "!(io::stdout()", "println!("],
-        "`secrets::stderr` and `secrets::stdout` mask secrets and escape the text of stores",
-    ),
+    ("workloads/src", DIRECT_OUTPUT, MASKED_OUTPUT),
+    ("workloads/report/src", DIRECT_OUTPUT, MASKED_OUTPUT),
+    ("workloads/run/src", DIRECT_OUTPUT, MASKED_OUTPUT),
+    ("workloads/search/src", DIRECT_OUTPUT, MASKED_OUTPUT),
     ("checker/src", &["server::"], "spec and code must not share a bug"),
 ];
 
 /// Names through which code learns where a history came from, or reaches the guesses of the import.
 const OF_IMPORT: [&str; 5] = ["import::", "imported::", "origin()", "Origin", "is_foreign"];
 
-pub fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ lies in the workspace").to_path_buf()
 }
 
 /// All Rust sources at `path`, which names a folder or a module file without its extension.
-pub fn sources(path: &Path) -> Vec<PathBuf> {
+pub(crate) fn sources(path: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let file = path.with_extension("rs");
     if file.is_file() {
@@ -108,7 +101,7 @@ fn names(line: &str, path: &str) -> bool {
     line.match_indices(path).any(|(at, _)| !path.starts_with(inside) || !line[..at].ends_with(inside))
 }
 
-pub fn metadata() -> cargo_metadata::Metadata {
+pub(crate) fn metadata() -> cargo_metadata::Metadata {
     let mut command = cargo_metadata::MetadataCommand::new();
     command.manifest_path(root().join("Cargo.toml")).no_deps();
     command.exec().expect("cargo metadata answers")
@@ -180,19 +173,18 @@ fn modules_use_only_what_lies_below_them() {
 
 #[test]
 fn only_the_command_line_knows_flags() {
-    let source = root().join("workloads/src");
-    for file in sources(&source) {
+    let source = root().join("workloads");
+    for file in ["src", "run/src"].iter().flat_map(|folder| sources(&source.join(folder))) {
         // The fields of a request are also the flags of a run.
-        if ["cli", "request", "main.rs"].iter().any(|place| file.starts_with(source.join(place))) {
+        if ["src/cli", "src/main.rs", "src/bench/request", "run/src/request"]
+            .iter()
+            .any(|place| file.starts_with(source.join(place)))
+        {
             continue;
         }
         let text = fs::read_to_string(&file).expect("a readable source");
         for (number, line) in product_lines(&text) {
-            assert!(
-                line.contains("#[deprecated") || !(names(line, "cli::") || names(line, "clap::")),
-                "{}:{number}",
-                file.display()
-            );
+            assert!(!(names(line, "cli::") || names(line, "clap::")), "{}:{number}", file.display());
         }
     }
 }

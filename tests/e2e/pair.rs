@@ -51,14 +51,14 @@ const OWN: &[&str] = &[
 ];
 
 /// Both servers, and the folder of the programs.
-pub struct Pair {
+pub(crate) struct Pair {
     bin: PathBuf,
     pub etcd: Etcd,
     pub ours: Ours,
 }
 
 /// A real single-member etcd. It ends when dropped.
-pub struct Etcd {
+pub(crate) struct Etcd {
     process: Child,
     data: TempDir,
     pub endpoint: String,
@@ -66,7 +66,7 @@ pub struct Etcd {
 }
 
 /// Our own server, with a single member within this process. It stops when dropped.
-pub struct Ours {
+pub(crate) struct Ours {
     stop: Option<oneshot::Sender<()>>,
     running: Option<JoinHandle<()>>,
     _data: TempDir,
@@ -75,14 +75,14 @@ pub struct Ours {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     pub ok: bool,
     pub stdout: String,
     pub stderr: String,
 }
 
 /// A running program whose output is read line by line. It ends when dropped.
-pub struct Held {
+pub(crate) struct Held {
     child: Child,
     input: Option<ChildStdin>,
     lines: Receiver<String>,
@@ -90,7 +90,7 @@ pub struct Held {
 
 impl Held {
     /// Takes over a program whose input and output are pipes.
-    pub fn of(mut child: Child) -> Held {
+    pub(crate) fn of(mut child: Child) -> Held {
         let input = child.stdin.take();
         let output = BufReader::new(child.stdout.take().expect("a pipe"));
         let (sender, lines) = mpsc::channel();
@@ -104,12 +104,12 @@ impl Held {
         Held { child, input, lines }
     }
 
-    pub fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         self.lines.recv_timeout(LINE_MAX).expect("a line in time")
     }
 
     /// Writes to its standard input.
-    pub fn types(&mut self, text: &str) {
+    pub(crate) fn types(&mut self, text: &str) {
         self.input.as_mut().expect("it listens").write_all(text.as_bytes()).expect("it reads");
     }
 }
@@ -124,12 +124,12 @@ impl Drop for Held {
 
 impl Pair {
     /// Starts both servers. Without a real etcd there is no comparison, so this prints a message and returns `None`.
-    pub fn start(test: &str) -> Option<Pair> {
+    pub(crate) fn start(test: &str) -> Option<Pair> {
         Pair::start_with(test, &[])
     }
 
     /// Like [`Pair::start`], with additional flags for both.
-    pub fn start_with(test: &str, more: &[&str]) -> Option<Pair> {
+    pub(crate) fn start_with(test: &str, more: &[&str]) -> Option<Pair> {
         let Some(bin) = bin() else {
             crate::skip(&format!("{test}: {BIN} does not name a folder with etcd and etcdctl"));
             return None;
@@ -137,27 +137,27 @@ impl Pair {
         Some(Pair { etcd: Etcd::start(&bin, more), ours: Ours::start(more), bin })
     }
 
-    pub fn is_3_4() -> bool {
+    pub(crate) fn is_3_4() -> bool {
         bin().is_some_and(|bin| version(&bin).contains("etcd Version: 3.4."))
     }
 
-    pub fn etcd_version(&self) -> String {
+    pub(crate) fn etcd_version(&self) -> String {
         version(&self.bin)
     }
 
-    pub fn etcdctl(&self, endpoint: &str, args: &[&str], stdin: &str) -> Outcome {
+    pub(crate) fn etcdctl(&self, endpoint: &str, args: &[&str], stdin: &str) -> Outcome {
         run(&mut self.command(endpoint, args), stdin)
     }
 
     /// Runs a command on files, with etcdutl, or with etcdctl in releases without etcdutl.
-    pub fn offline(&self, args: &[&str]) -> Outcome {
+    pub(crate) fn offline(&self, args: &[&str]) -> Outcome {
         let program =
             ["etcdutl", "etcdctl"].map(|name| self.bin.join(name)).into_iter().find(|path| path.exists());
         run(Command::new(program.expect("one of them")).env("ETCDCTL_API", "3").args(args), "")
     }
 
     /// Starts an etcdctl command that runs until it is stopped.
-    pub fn hold(&self, endpoint: &str, args: &[&str]) -> Child {
+    pub(crate) fn hold(&self, endpoint: &str, args: &[&str]) -> Child {
         let mut command = self.command(endpoint, args);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         command.spawn().expect("etcdctl starts")
@@ -175,7 +175,7 @@ fn bin() -> Option<PathBuf> {
     env::var_os(BIN).map(PathBuf::from)
 }
 
-pub fn etcdctl_help() -> Option<String> {
+pub(crate) fn etcdctl_help() -> Option<String> {
     let mut command = Command::new(bin()?.join("etcdctl"));
     Some(run(command.env("ETCDCTL_API", "3").arg("--help"), "").stdout)
 }
@@ -205,7 +205,7 @@ fn flags(data: &TempDir, ports: &[HeldPort; 2]) -> ([String; 14], String) {
 
 impl Etcd {
     /// Starts a real etcd alone. Returns it with its version, or `None` if it is not installed.
-    pub fn alone() -> Option<(Etcd, String)> {
+    pub(crate) fn alone() -> Option<(Etcd, String)> {
         let Some(bin) = bin() else {
             crate::skip(&format!("{BIN} does not name a folder with etcd and etcdctl"));
             return None;
@@ -218,7 +218,7 @@ impl Etcd {
     }
 
     /// Creates a single-member cluster from a backup, with etcd's own program.
-    pub fn restored(pair: &Pair, backup: &Path) -> Etcd {
+    pub(crate) fn restored(pair: &Pair, backup: &Path) -> Etcd {
         Etcd::start_after(&pair.bin, &[], |flags| {
             let args = restore_args(backup, flags);
             let outcome = pair.offline(&args.iter().map(String::as_str).collect::<Vec<_>>());
@@ -227,7 +227,7 @@ impl Etcd {
     }
 
     /// Shuts it down, and returns the content of its database file.
-    pub fn database(&mut self) -> Vec<u8> {
+    pub(crate) fn database(&mut self) -> Vec<u8> {
         let told = Command::new("kill").arg(self.process.id().to_string()).status().expect("kill starts");
         assert!(told.success(), "it runs");
         self.process.wait().expect("it ends");
@@ -259,12 +259,12 @@ impl Drop for Etcd {
 }
 
 impl Ours {
-    pub fn start(more: &[&str]) -> Ours {
+    pub(crate) fn start(more: &[&str]) -> Ours {
         Ours::start_after(more, |_| {})
     }
 
     /// Creates a single-member cluster from a backup. `more` contains additional flags of the restore command.
-    pub fn restored(backup: &Path, more: &[&str]) -> Ours {
+    pub(crate) fn restored(backup: &Path, more: &[&str]) -> Ours {
         Ours::start_after(&[], |flags| {
             let args =
                 restore_args(backup, flags).into_iter().chain(more.iter().map(|flag| flag.to_string()));
@@ -337,7 +337,7 @@ fn health(endpoint: &str) -> io::Result<String> {
 }
 
 /// Starts a curl command that posts a body, and reads the response until it is stopped.
-pub fn follow(url: &str, body: &str) -> Held {
+pub(crate) fn follow(url: &str, body: &str) -> Held {
     let mut command = Command::new("curl");
     command.env_clear().args(["-sN", "-d", body, url]);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -345,7 +345,7 @@ pub fn follow(url: &str, body: &str) -> Held {
 }
 
 /// Runs curl. Its output ends with the HTTP status code.
-pub fn curl(args: &[&str], stdin: &str) -> Outcome {
+pub(crate) fn curl(args: &[&str], stdin: &str) -> Outcome {
     let mut command = Command::new("curl");
     command.env_clear().args(["-s", "-m", "10", "-w", "\n%{http_code}"]).args(args);
     run(&mut command, stdin)
@@ -374,7 +374,7 @@ fn run(command: &mut Command, stdin: &str) -> Outcome {
 
 /// Masks all store-specific values of a JSON document. Missing and empty lists are treated as equal. In an error
 /// response, the field that repeats the message is ignored.
-pub fn mask_json(text: &str) -> String {
+pub(crate) fn mask_json(text: &str) -> String {
     let Ok(mut value) = serde_json::from_str::<Value>(text) else { return text.to_string() };
     mask(&mut value);
     value.to_string()
@@ -406,7 +406,7 @@ fn mask(value: &mut Value) {
 }
 
 /// Masks every word with a digit in a table or list, and normalizes the width of columns.
-pub fn mask_words(text: &str) -> String {
+pub(crate) fn mask_words(text: &str) -> String {
     let mask = |word: &str| {
         let rule = word.chars().all(|c| {
             "-+\u{2500}\u{250c}\u{252c}\u{2510}\u{251c}\u{253c}\u{2524}\u{2514}\u{2534}\u{2518}".contains(c)
@@ -430,13 +430,13 @@ pub fn mask_words(text: &str) -> String {
 }
 
 /// The error message of a program, without its log output.
-pub fn complaint(stderr: &str) -> String {
+pub(crate) fn complaint(stderr: &str) -> String {
     let lines = stderr.lines().filter(|line| !line.starts_with('{') && !line.is_empty());
     lines.collect::<Vec<_>>().join("\n")
 }
 
 /// Asserts that the transcripts of etcd and of our server are equal, and longer than `lines_min`.
-pub fn assert_alike(theirs: &[String], ours: &[String], lines_min: usize) {
+pub(crate) fn assert_alike(theirs: &[String], ours: &[String], lines_min: usize) {
     let differing = theirs.iter().zip(ours).enumerate().filter(|(_, (theirs, ours))| theirs != ours);
     let shown: String = differing
         .map(|(at, (theirs, ours))| format!("\nline {at}\n  etcd: {theirs}\n  ours: {ours}"))

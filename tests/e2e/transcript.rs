@@ -20,11 +20,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Status, Streaming};
 
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// Time to wait for a response that must not arrive.
 const SILENCE: Duration = Duration::from_millis(300);
 
-pub struct Store {
+pub(crate) struct Store {
     pub channel: Channel,
     pub kv: KvClient<Channel>,
     pub lease: LeaseClient<Channel>,
@@ -34,7 +34,7 @@ pub struct Store {
 }
 
 impl Store {
-    pub async fn at(endpoint: &str) -> Store {
+    pub(crate) async fn at(endpoint: &str) -> Store {
         let endpoint = Endpoint::from_shared(endpoint.to_string()).expect("an address");
         let channel = endpoint.connect().await.expect("the store accepts");
         Store {
@@ -47,12 +47,12 @@ impl Store {
         }
     }
 
-    pub fn note(&mut self, line: impl Into<String>) {
+    pub(crate) fn note(&mut self, line: impl Into<String>) {
         self.lines.push(line.into());
     }
 
     /// Records an error, or the response as formatted by `show`.
-    pub fn answer<T>(
+    pub(crate) fn answer<T>(
         &mut self,
         what: &str,
         result: Result<tonic::Response<T>, Status>,
@@ -65,17 +65,17 @@ impl Store {
         self.note(format!("{what}: {line}"));
     }
 
-    pub async fn put(&mut self, request: PutRequest) {
+    pub(crate) async fn put(&mut self, request: PutRequest) {
         let what = format!("put {}", text(&request.key));
         let answer = self.kv.put(request).await;
         self.answer(&what, answer, |response| format!("rev {}", revision(&response.header)));
     }
 
-    pub async fn put_text(&mut self, key: &str, value: &str) {
+    pub(crate) async fn put_text(&mut self, key: &str, value: &str) {
         self.put(put(key, value)).await;
     }
 
-    pub async fn delete(&mut self, key: &str, range_end: &str) {
+    pub(crate) async fn delete(&mut self, key: &str, range_end: &str) {
         let request = DeleteRangeRequest {
             key: key.to_string().into(),
             range_end: range_end.to_string().into(),
@@ -87,7 +87,7 @@ impl Store {
         });
     }
 
-    pub async fn range(&mut self, request: RangeRequest) {
+    pub(crate) async fn range(&mut self, request: RangeRequest) {
         let what = format!("range {}", text(&request.key));
         let answer = self.kv.range(request).await;
         self.answer(&what, answer, |response| {
@@ -97,26 +97,26 @@ impl Store {
         });
     }
 
-    pub async fn txn(&mut self, request: TxnRequest) {
+    pub(crate) async fn txn(&mut self, request: TxnRequest) {
         let answer = self.kv.txn(request).await;
         self.answer("txn", answer, |response| txn(&response));
     }
 
-    pub async fn compact(&mut self, revision: i64) {
+    pub(crate) async fn compact(&mut self, revision: i64) {
         let answer = self.kv.compact(CompactionRequest { revision, physical: true }).await;
         self.answer(&format!("compact {revision}"), answer, |response| {
             format!("rev {}", self::revision(&response.header))
         });
     }
 
-    pub async fn grant(&mut self, id: i64, ttl: i64) {
+    pub(crate) async fn grant(&mut self, id: i64, ttl: i64) {
         let answer = self.lease.lease_grant(LeaseGrantRequest { id, ttl }).await;
         self.answer(&format!("grant {id} for {ttl}"), answer, |response| {
             format!("rev {}: {} for {}", revision(&response.header), response.id, response.ttl)
         });
     }
 
-    pub async fn watch(&mut self) -> Watch {
+    pub(crate) async fn watch(&mut self) -> Watch {
         let (requests, receiver) = mpsc::channel(64);
         let mut client = WatchClient::new(self.channel.clone()).max_decoding_message_size(usize::MAX);
         let opening = tokio::spawn(async move { client.watch(ReceiverStream::new(receiver)).await });
@@ -124,7 +124,7 @@ impl Store {
     }
 
     /// Records the next responses of a stream, sorted by watch id. The order within each watch is kept.
-    pub async fn hear(&mut self, watch: &mut Watch, count: usize) {
+    pub(crate) async fn hear(&mut self, watch: &mut Watch, count: usize) {
         let mut heard = Vec::new();
         for _ in 0..count {
             heard.push(watch.next().await);
@@ -136,7 +136,7 @@ impl Store {
     }
 
     /// Records events up to one with this revision, independent of their grouping into responses.
-    pub async fn hear_events(&mut self, watch: &mut Watch, until: i64) {
+    pub(crate) async fn hear_events(&mut self, watch: &mut Watch, until: i64) {
         let mut last = 0;
         while last < until {
             for event in watch.next().await.events {
@@ -147,14 +147,14 @@ impl Store {
     }
 
     /// Checks that no response arrives.
-    pub async fn hear_nothing(&mut self, watch: &mut Watch) {
+    pub(crate) async fn hear_nothing(&mut self, watch: &mut Watch) {
         if let Ok(answer) = tokio::time::timeout(SILENCE, watch.answers().await.message()).await {
             self.note(format!("unexpected: {answer:?}"));
         }
     }
 }
 
-pub struct Watch {
+pub(crate) struct Watch {
     requests: mpsc::Sender<WatchRequest>,
     /// The opening call. etcd responds only after the first request on the stream.
     opening: Option<JoinHandle<Result<tonic::Response<Streaming<WatchResponse>>, Status>>>,
@@ -162,12 +162,12 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub async fn send(&self, request: RequestUnion) {
+    pub(crate) async fn send(&self, request: RequestUnion) {
         let request = WatchRequest { request_union: Some(request) };
         self.requests.send(request).await.expect("the stream stands");
     }
 
-    pub async fn next(&mut self) -> WatchResponse {
+    pub(crate) async fn next(&mut self) -> WatchResponse {
         let next = async { self.answers().await.message().await };
         let next = tokio::time::timeout(PATIENCE, next).await.expect("an answer in time");
         next.expect("an answer").expect("the stream goes on")
@@ -182,20 +182,20 @@ impl Watch {
     }
 }
 
-pub fn put(key: &str, value: &str) -> PutRequest {
+pub(crate) fn put(key: &str, value: &str) -> PutRequest {
     PutRequest { key: key.to_string().into(), value: value.to_string().into(), ..PutRequest::default() }
 }
 
-pub fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-pub fn revision(header: &Option<ResponseHeader>) -> i64 {
+pub(crate) fn revision(header: &Option<ResponseHeader>) -> i64 {
     header.as_ref().map_or(-1, |header| header.revision)
 }
 
 /// Formats a pair as `key=value` with c(reate revision), m(od revision) and v(ersion), and the lease if there is one.
-pub fn pair(kv: &KeyValue) -> String {
+pub(crate) fn pair(kv: &KeyValue) -> String {
     let lease = if kv.lease == 0 { String::new() } else { format!("/l{}", kv.lease) };
     let value = if kv.value.len() > 64 { format!("{} bytes", kv.value.len()) } else { text(&kv.value) };
     format!("{}={value} c{}/m{}/v{}{lease}", text(&kv.key), kv.create_revision, kv.mod_revision, kv.version)
@@ -207,7 +207,7 @@ fn event(event: &Event) -> String {
     format!("[{sign}{}{old}]", event.kv.as_ref().map(pair).unwrap_or_default())
 }
 
-pub fn show(answer: &WatchResponse) -> String {
+pub(crate) fn show(answer: &WatchResponse) -> String {
     let mut parts = vec![format!("#{} rev {}", answer.watch_id, revision(&answer.header))];
     for (is, word) in
         [(answer.created, "created"), (answer.canceled, "canceled"), (answer.fragment, "fragment")]
@@ -236,7 +236,7 @@ fn txn(response: &TxnResponse) -> String {
     format!("rev {}: {} {}", revision(&response.header), response.succeeded, parts.join("; "))
 }
 
-pub fn prefix_end(key: &str) -> Bytes {
+pub(crate) fn prefix_end(key: &str) -> Bytes {
     let mut end = key.as_bytes().to_vec();
     *end.last_mut().expect("a prefix") += 1;
     end.into()

@@ -1,22 +1,22 @@
 //! The program `assay`: runs workloads against clusters under faults, and reports the verdict. Its interface for users
 //! is the command line. A Rust program runs a [`request::Request`], or uses `assay-checker` or `assay-harness`.
 
-mod campaigns;
-mod catalogue;
+mod bench;
 pub mod cli;
-mod failure;
-mod judge;
-mod machine_load;
-mod output;
-pub mod report;
-pub mod request;
-mod run;
+mod gallery;
+#[cfg(feature = "plant")]
+mod mutants;
+mod series;
 mod share;
+mod shrink_simulation;
 mod traces;
 mod usage;
 mod viewer;
-mod words;
+mod workers;
 
-use checker::history::recorder;
-use workload::{self, driver, scenario};
-use {cluster, generator, load, sim};
+pub use run::request;
+
+/// The result of a [`request::Request`].
+pub mod report {
+    pub use judge::{Conclusion, Results};
+}

@@ -15,7 +15,7 @@ use crate::table::{Answer, head, line, took};
 use crate::{budget, decide};
 
 /// Measures all histories, or prints that there is no folder.
-pub fn all() {
+pub(crate) fn all() {
     let Some(folder) =
         std::env::var_os("ASSAY_HISTORIES").filter(|folder| !folder.is_empty()).map(PathBuf::from)
     else {

@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 
 /// The parameters of a history.
 #[derive(Clone, Copy, Debug)]
-pub struct Load {
+pub(crate) struct Load {
     pub operations: usize,
     pub clients: usize,
     /// Number of distinct values. `None`: each value is written only once, half of the operations are reads, and there
@@ -33,7 +33,7 @@ enum Turn {
 }
 
 /// Generates a history, which is linearizable unless `load.bad` is set.
-pub fn make(load: Load, seed: u64) -> Vec<Call<RegisterOp>> {
+pub(crate) fn make(load: Load, seed: u64) -> Vec<Call<RegisterOp>> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let key: Arc<str> = Arc::from("r");
     let mut calls: Vec<Call<RegisterOp>> = Vec::with_capacity(load.operations);

@@ -23,7 +23,7 @@ enum Turn {
 }
 
 /// Generates a linearizable history. `info_percent` of the writes never get a response, and half of these take effect.
-pub fn make(operations: usize, clients: usize, info_percent: u32, seed: u64) -> Vec<Call<KvOp>> {
+pub(crate) fn make(operations: usize, clients: usize, info_percent: u32, seed: u64) -> Vec<Call<KvOp>> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut store = Store::new();
     let mut calls: Vec<Call<KvOp>> = Vec::with_capacity(operations);

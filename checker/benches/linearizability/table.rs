@@ -6,7 +6,7 @@ use cpu_time::ThreadTime;
 
 /// Another tool's figure for the same case.
 #[derive(Clone, Copy, Debug)]
-pub struct Rival {
+pub(crate) struct Rival {
     pub name: &'static str,
     /// CPU time in ms; `None` if the tool gave no answer.
     pub ms: Option<f64>,
@@ -15,33 +15,33 @@ pub struct Rival {
 }
 
 /// No other tool's figure is known.
-pub const NONE: Rival = Rival { name: "", ms: None, said: "" };
+pub(crate) const NONE: Rival = Rival { name: "", ms: None, said: "" };
 
 /// A figure from docs/checker-measurements.md, or a measured one.
-pub const fn took(name: &'static str, ms: f64) -> Rival {
+pub(crate) const fn took(name: &'static str, ms: f64) -> Rival {
     Rival { name, ms: Some(ms), said: "" }
 }
 
 /// A tool that gave no answer within this time.
-pub const fn gave_up(name: &'static str, ms: f64, said: &'static str) -> Rival {
+pub(crate) const fn gave_up(name: &'static str, ms: f64, said: &'static str) -> Rival {
     Rival { name, ms: Some(ms), said }
 }
 
-pub fn head(title: &str) {
+pub(crate) fn head(title: &str) {
     println!("\n## {title}");
     println!("| case | operations | answer | CPU ms | MiB | decided by | rival | rival ms | rival / ours |");
     println!("|---|--:|---|--:|--:|---|---|--:|--:|");
 }
 
 /// The result of one case.
-pub struct Answer {
+pub(crate) struct Answer {
     pub answer: String,
     pub by: String,
 }
 
 /// Runs a case and prints its row. The time is this thread's CPU time, so other load does not count. The memory is the
 /// maximum growth of the process.
-pub fn line(name: &str, operations: usize, rival: Rival, case: impl FnOnce() -> Answer) -> f64 {
+pub(crate) fn line(name: &str, operations: usize, rival: Rival, case: impl FnOnce() -> Answer) -> f64 {
     // At the next large request, the allocator merges the memory freed after generating the history. Trigger that
     // before the measurement.
     drop(std::hint::black_box(vec![1_u8; 64 << 10]));

@@ -19,7 +19,7 @@ const CHARS_MAX: usize = 700;
 
 /// Why a turn was not accepted.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Objection {
+pub enum Objection {
     /// Names the request, the observed answer and the expected one.
     WrongAnswer(String),
     /// The check cannot decide.

@@ -12,7 +12,6 @@ pub const BEHIND_COMPACTION: &str = "a watch fell behind a compaction";
 /// The circumstances of a run. They decide which calls are sent, and what the reference may assume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Scope {
     /// The run started the store, and each client talks to one member.
     #[serde(skip_serializing_if = "is_default")]

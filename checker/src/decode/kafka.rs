@@ -16,14 +16,14 @@ use crate::history::text::{Parts, parts, plain};
 use crate::history::{History, Json, OpId, Operation};
 
 /// A message as JSON text.
-pub type Message = String;
-pub type Logs = BTreeMap<String, Log>;
+pub(crate) type Message = String;
+pub(crate) type Logs = BTreeMap<String, Log>;
 /// Offsets with their messages, as an answer has them. A client may not know an offset.
 type Pairs = Option<Vec<(Option<i64>, Value)>>;
 
 /// The operations on one log.
 #[derive(Debug, Default)]
-pub struct Log {
+pub(crate) struct Log {
     /// All messages that were sent, with their `send`s in the order of invocation.
     pub sent: BTreeMap<Message, Vec<OpId>>,
     /// Acknowledged messages in the order of their invocation.
@@ -47,7 +47,7 @@ pub(crate) enum Consumers {
 }
 
 #[derive(Debug)]
-pub struct Poll {
+pub(crate) struct Poll {
     pub id: OpId,
     /// The offset at which it had to begin.
     pub from: i64,
@@ -78,7 +78,7 @@ struct Position {
 ///
 /// # Errors
 /// If an operation has an unknown function, or a value that does not fit it.
-pub fn logs(history: &History) -> Result<Logs, ProblemKind> {
+pub(crate) fn logs(history: &History) -> Result<Logs, ProblemKind> {
     let (mut logs, mut consumers) = (Logs::new(), BTreeMap::<ProcessId, Consumer>::new());
     for operation in history.operations() {
         let (id, answer) = (operation.id, operation.answer());
@@ -249,19 +249,19 @@ impl Log {
     }
 
     /// Whether polls would have shown a loss: one has read the log to its end, or they have all acknowledged messages.
-    pub fn is_read(&self) -> bool {
+    pub(crate) fn is_read(&self) -> bool {
         let polled: BTreeSet<i64> = self.polled().map(|(_, offset, _)| offset).collect();
         self.polls.iter().any(|poll| poll.whole)
             || self.acknowledged.iter().all(|(_, offset, _)| polled.contains(offset))
     }
 
     /// Where operations saw messages: the offset, the message and the operation.
-    pub fn places(&self) -> impl Iterator<Item = (i64, &Message, OpId)> {
+    pub(crate) fn places(&self) -> impl Iterator<Item = (i64, &Message, OpId)> {
         let sent = self.acknowledged.iter().map(|(id, offset, message)| (*offset, message, *id));
         sent.chain(self.polled().map(|(poll, offset, message)| (offset, message, poll.id)))
     }
 
-    pub fn polled(&self) -> impl Iterator<Item = (&Poll, i64, &Message)> {
+    pub(crate) fn polled(&self) -> impl Iterator<Item = (&Poll, i64, &Message)> {
         self.polls
             .iter()
             .flat_map(|poll| poll.found.iter().map(move |(offset, message)| (poll, *offset, message)))

@@ -82,7 +82,7 @@ fn content(answer: &Value) -> Option<String> {
 
 /// A violated assumption.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Problem {
+pub struct Problem {
     /// The line in the file, from 1, if the problem concerns a single line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<u64>,
@@ -93,7 +93,7 @@ pub(crate) struct Problem {
 /// The problems that a history can have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "problem", rename_all = "snake_case")]
-pub(crate) enum ProblemKind {
+pub enum ProblemKind {
     /// `i` is not consecutive: events are missing or out of order.
     Gap {
         /// The expected position.

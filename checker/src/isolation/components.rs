@@ -18,7 +18,7 @@ pub(crate) enum WalkRule {
 
 impl WalkRule {
     /// Returns the place that an edge leads to from `place`; `None` if the edge may not be taken.
-    pub fn step(self, place: u32, (to, why): (Node, Mask)) -> Option<u32> {
+    pub(crate) fn step(self, place: u32, (to, why): (Node, Mask)) -> Option<u32> {
         match self {
             WalkRule::All => Some(to),
             WalkRule::NoAdjacent => match (why, place & 1) {
@@ -31,7 +31,7 @@ impl WalkRule {
     }
 
     /// Returns the node of a place.
-    pub fn node(self, place: u32) -> Node {
+    pub(crate) fn node(self, place: u32) -> Node {
         match self {
             WalkRule::All => place,
             WalkRule::NoAdjacent => place / 2,
@@ -39,7 +39,7 @@ impl WalkRule {
     }
 
     /// Returns the place of a node at which a walk starts.
-    pub fn start(self, node: Node) -> u32 {
+    pub(crate) fn start(self, node: Node) -> u32 {
         match self {
             WalkRule::All => node,
             WalkRule::NoAdjacent => 2 * node,
@@ -47,7 +47,7 @@ impl WalkRule {
     }
 
     /// Returns the number of places.
-    pub fn places(self, graph: &Graph) -> usize {
+    pub(crate) fn places(self, graph: &Graph) -> usize {
         match self {
             WalkRule::All => graph.nodes(),
             WalkRule::NoAdjacent => 2 * graph.nodes(),
@@ -71,7 +71,7 @@ pub(crate) struct Components<'a> {
 
 impl<'a> Components<'a> {
     /// Prepares the search for one graph and one kind of walks.
-    pub fn new(graph: &'a Graph, walks: WalkRule) -> Components<'a> {
+    pub(crate) fn new(graph: &'a Graph, walks: WalkRule) -> Components<'a> {
         let places = walks.places(graph);
         Components {
             graph,
@@ -88,7 +88,7 @@ impl<'a> Components<'a> {
     ///
     /// # Errors
     /// [`Stop`] if the budget of `pace` ends before.
-    pub fn find(
+    pub(crate) fn find(
         &mut self,
         among: impl Iterator<Item = Node> + Clone,
         mask: Mask,

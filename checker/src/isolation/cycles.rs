@@ -50,7 +50,7 @@ pub enum Order {
 
 /// A cycle of transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Cycle {
+pub struct Cycle {
     /// Its kind.
     pub shape: Shape,
     /// The additional order that it needs.

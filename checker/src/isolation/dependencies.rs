@@ -157,7 +157,12 @@ fn next_writers(versions: &registers::Versions, version: &RegisterVersion) -> Ve
 }
 
 /// Returns the reason why one transaction precedes another, if a register shows a dependency of kind `why`.
-pub(crate) fn register_reason(versions: &registers::Versions, from: Txn, to: Txn, why: Mask) -> Option<Reason> {
+pub(crate) fn register_reason(
+    versions: &registers::Versions,
+    from: Txn,
+    to: Txn,
+    why: Mask,
+) -> Option<Reason> {
     versions.versions.iter().find_map(|version| {
         let first = match why {
             WW | WR => version.writer == Some(from),

@@ -36,7 +36,7 @@ pub type Node = u32;
 
 /// A directed graph of transactions and joints.
 #[derive(Clone, Debug)]
-pub(crate) struct Graph {
+pub struct Graph {
     txns: usize,
     /// The first joint of real-time order; these are the last nodes.
     time: Node,

@@ -159,7 +159,7 @@ const UNCHECKED: [(&[&str], &str); 4] = [
 
 /// The consistency levels that hold or do not hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Levels {
+pub struct Levels {
     /// The weakest levels that are violated.
     pub broken: Vec<&'static str>,
     /// Levels that are violated because they imply one in `broken`.
@@ -202,13 +202,6 @@ pub fn parse(name: &str) -> Result<&'static str, String> {
             }
         }
     })
-}
-
-/// Returns those of the levels that no other one implies. All levels hold if these do.
-pub(crate) fn strongest(levels: &[&str]) -> Vec<&'static str> {
-    let levels: Vec<&str> = levels.iter().copied().filter_map(named).collect();
-    let implied = |name: &str| levels.iter().any(|other| *other != name && implies(other, name));
-    names().filter(|name| levels.contains(name) && !implied(name)).collect()
 }
 
 /// Returns whether `level` implies `other`. Each level implies itself.
@@ -281,13 +274,6 @@ mod tests {
             assert!(unchecked.iter().all(|name| parse(name).is_err_and(|why| why.contains(stronger))));
         }
         assert!(parse("eventual").is_err_and(|why| why.contains("read-uncommitted, read-committed")));
-    }
-
-    #[test]
-    fn strongest_keeps_levels_that_no_other_implies() {
-        assert_eq!(strongest(&["read-committed", "serializable", "serializable"]), ["serializable"]);
-        let apart = ["snapshot-isolation", "repeatable-read"];
-        assert_eq!(strongest(&[apart[1], "causal-cerone", apart[0]]), apart);
     }
 
     #[test]

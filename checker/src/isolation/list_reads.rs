@@ -7,7 +7,7 @@ use super::wrong::VersionAnomaly;
 /// A read of a list, without the reader's own appends at its end. A read that only repeats an earlier one of the same
 /// transaction, with the appends since then, is merged with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ExternalRead {
+pub struct ExternalRead {
     /// The reader.
     pub txn: Txn,
     /// Number of elements seen that were not the reader's own.

@@ -16,7 +16,7 @@ const REDATED_MAX: usize = 8;
 
 /// The version history of one list.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ListVersions<'a> {
+pub struct ListVersions<'a> {
     /// The list.
     pub key: Key,
     /// The longest version that was read. It defines the order of the elements.

@@ -186,7 +186,7 @@ impl Registers {
 
 /// A version of a register.
 #[derive(Clone, Debug)]
-pub(crate) struct RegisterVersion {
+pub struct RegisterVersion {
     /// The register.
     pub key: Key,
     /// The value; `None` for the absent value, which is the first version.

@@ -39,7 +39,7 @@ impl Span {
 
 /// Transactions in order of invocation, with steps of type `S`.
 #[derive(Clone, Debug)]
-pub(crate) struct Txns<S> {
+pub struct Txns<S> {
     /// The names of the keys.
     pub keys: Vec<Arc<str>>,
     spans: Vec<Span>,
@@ -150,7 +150,7 @@ impl<S> Txns<S> {
 
 /// A step on a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ListAccess {
+pub enum ListAccess {
     /// Appends an element.
     Append {
         /// The list.

@@ -61,7 +61,7 @@ type Reads = FxHashMap<Key, (Txn, Option<Txn>)>;
 
 /// An order of two transactions that a level demands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct RequiredOrder {
+pub struct RequiredOrder {
     /// The transaction that must have committed first.
     pub before: Txn,
     /// The transaction whose value was read instead.
@@ -74,7 +74,7 @@ pub(crate) struct RequiredOrder {
 
 /// The demands of a level, and a cycle if they cannot be met.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LevelResult {
+pub struct LevelResult {
     /// The demands.
     pub demands: Vec<RequiredOrder>,
     /// Transactions, each with the reason why it precedes the next; empty if the level holds.

@@ -49,7 +49,7 @@ pub enum Decision<State> {
 
 /// The point at which every order fails.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct DeadEnd<State> {
+pub struct DeadEnd<State> {
     /// The operation whose response is impossible at its return.
     pub id: OpId,
     /// The possible states just before that return.
@@ -81,7 +81,7 @@ pub fn search_from_width<S: SequentialSpec>(
 /// A possible configuration at a moment when only operations of unknown outcome are open: a state, and the operations
 /// of unknown outcome that led to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct QuiescentState<State> {
+pub struct QuiescentState<State> {
     /// The state.
     pub state: State,
     /// The operations without a return that have taken effect.

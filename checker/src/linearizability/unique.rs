@@ -56,7 +56,7 @@ pub struct Access {
 
 /// Operations that no order can contain together.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Conflict {
+pub struct Conflict {
     /// The operations; they prove the conflict on their own.
     pub ids: Vec<OpId>,
     /// The operation to report: the one of them that returned last.

@@ -31,7 +31,7 @@ pub trait Object: Default + Send {
 }
 
 /// A violated guarantee.
-pub(crate) struct Violation {
+pub struct Violation {
     pub(super) name: String,
     /// The guarantee and the observation that violates it.
     pub(super) why: String,
@@ -46,7 +46,7 @@ impl Violation {
 
 /// The objects being checked, by name.
 #[derive(Debug)]
-pub(crate) struct TrackedObjects<T> {
+pub struct TrackedObjects<T> {
     objects: BTreeMap<String, TrackedObject<T>>,
     /// Hashes of the names of dropped objects. Later operations on them are not checked.
     forgotten: FxHashSet<u64>,
@@ -147,7 +147,7 @@ impl<T> Default for TrackedObjects<T> {
 
 /// A check of such objects that runs while the history is recorded.
 #[derive(Debug)]
-pub(crate) struct ObjectCheck<T> {
+pub struct ObjectCheck<T> {
     pairing: Pairing,
     held: TrackedObjects<T>,
     decided: u64,

@@ -22,7 +22,7 @@ pub type Lists = ObjectCheck<ListState>;
 
 /// The known state of one list.
 #[derive(Debug, Default)]
-pub(crate) struct ListState {
+pub struct ListState {
     elements: FxHashMap<i64, Appended>,
     /// The longest version that was read.
     order: Vec<i64>,

@@ -20,7 +20,7 @@ pub type Sets = ObjectCheck<SetState>;
 
 /// The known state of one set.
 #[derive(Debug, Default)]
-pub(crate) struct SetState {
+pub struct SetState {
     elements: FxHashMap<i64, Added>,
     /// Elements that are certainly in the set, in the order in which that became known, each with the operation that
     /// proved it.

@@ -10,7 +10,7 @@ use crate::spec::kv_types::Request;
 
 /// A compaction that fits nowhere in the order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MisplacedCompaction {
+pub struct MisplacedCompaction {
     /// The compaction.
     pub compaction: OpId,
     /// The oldest readable revision after the compaction.

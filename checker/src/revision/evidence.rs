@@ -19,7 +19,7 @@ pub(super) const STEPS_OF_AN_ANSWER: usize = 8;
 
 /// An observation of the write that created a revision, taken from a response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ObservedWrite<'a> {
+pub struct ObservedWrite<'a> {
     /// The key.
     pub key: &'a str,
     /// The value; `None` if only keys were requested.

@@ -28,14 +28,14 @@ mod replay;
 mod snapshots;
 mod step;
 
-pub use compaction::compactions;
 pub(crate) use compaction::MisplacedCompaction;
+pub use compaction::compactions;
 pub use evidence::seen;
 pub(crate) use evidence::{ObservedWrite, may_put};
 pub(crate) use keys::mentioned;
-pub use order::{DuplicateRevision, Stamp, backwards, sessions, twice};
 pub(crate) use order::OrderViolation;
-pub use replay::{InitialStore, Outcome, Replay, replay};
+pub use order::{DuplicateRevision, Stamp, backwards, sessions, twice};
 pub(crate) use replay::Contradiction;
+pub use replay::{InitialStore, Outcome, Replay, replay};
 pub use step::{Step, from_kv, from_register};
 pub(crate) use step::{kv_requests, register_requests};

@@ -37,7 +37,7 @@ impl Stamp {
 /// Two operations whose order by revision contradicts real time: `then` began after `first` had returned, yet has an
 /// earlier place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct OrderViolation {
+pub struct OrderViolation {
     /// The earlier operation, with the later place.
     pub first: Stamp,
     /// The later operation, with the earlier place.

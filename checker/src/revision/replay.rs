@@ -71,7 +71,7 @@ pub struct Replay {
 
 /// The contradiction that the replay found.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Contradiction {
+pub enum Contradiction {
     /// The response differs from the store's.
     Answer {
         /// The operation's index among the steps.

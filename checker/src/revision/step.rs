@@ -37,7 +37,7 @@ pub struct Step<'a> {
 
 /// The request of a step, borrowed if possible. This keeps steps small, so that scanning a history is fast.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum StepRequest<'a> {
+pub enum StepRequest<'a> {
     /// A request of a recorded operation.
     There(&'a Request),
     /// A request built for this step.
@@ -57,7 +57,7 @@ impl Deref for StepRequest<'_> {
 
 /// The facts that a response tells about the store.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Expectation<'a> {
+pub enum Expectation<'a> {
     /// There was no response.
     Unknown,
     /// The full response.

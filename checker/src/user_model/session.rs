@@ -76,6 +76,7 @@ pub struct Session {
 }
 
 impl Session {
+    /// Greets the model. `limit` bounds the wait for each answer.
     pub fn open(channel: Box<dyn Channel>, limit: Duration) -> Result<Session, Failure> {
         let limit = limit.min(ANSWER_LIMIT);
         let mut session = Session { channel, hello: Hello::default(), limit, steps: 0, refused: 0 };
@@ -98,6 +99,7 @@ impl Session {
         self.hello.late
     }
 
+    /// Sends one line of JSON, and parses the model's answer.
     pub fn ask<T: DeserializeOwned>(&mut self, request: &str) -> Result<T, Failure> {
         let answer = self.exchange(request)?;
         serde_json::from_str(&answer).map_err(|why| {

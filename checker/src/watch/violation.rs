@@ -6,7 +6,7 @@ use crate::history::OpId;
 
 /// A guarantee that a watch violated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct WatchViolation {
+pub struct WatchViolation {
     /// The kind of violation.
     pub kind: AnomalyKind,
     /// The expected and the observed behaviour.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use Want::*;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Want {
+pub(crate) enum Want {
     Valid,
     Unknown(&'static str),
     Broken(Kind),
@@ -21,11 +21,11 @@ pub enum Want {
     Refused(&'static str),
 }
 
-pub fn load(text: &str) -> Result<History, String> {
+pub(crate) fn load(text: &str) -> Result<History, String> {
     read_plain(text.as_bytes(), Path::new("h")).map(|(_, history)| history).map_err(|error| error.to_string())
 }
 
-pub fn compare(name: &str, history: &History, want: Want) {
+pub(crate) fn compare(name: &str, history: &History, want: Want) {
     let report: CheckReport = check(history, &Options::default());
     let text = render::report(&report);
     match want {
@@ -51,14 +51,14 @@ pub fn compare(name: &str, history: &History, want: Want) {
     }
 }
 
-pub fn judge(text: &str, want: Want) {
+pub(crate) fn judge(text: &str, want: Want) {
     judge_loaded(text, load(text), want);
     if let Doubted(kind) = want {
         crate::imported_mappings::judge(text, "doubts=none", Broken(kind));
     }
 }
 
-pub fn judge_loaded(text: &str, loaded: Result<History, String>, want: Want) {
+pub(crate) fn judge_loaded(text: &str, loaded: Result<History, String>, want: Want) {
     match (loaded, want) {
         (Ok(history), want) => compare(text, &history, want),
         (Err(why), Refused(because)) => assert!(why.contains(because), "{text}\n{why}"),
@@ -67,7 +67,7 @@ pub fn judge_loaded(text: &str, loaded: Result<History, String>, want: Want) {
 }
 
 /// Formats calls that do not overlap: process, function, argument, response.
-pub fn calls(all: &[(&str, &str, &str, &str)]) -> String {
+pub(crate) fn calls(all: &[(&str, &str, &str, &str)]) -> String {
     let call = |(process, f, asked, answered): &(&str, &str, &str, &str)| {
         format!(
             "{{:process {process} :type :invoke :f :{f} :value {asked}}}\n{{:process {process} :type :ok :f :{f} :value {answered}}}\n"

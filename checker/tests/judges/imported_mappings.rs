@@ -9,7 +9,7 @@ use crate::imported_histories::Want::*;
 use crate::imported_histories::{Want, judge_loaded};
 
 /// Reads a file with settings that spaces separate.
-pub fn load(text: &str, settings: &str) -> Result<History, String> {
+pub(crate) fn load(text: &str, settings: &str) -> Result<History, String> {
     let mut mapping = Mapping::default();
     settings.split_whitespace().try_for_each(|setting| mapping.set(setting))?;
     let file = tempfile::NamedTempFile::new().expect("a file");
@@ -18,7 +18,7 @@ pub fn load(text: &str, settings: &str) -> Result<History, String> {
     read.map(|(_, history)| history).map_err(|error| error.to_string())
 }
 
-pub fn judge(text: &str, settings: &str, want: Want) {
+pub(crate) fn judge(text: &str, settings: &str, want: Want) {
     judge_loaded(&format!("{text}\n{settings}"), load(text, settings), want);
 }
 

@@ -9,7 +9,7 @@ use checker::history::import::file;
 use checker::isolation::levels::{implies, names};
 use checker::{AnomalyKind, CheckResult, History, Options, check, render};
 
-pub fn folder() -> Option<PathBuf> {
+pub(crate) fn folder() -> Option<PathBuf> {
     let folder = std::env::var_os("ASSAY_HISTORIES").filter(|name| !name.is_empty()).map(PathBuf::from);
     if folder.is_none() {
         crate::skip("ASSAY_HISTORIES names no folder with published histories");
@@ -78,7 +78,7 @@ fn elle_histories_get_the_verdicts_of_elle() {
     }
 }
 
-pub fn files(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = Vec::new();
     for entry in std::fs::read_dir(folder).expect("a folder") {
         let path = entry.expect("an entry").path();
@@ -90,7 +90,7 @@ pub fn files(folder: &Path) -> Vec<PathBuf> {
 
 /// Asks for each level of transactions whose verdict is known. It must be `anomaly` if the level implies one in `broken`, and
 /// `valid` if one in `holding` implies it. Without `holding`, all other levels hold.
-pub fn assert_levels(name: &str, history: &History, holding: Option<&[&str]>, broken: &[&str]) {
+pub(crate) fn assert_levels(name: &str, history: &History, holding: Option<&[&str]>, broken: &[&str]) {
     for level in names() {
         let want = if broken.iter().any(|broken| implies(level, broken)) {
             "anomaly"

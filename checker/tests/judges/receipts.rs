@@ -12,7 +12,7 @@ use crate::support::script::{self, Script, error};
 ///
 /// - `NODE F KEY ARGUMENT ANSWER` is a call. `-` is no key; the answer `?` is a timeout, and `!KIND` a refusal.
 /// - `+FAMILY NODE` begins a fault, and `heal` ends it. `final` begins the final reads, and `down BOOL` is an observation.
-pub fn script(spec: &str, steps: &str) -> Script {
+pub(crate) fn script(spec: &str, steps: &str) -> Script {
     let mut script = Script::without_members(spec);
     let mut fault = 0;
     for (number, step) in (0..).zip(steps.split(", ")) {

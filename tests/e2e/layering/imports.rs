@@ -219,11 +219,9 @@ fn cycles(edges: &BTreeSet<(Segments, Segments)>) -> BTreeSet<BTreeSet<Segments>
 }
 
 /// Describes the cycles of the crate in `folder` that involve a folder or more than three files.
-pub fn forbidden_cycles(folder: &Path) -> Vec<String> {
+pub(crate) fn forbidden_cycles(folder: &Path) -> Vec<String> {
     let sources = Crate::load(folder);
-    let mut files = sources.uses();
-    // An old name refers to the new one, and is re-exported beside it.
-    files.retain(|(from, _)| from[..] != ["compat"]);
+    let files = sources.uses();
     // The same between the modules of each folder, with all that they contain.
     let siblings = files.iter().map(|(from, to)| {
         let common = from.iter().zip(to).take_while(|(left, right)| left == right).count();

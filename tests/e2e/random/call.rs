@@ -18,7 +18,7 @@ use tonic::transport::Channel;
 
 /// The result of a call: a response as JSON, or an error.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Said {
+pub(crate) enum Said {
     Yes(Value),
     No(i32, String),
 }
@@ -26,13 +26,13 @@ pub enum Said {
 macro_rules! calls {
     ($($name:ident($request:ty => $response:ty) $rpc:literal $gateway:literal;)*) => {
         #[derive(Clone, Debug)]
-        pub enum Call {
+        pub(crate) enum Call {
             $($name($request)),*
         }
 
         impl Call {
             /// Executes the call over gRPC, with metadata.
-            pub async fn over_grpc(&self, channel: &Channel, metadata: &[(&'static str, &str)]) -> Said {
+            pub(crate) async fn over_grpc(&self, channel: &Channel, metadata: &[(&'static str, &str)]) -> Said {
                 match self {
                     $(Call::$name(request) => {
                         unary::<$request, $response>(channel, concat!("/", $rpc), request, metadata).await
@@ -44,7 +44,7 @@ macro_rules! calls {
             ///
             /// # Errors
             /// If the name is unknown, or the request does not match it.
-            pub fn named(name: &str, request: Value) -> Result<Call, String> {
+            pub(crate) fn named(name: &str, request: Value) -> Result<Call, String> {
                 match name {
                     $(stringify!($name) => {
                         json::decode(request.to_string().as_bytes())
@@ -55,7 +55,7 @@ macro_rules! calls {
                 }
             }
 
-            pub async fn over_http(&self, http: &mut Http, token: Option<&str>) -> Said {
+            pub(crate) async fn over_http(&self, http: &mut Http, token: Option<&str>) -> Said {
                 match self {
                     $(Call::$name(request) => {
                         let body = String::from_utf8(json::encode(request)).expect("JSON is text");
@@ -125,7 +125,7 @@ calls! {
     Resign(ResignRequest => ResignResponse) "v3electionpb.Election/Resign" "election/resign";
 }
 
-pub fn with_token<T>(request: T, token: Option<&str>) -> tonic::Request<T> {
+pub(crate) fn with_token<T>(request: T, token: Option<&str>) -> tonic::Request<T> {
     with_metadata(request, token.map(|token| ("token", token)).as_slice())
 }
 
@@ -138,7 +138,7 @@ fn with_metadata<T>(request: T, metadata: &[(&'static str, &str)]) -> tonic::Req
     request
 }
 
-pub fn no(status: &Status) -> Said {
+pub(crate) fn no(status: &Status) -> Said {
     Said::No(status.code().into(), status.message().to_string())
 }
 

@@ -14,10 +14,10 @@ use server::proto::v3lockpb::{LockRequest, UnlockRequest};
 use std::collections::BTreeSet;
 
 /// Placeholder for the id of the last added member, which differs between the stores.
-pub const ADDED: u64 = 0xadded;
+pub(crate) const ADDED: u64 = 0xadded;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Who {
+pub(crate) enum Who {
     Nobody,
     Root,
     U,
@@ -29,7 +29,7 @@ pub enum Who {
 
 impl Who {
     /// The user's name; empty if there is none.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Who::Root => "root",
             Who::U => "u",
@@ -41,7 +41,7 @@ impl Who {
 
 /// A request that is sent to both stores.
 #[derive(Clone, Debug)]
-pub enum Step {
+pub(crate) enum Step {
     /// A unary call over gRPC.
     Call(Call),
     Gateway(Call),
@@ -54,7 +54,7 @@ pub enum Step {
 
 /// Known state of the stores, used to generate meaningful requests.
 #[derive(Clone, Debug, Default)]
-pub struct Known {
+pub(crate) struct Known {
     pub revision: i64,
     /// The last compacted revision.
     pub compacted: i64,
@@ -72,7 +72,7 @@ pub struct Known {
     pub is_3_4: bool,
 }
 
-pub struct Draw<R> {
+pub(crate) struct Draw<R> {
     rng: R,
     known: Known,
     names: u64,
@@ -86,11 +86,11 @@ const USERS: &[&str] = &["u", "v", "w"];
 const ROLES: &[&str] = &["r", "s", "root"];
 
 impl<R: Rng> Draw<R> {
-    pub fn new(rng: R) -> Draw<R> {
+    pub(crate) fn new(rng: R) -> Draw<R> {
         Draw { rng, known: Known::default(), names: 0 }
     }
 
-    pub fn note(&mut self, known: Known) {
+    pub(crate) fn note(&mut self, known: Known) {
         self.known = known;
     }
 
@@ -137,7 +137,7 @@ impl<R: Rng> Draw<R> {
         if self.one_in(8) { self.revision() } else { 0 }
     }
 
-    pub fn next(&mut self) -> (Who, Step) {
+    pub(crate) fn next(&mut self) -> (Who, Step) {
         let alarm = self.known.alarm;
         match alarm {
             // A store with an active alarm rejects most requests, so alarms are soon disarmed.
@@ -505,7 +505,7 @@ fn is_nested(step: &Step) -> bool {
 
 /// Whether a transaction may delete a key that it also puts. etcd does not detect this for deletes without an upper
 /// end, and for deletes in nested transactions.
-pub fn deletes_unseen(txn: &TxnRequest) -> bool {
+pub(crate) fn deletes_unseen(txn: &TxnRequest) -> bool {
     txn.success.iter().chain(&txn.failure).any(|op| match &op.request {
         Some(Request::RequestDeleteRange(delete)) => delete.range_end[..] == [0],
         Some(Request::RequestTxn(_)) => true,

@@ -15,12 +15,12 @@ struct Exception {
 }
 
 #[derive(Debug)]
-pub struct Exceptions(Vec<Exception>);
+pub(crate) struct Exceptions(Vec<Exception>);
 
 impl Exceptions {
     /// Parses `exceptions.txt`. Its columns are release, call, etcd's response, ours, and the reason, separated by
     /// bars. `$compacted` in a call stands for any recently compacted revision.
-    pub fn of(version: &str) -> Exceptions {
+    pub(crate) fn of(version: &str) -> Exceptions {
         let lines = include_str!("exceptions.txt").lines();
         let lines = lines.filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
         let exception = |line: &'static str| {
@@ -34,7 +34,7 @@ impl Exceptions {
     }
 
     /// Whether the two responses may differ. `compactions` contains the recently compacted revisions.
-    pub fn allow(&mut self, call: &str, etcd: &Said, ours: &Said, compactions: &[i64]) -> bool {
+    pub(crate) fn allow(&mut self, call: &str, etcd: &Said, ours: &Said, compactions: &[i64]) -> bool {
         let (etcd, ours) = (format!("{etcd:?}"), format!("{ours:?}"));
         let is_of_call = |part: &str| {
             if part.contains(COMPACTED) {
@@ -51,7 +51,7 @@ impl Exceptions {
     }
 
     /// How often each exception was used.
-    pub fn used(&self) -> String {
+    pub(crate) fn used(&self) -> String {
         let used = self.0.iter().filter(|exception| exception.times > 0);
         let used: Vec<String> =
             used.map(|exception| format!("{} {:?}", exception.times, exception.call)).collect();

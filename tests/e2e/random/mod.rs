@@ -3,7 +3,7 @@
 //! By default, the test sends only a few requests. `ASSAY_RANDOM_REQUESTS=100000 ASSAY_RANDOM_SEED=7` sets their number
 //! and the seed. Intended differences are listed with their reasons in `exceptions.txt`; any other difference is a
 //! failure.
-pub mod call;
+pub(crate) mod call;
 mod draw;
 mod exceptions;
 mod store;

@@ -22,7 +22,7 @@ use tonic::transport::{Channel, Endpoint};
 const ANSWER_MAX: Duration = Duration::from_secs(60);
 
 /// A store, with the ids that are specific to it.
-pub struct Store {
+pub(crate) struct Store {
     channel: Channel,
     http: Http,
     /// The latest token of each user.
@@ -32,7 +32,7 @@ pub struct Store {
 }
 
 impl Store {
-    pub async fn at(endpoint: &str) -> Store {
+    pub(crate) async fn at(endpoint: &str) -> Store {
         let channel = Endpoint::from_shared(endpoint.to_string()).expect("an address").connect().await;
         let channel = channel.expect("the store accepts");
         Store { channel, http: Http::to(endpoint), tokens: BTreeMap::new(), added: 0 }
@@ -49,7 +49,7 @@ impl Store {
     }
 
     /// Sends a request, and returns the result without store-specific values.
-    pub async fn take(&mut self, step: &Step, who: Who) -> Said {
+    pub(crate) async fn take(&mut self, step: &Step, who: Who) -> Said {
         let token = self.token(who);
         let answer = tokio::time::timeout(ANSWER_MAX, self.ask(step, token.as_deref()));
         answer.await.unwrap_or_else(|_| Said::No(-1, "no answer in time".into()))

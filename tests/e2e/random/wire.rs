@@ -10,18 +10,18 @@ use serde_json::Value;
 use tokio::net::TcpStream;
 
 /// An HTTP connection that is renewed when it has ended.
-pub struct Http {
+pub(crate) struct Http {
     address: String,
     sender: Option<SendRequest<Full<Bytes>>>,
 }
 
 impl Http {
-    pub fn to(endpoint: &str) -> Http {
+    pub(crate) fn to(endpoint: &str) -> Http {
         Http { address: endpoint.trim_start_matches("http://").to_string(), sender: None }
     }
 
     /// Posts a request, and converts the response to the gRPC result.
-    pub async fn call(&mut self, path: &str, body: String, token: Option<&str>) -> Said {
+    pub(crate) async fn call(&mut self, path: &str, body: String, token: Option<&str>) -> Said {
         let answer = self.post(path, body, token).await.unwrap_or_else(|error| panic!("{path}: {error}"));
         match (answer.get("code").and_then(Value::as_i64), answer.get("message").and_then(Value::as_str)) {
             (Some(code), Some(message)) => {

@@ -8,7 +8,7 @@ use server::proto::etcdserverpb::SnapshotRequest;
 use server::proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use tonic::transport::Channel;
 
-pub async fn over_grpc(channel: &Channel) -> String {
+pub(crate) async fn over_grpc(channel: &Channel) -> String {
     let mut maintenance = MaintenanceClient::new(channel.clone());
     let mut parts = maintenance.snapshot(SnapshotRequest::default()).await.expect("a stream").into_inner();
     let (mut blobs, mut left) = (Vec::new(), Vec::new());
@@ -21,7 +21,7 @@ pub async fn over_grpc(channel: &Channel) -> String {
 }
 
 /// Describes the lines of a backup from the gateway.
-pub fn in_json(text: &str) -> String {
+pub(crate) fn in_json(text: &str) -> String {
     let blob = |line: &str| {
         let line: Value = serde_json::from_str(line).expect("JSON");
         BASE64_STANDARD.decode(line["result"]["blob"].as_str().expect("a blob")).expect("base64")

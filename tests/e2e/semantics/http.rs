@@ -9,14 +9,14 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
 /// A response whose body is read incrementally.
-pub struct Answer {
+pub(crate) struct Answer {
     head: Response<()>,
     body: Incoming,
     unread: Vec<u8>,
 }
 
 impl Answer {
-    pub async fn of(endpoint: &str, method: &str, path: &str, body: &str) -> Answer {
+    pub(crate) async fn of(endpoint: &str, method: &str, path: &str, body: &str) -> Answer {
         let address = endpoint.trim_start_matches("http://");
         let socket = TcpStream::connect(address).await.expect("the store accepts");
         let (mut sender, connection) = handshake(TokioIo::new(socket)).await.expect("HTTP/1.1");
@@ -29,22 +29,22 @@ impl Answer {
     }
 
     /// The status code, and the content type if there is one.
-    pub fn head(&self) -> String {
+    pub(crate) fn head(&self) -> String {
         let code = self.head.status().as_u16();
         self.field("content-type").map_or(code.to_string(), |kind| format!("{code} {kind}"))
     }
 
-    pub fn field(&self, name: &str) -> Option<&str> {
+    pub(crate) fn field(&self, name: &str) -> Option<&str> {
         self.head.headers().get(name)?.to_str().ok()
     }
 
-    pub async fn text(mut self) -> String {
+    pub(crate) async fn text(mut self) -> String {
         while self.more().await {}
         String::from_utf8(self.unread).expect("UTF-8")
     }
 
     /// Reads the next line of the body; `None` at its end.
-    pub async fn line(&mut self) -> Option<String> {
+    pub(crate) async fn line(&mut self) -> Option<String> {
         loop {
             if let Some(end) = self.unread.iter().position(|&byte| byte == b'\n') {
                 let line: Vec<u8> = self.unread.drain(..=end).collect();

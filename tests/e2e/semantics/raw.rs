@@ -8,7 +8,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 
 /// The result of calling the method at `path` with these bytes, given in hexadecimal.
-pub async fn call(channel: &Channel, path: &str, hex: &str) -> String {
+pub(crate) async fn call(channel: &Channel, path: &str, hex: &str) -> String {
     let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hexadecimal");
     let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
     let mut grpc = Grpc::new(channel.clone());

@@ -12,7 +12,7 @@ const BYTES: &[&str] = &["key", "range_end", "value"];
 ///
 /// # Errors
 /// If the text is not valid YAML.
-pub fn parse(text: &str) -> Result<Value, String> {
+pub(crate) fn parse(text: &str) -> Result<Value, String> {
     let value: Value = serde_yaml_ng::from_str(text).map_err(|error| format!("{text}: {error}"))?;
     Ok(encoded(value))
 }

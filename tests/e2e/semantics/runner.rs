@@ -25,7 +25,7 @@ use std::error::Error;
 use tokio::runtime::Runtime;
 
 /// A store with its open streams.
-pub struct Asked {
+pub(crate) struct Asked {
     runtime: Runtime,
     endpoint: String,
     store: Store,
@@ -38,7 +38,7 @@ pub struct Asked {
 }
 
 impl Asked {
-    pub fn at(endpoint: &str, errors_twice: bool) -> Asked {
+    pub(crate) fn at(endpoint: &str, errors_twice: bool) -> Asked {
         let runtime = Runtime::new().expect("a runtime");
         let (store, member, peer) = runtime.block_on(async {
             let store = Store::at(endpoint).await;

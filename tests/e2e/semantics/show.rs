@@ -23,7 +23,7 @@ const OWN: &[&str] = &[
 ];
 
 /// Formats a response, or an error with its code.
-pub fn said(said: &Said) -> String {
+pub(crate) fn said(said: &Said) -> String {
     match said {
         Said::Yes(answer) => {
             let text = show(answer);
@@ -103,7 +103,7 @@ fn text(bytes: &Value) -> String {
 ///
 /// # Panics
 /// If `errors_twice` is set, and an error does not contain its message in both fields.
-pub fn json(line: &str, errors_twice: bool) -> String {
+pub(crate) fn json(line: &str, errors_twice: bool) -> String {
     // Go's protobuf library deliberately varies the whitespace between builds, to prevent text comparisons.
     let line = line.replace('\u{a0}', " ");
     let Ok(mut value) = serde_json::from_str::<Value>(&line) else { return line };

@@ -18,9 +18,6 @@ mod links;
 pub mod linux;
 mod netns_error;
 pub mod proxies;
-#[cfg(test)]
-#[path = "../../../tests/skip.rs"]
-mod skip;
 mod spec;
 pub mod starting;
 mod system;
@@ -29,17 +26,18 @@ pub mod testbed;
 pub mod virtual_time;
 
 pub use error::{ClusterError, Tool};
-pub use etcd::{Cluster, MemberStatus};
+pub use etcd::Cluster;
 pub use hosts::latency::Delays;
 pub use hosts::layout::lay_out;
 pub use hosts::{local, netns};
 pub use lack::Lack;
-pub use links::{Block, Cuts, Disturbance, Disturbed, Hindrance, Link, Probe};
+pub(crate) use links::Cuts;
+pub use links::{Block, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use linux::memory::MemoryLimit;
 pub use linux::process::last_words;
-pub use linux::process::{Crash, Ended, ProcessState, is_panic};
+pub use linux::process::{Crash, Ended, ProcessState};
 pub use linux::relay;
 pub use linux::user::find_user;
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};
 pub use system::{SERVER_ARGV0, System, etcd_dir, version_in};
-pub use testbed::{Armed, Failpoint, Tampering};
+pub(crate) use testbed::{Armed, Failpoint, Tampering};

@@ -86,28 +86,28 @@ pub struct Hindrance {
 /// All active hindrances, by the number of the fault. Overlapping faults may block the same link, which reopens only
 /// after the last of them is undone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cuts {
+pub(crate) struct Cuts {
     by_fault: BTreeMap<u64, Hindrance>,
 }
 
 impl Cuts {
     /// Sets the hindrance of a fault, and replaces its earlier one.
-    pub fn insert(&mut self, fault: u64, hindrance: Hindrance) {
+    pub(crate) fn insert(&mut self, fault: u64, hindrance: Hindrance) {
         self.by_fault.insert(fault, hindrance);
     }
 
     /// Removes the hindrance of a fault, if there is one.
-    pub fn remove(&mut self, fault: u64) {
+    pub(crate) fn remove(&mut self, fault: u64) {
         self.by_fault.remove(&fault);
     }
 
     /// Removes all hindrances.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.by_fault.clear();
     }
 
     /// The combined hindrance. For each link, the stronger block counts, and the disturbance of the latest fault.
-    pub fn total(&self) -> Hindrance {
+    pub(crate) fn total(&self) -> Hindrance {
         let mut all = Hindrance::default();
         for hindrance in self.by_fault.values() {
             for (&link, &block) in &hindrance.links {

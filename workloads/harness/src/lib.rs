@@ -157,5 +157,5 @@ pub use load::Load;
 pub use open_loop::Sent;
 pub use phase::{Phase, PhaseResult};
 pub use tokio_util::sync::CancellationToken as Flag;
-pub use wait::{ShowWaiting, Wait, Waiting, Waits};
+pub use wait::{Wait, Waiting, Waits};
 pub use wanted::{Impossible, Wanted};

@@ -31,7 +31,7 @@ pub struct Waiting<'a> {
     pub left: Duration,
 }
 
-pub type ShowWaiting = Arc<dyn Fn(Waiting<'_>) + Send + Sync>;
+pub(crate) type ShowWaiting = Arc<dyn Fn(Waiting<'_>) + Send + Sync>;
 
 /// The waits of one phase. By default none outlasts its limit.
 #[derive(Clone, Default)]

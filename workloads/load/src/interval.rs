@@ -62,7 +62,7 @@ impl Default for Tally {
 }
 
 /// Adds a histogram with the same bounds.
-pub fn add(to: &mut Histogram<u64>, from: &Histogram<u64>) {
+pub(crate) fn add(to: &mut Histogram<u64>, from: &Histogram<u64>) {
     if !from.is_empty() {
         to.add(from).expect("all histograms of times have the same bounds");
     }

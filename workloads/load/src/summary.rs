@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Version of the format of `results.json`.
-pub const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 1;
 /// The generator's lag spoils a figure if it can make up more than this share of it...
 const LAG_SHARE_MAX: f64 = 0.1;
 /// ...unless that is below this limit, which is the generator's timer resolution.

@@ -1,1 +1,1 @@
-../../program/template/maelstrom.py
+../../external/template/maelstrom.py

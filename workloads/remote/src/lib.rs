@@ -13,7 +13,7 @@ mod leftovers;
 mod skip;
 
 pub use agents::{
-    Agent, Folder, Host, Leftover, Login, Network, Order, Powers, RemoteError, Seat, Shell, Site, SshHosts,
+    Agent, Folder, Leftover, Login, Network, Order, Powers, RemoteError, Seat, Shell, Site, SshHosts,
     lay_out, serve, wait_for_agent,
 };
 pub use etcd::start_cluster;

@@ -22,4 +22,4 @@ pub use forms::{CHARS_MIN, Forms};
 pub use known::masked;
 pub use learn::{EXPORT, learn_environment, learn_exports, learn_files, learn_variable};
 pub use reference::{Missing, Part, parts, restore, restore_handed_over, value_of};
-pub use terminal::{Terminal, control, inert_line, print_json, stderr, stdout, without_commands};
+pub use terminal::{control, inert_line, print_json, stderr, stdout, without_commands};

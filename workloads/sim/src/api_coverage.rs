@@ -4,9 +4,9 @@ use super::Plan;
 use super::run::run_with_history;
 use super::time::SECOND;
 use checker::history::event::What;
+use etcd::scenario::WorkloadName;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use workload::scenario::WorkloadName;
 
 const RUNS_MAX: usize = 20;
 const USES_MIN: u64 = 6;

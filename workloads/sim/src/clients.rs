@@ -2,6 +2,8 @@
 
 use super::port::{MemberApi, SimPort};
 use super::time::SimTime;
+use etcd::driver::Client;
+use etcd::{Completion, Operation};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,8 +11,6 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
-use workload::driver::Client;
-use workload::{Completion, Operation};
 
 type Execution = Pin<Box<dyn Future<Output = (Completion, Client)> + Send>>;
 

@@ -5,11 +5,11 @@ use super::Plan;
 use super::run::run_with_history;
 use checker::calls::{Candidates, Turn};
 use checker::history::event::What;
+use etcd::WorkloadName;
+use etcd::driver::Signature;
 use serde_json::{Value, json};
 use server::proto::table::{Field, Kind, fields};
 use std::collections::BTreeSet;
-use workload::WorkloadName;
-use workload::driver::Signature;
 
 /// Maximum number of runs. The test ends as soon as everything is covered.
 const RUNS_MAX: u64 = 40;

@@ -9,11 +9,11 @@ pub(super) use shell::Shell;
 
 use super::faults::{Fault, FaultKind, LeaderFault, Moment};
 use super::time::{Micros, SECOND, TICK_US};
+use etcd::scenario::WorkloadName;
 use raft::NodeId;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use server::watch::Limits;
-use workload::scenario::WorkloadName;
 
 const JOINS_MAX: usize = 3;
 

@@ -8,6 +8,7 @@ use super::plan::{self, Plan, Shell};
 use super::time::{Micros, SimTime};
 use bytes::Bytes;
 use connection::{Call, Connection};
+use etcd::driver::{Answer, Clock, DriverError, Port, Responses, Signature};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::table::{Field, fields};
@@ -32,7 +33,6 @@ use std::time::Duration;
 use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
 use tokio_stream::Stream;
-use workload::driver::{Answer, Clock, DriverError, Port, Responses, Signature};
 
 /// The messages of a streamed response, and how it ended.
 pub(super) type Streamed<R> = Answer<(Vec<R>, Result<(), DriverError>)>;

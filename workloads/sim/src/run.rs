@@ -7,11 +7,11 @@ use super::{absence, pages, service};
 use crate::stall::Stall;
 use checker::history::event::{Event, Header, VERSION, What};
 use checker::{History, Options, Verdict, Why};
+use etcd::{Operation, Operations, Scope, Setup, TxnRevisions, WatchPace, WorkloadName};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
-use workload::{Operation, Operations, Scope, Setup, TxnRevisions, WatchPace, WorkloadName};
 
 /// Name of the finder if no check could decide.
 const UNDECIDED: &str = "unknown";

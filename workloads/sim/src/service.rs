@@ -4,6 +4,8 @@
 
 use super::plan::Plan;
 use super::time::TICK_US;
+use etcd::driver::{Client, Clock, DriverError, WatchStream};
+use etcd::{Completion, Generator, Invocation, Operation, Workload, operations};
 use serde_json::Value;
 use server::proto::etcdserverpb::request_op::Request;
 use server::proto::etcdserverpb::response_op::Response;
@@ -15,8 +17,6 @@ use server::proto::mvccpb::Event;
 use server::proto::mvccpb::event::EventType;
 use std::error::Error;
 use std::time::Duration;
-use workload::driver::{Client, Clock, DriverError, WatchStream};
-use workload::{Completion, Generator, Invocation, Operation, Workload, operations};
 
 /// After the keys of all workloads.
 const KEY: &str = "~service";

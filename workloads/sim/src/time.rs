@@ -1,11 +1,11 @@
 //! The virtual time of a simulation.
 
 use super::mailbox::Mailbox;
+use etcd::driver::VirtualTime;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use workload::driver::VirtualTime;
 
 /// Virtual time, in microseconds.
 pub(super) type Micros = u64;

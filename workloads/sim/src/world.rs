@@ -19,6 +19,7 @@ use super::member::{Effects, Member, StartFailure, StateDigest};
 use super::plan::{Plan, Shell};
 use super::time::{Micros, SECOND, SimTime, TICK_US};
 use checker::history::event::{Event as Line, What};
+use etcd::Operations;
 use model::raft_invariants::Observer;
 use raft::{Message, NodeId, Role};
 use rand::{RngExt as _, SeedableRng as _};
@@ -35,7 +36,6 @@ use std::fmt::Write as _;
 use std::hash::{Hash, Hasher};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
-use workload::Operations;
 
 /// Timeout of operations on the healed cluster. Their outcome is unknown after it.
 const DEADLINE_US: Micros = 3 * SECOND;

@@ -7,18 +7,19 @@ mod map;
 mod runs;
 
 use super::{Failure, colour, interrupt, levels, print, print_json};
-use crate::judge::{Part, Terms};
-use crate::report::{self, Conclusion, Results, WorkloadResult};
-use crate::request::model;
-use crate::run::folder::RunFolder;
-use crate::run::runner;
 use checker::budget::Budget;
 use checker::history::file::{ReadError, ReadErrorKind};
 use checker::history::import::Mapping;
 use checker::history::import::file::Form;
 use checker::{Engine, History, Options, workloads};
+use external::Model;
 use harness::duration;
-use program::Model;
+use judge::{Check, RESULTS_VERSION};
+use judge::{Conclusion, Results, WorkloadResult};
+use judge::{Part, Terms};
+use run::folder::RunFolder;
+use run::request::model;
+use run::runner;
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Write as _};
 use std::path::{Path, PathBuf};
@@ -161,7 +162,7 @@ pub(super) fn check(mut args: CheckArgs) -> Result<u8, Failure> {
     if results.len() > 1 && matches!(args.format, CheckFormat::Text) {
         print(&worse.concat())?;
     }
-    let mut all = Results { v: report::VERSION, workloads: results, ..Results::default() };
+    let mut all = Results { v: RESULTS_VERSION, workloads: results, ..Results::default() };
     all.weigh();
     match (args.format, all.workloads.as_slice()) {
         (CheckFormat::Text, [result]) => print(&text(result))?,
@@ -313,8 +314,7 @@ fn without_history(run: &Path) -> WorkloadResult {
 
 fn unreadable(path: &Path, why: String) -> WorkloadResult {
     let name = "file".to_owned();
-    let check =
-        report::Check { name, verdict: Conclusion::Unknown, reasons: vec![why], ..report::Check::default() };
+    let check = Check { name, verdict: Conclusion::Unknown, reasons: vec![why], ..Check::default() };
     WorkloadResult {
         name: "unreadable".to_owned(),
         history: path.to_owned(),
@@ -372,7 +372,7 @@ fn judge(
     };
     let alive = Alive::new(format!("checking {}, {} operations", path.display(), history.operations().len()));
     let report = thread::scope(|scope| {
-        scope.spawn(|| report::measure(&history, &mut result));
+        scope.spawn(|| judge::measure(&history, &mut result));
         match (recorded, &model, &run) {
             (Some(recorded), ..) => runner::report_as_run(&history, &options, model.as_ref(), recorded),
             (None, Some(model), _) => model.check(&history, &options),
@@ -403,13 +403,7 @@ fn judge(
 }
 
 /// A check entry that says as which workload a history was judged, why, and what its file contained besides operations.
-fn judged_as(
-    path: &Path,
-    mapping: &Mapping,
-    form: Form,
-    history: &History,
-    reason: Option<String>,
-) -> report::Check {
+fn judged_as(path: &Path, mapping: &Mapping, form: Form, history: &History, reason: Option<String>) -> Check {
     let (workload, origin) = (&history.header().scenario, history.origin());
     let is_table = form == Form::Json && path.is_file() && mapping.is_table(path);
     let form = if is_table { "table".to_owned() } else { form.to_string() };
@@ -426,12 +420,12 @@ fn judged_as(
             origin.rest().iter().map(|(what, lines)| format!("{what} ({lines})")).collect();
         reasons.push(format!("beside operations and faults: {}", rest.join(", ")));
     }
-    report::Check {
+    Check {
         name: JUDGED_AS.to_owned(),
         verdict: Conclusion::Valid,
         decided_by: workload.clone(),
         reasons,
-        ..report::Check::default()
+        ..Check::default()
     }
 }
 
@@ -514,8 +508,8 @@ mod tests {
 
     #[test]
     fn spec_takes_every_workload_of_run() {
-        let of_programs = program::WorkloadName::ALL.map(program::WorkloadName::name);
-        for name in crate::scenario::WorkloadName::every().map(|name| name.name()).chain(of_programs) {
+        let of_programs = external::WorkloadName::ALL.map(external::WorkloadName::name);
+        for name in etcd::scenario::WorkloadName::every().map(|name| name.name()).chain(of_programs) {
             assert_eq!(workload(name).as_deref(), Ok(name));
         }
     }

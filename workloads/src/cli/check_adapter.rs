@@ -1,16 +1,16 @@
 //! `assay check-adapter`: checks how an adapter handles the failures of its server.
 
 use super::{ANOMALY, Failure, UNKNOWN, log, print};
-use crate::catalogue::Entry;
-use crate::cluster::{Kind, netns};
-use crate::request::{self, Cluster, stores};
-use crate::run::out;
-use crate::run::runner::Stop;
-use crate::run::setup;
 use checker::render::visible;
 use cluster::task::WaitFor;
-use program::adapter_check::{self, Line, Outcome};
-use program::{Mix, Store, Subject, WorkloadName};
+use cluster::{Kind, netns};
+use external::adapter_check::{self, Line, Outcome};
+use external::{Mix, Store, Subject, WorkloadName};
+use run::out;
+use run::ready_stores::Entry;
+use run::request;
+use run::request::{Cluster, stores};
+use run::runner::Stop;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -67,7 +67,7 @@ impl CheckAdapterArgs {
             let subject = Builder::new_current_thread().enable_all().build()?.wait_for(survey);
             return subject.map_err(|error| Failure::Usage(error.to_string()));
         };
-        let subject = setup::system(file, name, &self.env, Cluster::Auto, self.nodes, &mut Vec::new())?;
+        let subject = run::stores::system(file, name, &self.env, Cluster::Auto, self.nodes, &mut Vec::new())?;
         let checked = subject.system_file().map(|(file, _)| file.check_machine(subject.members()));
         checked.transpose().map_err(|error| Failure::Usage(format!("{}: {error}", subject.name())))?;
         Ok(subject)
@@ -137,7 +137,7 @@ async fn check_workload(
     stop: &Stop,
     tally: &mut Checklist,
 ) -> Result<(), Failure> {
-    let refuse = |error: program::RunError| Failure::Usage(error.to_string());
+    let refuse = |error: external::RunError| Failure::Usage(error.to_string());
     let interrupted = || Failure::Unknown("interrupted; the check is incomplete".to_owned());
     let store = tokio::select! {
         store = Store::create(subject, (name, mix), &[], folder, 0) => store.map_err(refuse)?,

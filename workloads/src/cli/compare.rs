@@ -1,11 +1,10 @@
 //! `assay compare`: finds statistically significant differences between benchmarks.
 
 use super::{Failure, Format, print};
-use crate::load::statistics::{
-    Comparison, ErrorComparison, Metric, Rules, Run, Verdict, compare, compare_errors,
-};
-use crate::report::{Anomaly, Check, Conclusion, inert_line};
-use crate::request::bench::{flag_of, share};
+use crate::bench::request::{flag_of, share};
+use judge::{Anomaly, Check, Conclusion};
+use load::statistics::{Comparison, ErrorComparison, Metric, Rules, Run, Verdict, compare, compare_errors};
+use report::inert_line;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -183,7 +182,7 @@ pub(super) fn tell(compared: &[Compared], check: &Check, gate: Gate, format: For
     match format {
         Format::Json => {
             let json = serde_json::to_string_pretty(compared).map_err(std::io::Error::from)?;
-            crate::output::print_json_text(&json)
+            run::output::print_json_text(&json)
         }
         Format::Text => print(&text(compared, check, gate)),
     }
@@ -327,7 +326,7 @@ impl Compared {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::{Collected, Interval, Journal, rewrite_results};
+    use load::{Collected, Interval, Journal, rewrite_results};
     use std::time::UNIX_EPOCH;
 
     #[test]
@@ -368,7 +367,7 @@ mod tests {
             interval.tallies[0].ok = rate + second % 3 * noise;
             interval.tallies[0].response.saturating_record(1_000_000);
             interval.tallies[1].ok = 30 - failed;
-            interval.tallies[1].errors.insert(crate::load::http2::Failure::Deadline, failed);
+            interval.tallies[1].errors.insert(load::http2::Failure::Deadline, failed);
             journal.add(&interval, collected.add(&interval)).unwrap();
         }
         rewrite_results(dir.path(), &collected.finish(Default::default(), "raw")).unwrap();

@@ -1,11 +1,10 @@
 //! Runs in containers: the host's part, and the hidden subcommands.
 
 use super::Failure;
-use crate::cluster::System;
-use crate::report;
-use crate::request::Request;
+use cluster::System;
 use cluster::task::WaitFor;
 use remote::compose;
+use run::request::Request;
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -13,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// Runs the same command in a container on the nodes' network, and returns its exit status.
 pub(super) fn front(request: &Request, system: System, nodes: usize, program: &str) -> Result<u8, Failure> {
     super::log();
-    let store = request.output.out.as_deref().unwrap_or(Path::new(crate::run::out::STORE));
+    let store = request.output.out.as_deref().unwrap_or(Path::new(run::out::STORE));
     let built = std::env::current_exe().and_then(|program| program.metadata()?.modified());
     let front = compose::Front {
         arguments: request.command().into_iter().map(Into::into).collect(),
@@ -21,13 +20,13 @@ pub(super) fn front(request: &Request, system: System, nodes: usize, program: &s
         system,
         nodes,
         store: PathBuf::from(store),
-        built: built.ok().map(crate::report::rfc3339),
+        built: built.ok().map(report::rfc3339),
     };
     let status = runtime()?.wait_for(front.run())?;
     // The file for the CI job's summary is not visible in the harness's container.
     let summaries = [store.join(report::SUMMARY), store.join("latest").join(report::SUMMARY)];
     if let Some(summary) = summaries.iter().find_map(|path| fs::read_to_string(path).ok()) {
-        crate::output::tell_ci(&summary);
+        run::output::tell_ci(&summary);
     }
     Ok(status)
 }

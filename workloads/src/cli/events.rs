@@ -1,12 +1,12 @@
 //! `assay events`: lists the events of a store, for the steps of a scenario.
 
 use super::{Failure, Format, interrupt, print, print_json};
-use crate::campaigns::events::{Events, request_of_tour};
-use crate::request::RunArgs;
-use crate::run::folder::RunFolder;
-use crate::run::out;
-use crate::run::trial::{Order, Pool};
 use clap::Arg;
+use run::folder::RunFolder;
+use run::out;
+use run::request::RunArgs;
+use run::trial::{Order, Pool};
+use search::events::{Events, request_of_tour};
 use std::path::PathBuf;
 use std::time::Duration;
 

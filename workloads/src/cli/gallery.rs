@@ -1,13 +1,15 @@
 //! `assay gallery`: finds published bugs of etcd and of the ready stores again.
 
 use super::{Failure, Format, interrupt, print, print_json};
-use crate::campaigns::gallery::{self, Case, Effort, Row};
-use crate::report::file_stamp;
-use crate::request::stores;
-use crate::run::out;
+use crate::gallery;
+use crate::gallery::{Case, Effort, Row};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+
+use report::file_stamp;
+use run::out;
+use run::request::stores;
 
 /// Arguments of `assay gallery`.
 #[derive(Debug, clap::Args)]
@@ -120,8 +122,8 @@ impl GalleryArgs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalogue::STORES;
-    use crate::cluster::faults::FaultSet;
+    use cluster::faults::FaultSet;
+    use run::ready_stores::STORES;
 
     #[test]
     fn cases_have_valid_command_lines() {

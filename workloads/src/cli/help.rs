@@ -217,7 +217,7 @@ mod tests {
                 command.get_arguments().filter(|arg| !arg.is_hide_set() && !arg.is_hide_short_help_set());
             assert!(flags.is_empty() || shown.count() == flags.split(' ').count(), "{name}");
             for example in examples.split("; ") {
-                let mut words = crate::words::unquote(&format!("assay {name} {example}"));
+                let mut words = report::shell::unquote(&format!("assay {name} {example}"));
                 words.truncate(words.iter().take_while(|word| !["|", ">"].contains(&word.as_str())).count());
                 assert_eq!(crate::cli::parse_arguments(&words), Ok(()), "{name} {example}");
             }

@@ -3,10 +3,10 @@
 mod promise;
 
 use super::{Failure, print};
-use crate::catalogue::{Entry, STORES};
-use crate::request::stores;
-use crate::words::quote;
 use clap::ValueEnum as _;
+use report::shell::quote;
+use run::ready_stores::{Entry, STORES};
+use run::request::stores;
 use std::fmt::Display;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -77,8 +77,10 @@ const MODEL_STORE: [(&str, &str); 2] = [
     ("adapter.py", include_str!("../../adapters/model/adapter.py")),
 ];
 
-const PYTHON_MODEL: [(&str, &str); 2] =
-    [("model.py", include_str!("../../adapters/model/model.py")), ("assay_model.py", program::MODEL_LIBRARY)];
+const PYTHON_MODEL: [(&str, &str); 2] = [
+    ("model.py", include_str!("../../adapters/model/model.py")),
+    ("assay_model.py", external::MODEL_LIBRARY),
+];
 
 const GO_MODEL: Compiled = Compiled {
     files: [
@@ -169,9 +171,9 @@ impl Example<'_> {
             return (TESTED_SYSTEM_FILE.to_owned(), [vec![TESTED_SERVER], self.language.test().0].concat());
         }
         let mut programs = match self.store.to_ascii_lowercase().as_str() {
-            "etcd" => return (program::TEMPLATE_ETCD.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
+            "etcd" => return (external::TEMPLATE_ETCD.to_owned(), templates(&["etcd.py", "maelstrom.py"])),
             "assay" => {
-                return (program::TEMPLATE_ASSAY.to_owned(), templates(&["etcd.py", "maelstrom.py"]));
+                return (external::TEMPLATE_ASSAY.to_owned(), templates(&["etcd.py", "maelstrom.py"]));
             }
             _ if self.model => [MODEL_STORE.to_vec(), templates(&["maelstrom.py"])].concat(),
             _ => templates(&["server.py"]),
@@ -187,13 +189,13 @@ impl Example<'_> {
             }
             Some(adapter) => {
                 programs.extend(adapter.files);
-                program::TEMPLATE.replace("python3 adapter.py", adapter.program)
+                external::TEMPLATE.replace("python3 adapter.py", adapter.program)
             }
             None => {
                 programs.extend(templates(&["adapter.py", "maelstrom.py"]));
                 // Scripts for compose files rely on it.
                 programs.extend(templates(&["etcd.py"]));
-                program::TEMPLATE.to_owned()
+                external::TEMPLATE.to_owned()
             }
         };
         (text, programs)
@@ -225,7 +227,7 @@ impl Example<'_> {
 }
 
 fn templates(names: &[&str]) -> Vec<(&'static str, &'static str)> {
-    program::TEMPLATE_PROGRAMS.into_iter().filter(|(name, _)| names.contains(name)).collect()
+    external::TEMPLATE_PROGRAMS.into_iter().filter(|(name, _)| names.contains(name)).collect()
 }
 
 /// The existing content at the path of a file.

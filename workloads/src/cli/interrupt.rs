@@ -1,9 +1,9 @@
 //! Ctrl-C for the long commands that have nothing to undo.
 
 use super::UNKNOWN;
-use crate::run::runner::Stop;
 use cluster::task::WaitFor;
 use parking_lot::Mutex;
+use run::runner::Stop;
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,7 +38,7 @@ pub(super) fn flag() -> io::Result<Arc<AtomicBool>> {
 pub(super) fn tell_how_far() -> io::Result<()> {
     reached("nothing was decided");
     catch(|_| {
-        crate::report::StatusLine::clear();
+        report::StatusLine::clear();
         let _ = writeln!(secrets::stderr(), "assay: interrupted; {}", REACHED.lock());
         std::process::exit(UNKNOWN.into());
     })

@@ -1,12 +1,12 @@
 //! `assay list`: shows the available stores, workloads, faults and clusters.
 
 use super::{Failure, Format, print};
-use crate::catalogue::{Entry, STORES};
-use crate::cluster::faults::{Family, Fault, FaultSet};
-use crate::cluster::{Kind, netns};
-use crate::request::{Cluster, Profile, stores};
-use crate::run::setup::{self, StoreUnderTest};
-use crate::scenario::{Scenario, WorkloadName};
+use cluster::faults::{Family, Fault, FaultSet};
+use cluster::{Kind, netns};
+use etcd::scenario::{Scenario, WorkloadName};
+use run::ready_stores::{Entry, STORES};
+use run::request::{Cluster, Profile, stores};
+use run::setup::StoreKind;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -100,11 +100,11 @@ fn everything(format: Format) -> Vec<(&'static str, Vec<Item>)> {
 
 /// The faults that a store gets, by family, and the others, by reason.
 fn of_store(
-    file: program::SystemFile,
+    file: external::SystemFile,
     name: &Path,
     args: &ListArgs,
 ) -> Result<Vec<(&'static str, Vec<Item>)>, Failure> {
-    let tested = setup::system(file, name, &[], args.cluster, args.nodes, &mut Vec::new())?;
+    let tested = run::stores::system(file, name, &[], args.cluster, args.nodes, &mut Vec::new())?;
     let (met, mut left_out) = tested.possible(tested.parse_faults("*").expect("`*` is known"));
     left_out.extend(met.iter().filter_map(|fault| Some((fault, tested.too_small(fault)?))));
     let possible: FaultSet = met.iter().filter(|fault| tested.too_small(*fault).is_none()).collect();
@@ -178,8 +178,8 @@ fn workloads() -> Vec<Item> {
 
 /// The workloads of `assay run --program`.
 fn program_workloads() -> Vec<Item> {
-    let built_in = program::WorkloadName::ALL.map(|name| (name.name(), name.about()));
-    built_in.into_iter().chain(program::ready_models()).map(|(name, about)| Item::new(name, about)).collect()
+    let built_in = external::WorkloadName::ALL.map(|name| (name.name(), name.about()));
+    built_in.into_iter().chain(external::ready_models()).map(|(name, about)| Item::new(name, about)).collect()
 }
 
 fn faults() -> Vec<Item> {

@@ -30,13 +30,13 @@ mod shrink;
 mod sim;
 mod validate;
 
-use crate::campaigns::workers;
-use crate::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
-use crate::output::{colour, log, print, print_json};
-use crate::request::bench::BenchArgs;
-use crate::request::{Format, RunArgs};
-use crate::run::folder::RunFolder;
-use crate::run::{trial, virtual_time};
+use crate::bench::request::BenchArgs;
+use crate::workers;
+use ::run::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
+use ::run::folder::RunFolder;
+use ::run::output::{colour, log, print, print_json};
+use ::run::request::{Format, RunArgs};
+use ::run::{trial, virtual_time};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use remote::compose;
@@ -132,7 +132,7 @@ enum Command {
     Worker,
     /// Execute a run below the supervisor of virtual time.
     #[command(hide = true)]
-    Supervise { folder: PathBuf, seed: u64, disk_model: crate::request::DiskModel, stop_at_ns: Option<u64> },
+    Supervise { folder: PathBuf, seed: u64, disk_model: ::run::request::DiskModel, stop_at_ns: Option<u64> },
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
@@ -261,8 +261,8 @@ fn refuse(error: &clap::Error) -> ExitCode {
 }
 
 fn fail(text: &str, code: u8) -> ExitCode {
-    let text = text.lines().map(crate::report::inert_line).collect::<Vec<_>>().join("\n");
-    let _ = writeln!(secrets::stderr(), "{}{text}", crate::failure::PREFIX);
+    let text = text.lines().map(::report::inert_line).collect::<Vec<_>>().join("\n");
+    let _ = writeln!(secrets::stderr(), "{}{text}", ::run::failure::PREFIX);
     ExitCode::from(code)
 }
 

@@ -237,7 +237,7 @@ fn ignored_limits(args: &ModelArgs) -> String {
 
 /// Shows the elapsed time during work that has no figures until its end.
 fn ticking<T>(doing: &str, work: impl FnOnce() -> T) -> T {
-    let progress = crate::report::Progress::new(std::time::Instant::now(), false);
+    let progress = report::Progress::new(std::time::Instant::now(), false);
     progress.update(doing.to_owned());
     work()
 }

@@ -1,7 +1,7 @@
 //! `assay mutants`: searches for every planted bug. Only in builds with the feature `plant`.
 
 use super::{ANOMALY, Failure, print};
-use crate::campaigns::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
+use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
 use checker::sort::SharedSort;
 use harness::duration;
 use std::path::PathBuf;

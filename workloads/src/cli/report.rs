@@ -1,10 +1,11 @@
 //! `assay report`: rebuilds the report of a stored run or search.
 
 use super::{Failure, Format, colour, print, print_json};
-use crate::campaigns::search::Outcome;
-use crate::report as reports;
-use crate::run::folder::RunFolder;
 use std::path::PathBuf;
+
+use report as reports;
+use run::folder::RunFolder;
+use search::Outcome;
 
 /// Arguments of `assay report`.
 #[derive(Debug, clap::Args)]

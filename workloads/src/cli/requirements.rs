@@ -1,9 +1,10 @@
 //! `assay requirements`: prints the commands that install what ready stores need.
 
+use run::request;
+use run::request::stores;
+
 use super::{Failure, print};
-use crate::campaigns::gallery;
-use crate::request::{self, stores};
-use crate::run::setup;
+use crate::gallery;
 
 /// Arguments of `assay requirements`.
 #[derive(Debug, clap::Args)]
@@ -27,7 +28,7 @@ pub(super) fn requirements(args: &RequirementsArgs) -> Result<u8, Failure> {
             gallery::install_commands(store, &gallery::of_store(store))?
         } else {
             let mut file = store.system_file();
-            setup::set_variables(&mut file, &args.env)?;
+            run::stores::set_variables(&mut file, &args.env)?;
             let missing = file.missing();
             if missing.is_empty() {
                 file.check_programs().map_err(|error| Failure::Usage(format!("{}: {error}", store.name)))?;

@@ -8,16 +8,18 @@ mod tests;
 mod typed;
 
 use super::{Failure, containers, print};
-use crate::campaigns::runs::{repeated, supervised};
-use crate::campaigns::workers::Site;
-use crate::cluster::netns::Forwarding;
-use crate::output::print_notes;
-use crate::request::{Given, Profile, Request};
-use crate::run::setup::{
-    self, Instead, Resolved, Setting, check_bounds, choose_rights_of_pods, end_with_steps, faults_of,
+use crate::series::plain::{repeated, supervised};
+use crate::workers::Site;
+use cluster::netns::Forwarding;
+use remote::compose;
+use run::output::print_notes;
+use run::request::{Given, Profile, Request};
+use run::setup;
+use run::setup::{
+    Instead, Resolved, Setting, check_bounds, choose_rights_of_pods, end_with_steps, faults_of,
     read_baseline, resolve, steps_of, suite_of,
 };
-use remote::compose;
+use run::stores;
 pub(super) use search::{SearchArgs, as_in_search, search};
 use std::fs::File;
 use std::io::{self, BufReader, Seek};
@@ -74,7 +76,7 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
     if request.store.own_client {
         Forwarding::prepare()?;
     }
-    let tested = setup::open(&request, &mut notes)?;
+    let tested = stores::open(&request, &mut notes)?;
     notes.extend(setup::choose_clock(&mut request, &*tested, None)?);
     let request = &request;
     let (faults, _) = faults_of(request, &*tested, &mut Vec::new())?;
@@ -97,7 +99,7 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
     print_notes(&unused);
     notes.append(&mut unused);
     let setting = Setting { tested, notes, baseline, program: containers::program(program) };
-    let seed = request.seed.unwrap_or_else(setup::fresh_seed);
+    let seed = request.seed.unwrap_or_else(stores::fresh_seed);
     let outcome = match request.series.profile {
         None | Some(Profile::Smoke) => repeated(request, &setting, seed),
         Some(Profile::Regression) => series::regression(request, &setting),

@@ -1,10 +1,10 @@
 //! `assay serve`: shows the stored runs in a web page.
 
 use super::Failure;
-use crate::run::out::STORE;
-use crate::run::runner::Stop;
 use crate::viewer;
 use cluster::task::WaitFor;
+use run::out::STORE;
+use run::runner::Stop;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -1,18 +1,18 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
 use super::{Failure, interrupt, print};
-use crate::campaigns::search::Outcome;
-use crate::campaigns::shrink::replays::{Limits, Shrinker};
-use crate::cluster::faults::PlanFile;
-use crate::report::Results;
-use crate::request::Request;
-use crate::run::folder::{RecordedPlan, RunFolder};
-use crate::run::runner::Stop;
-use crate::run::trial::Width;
 use crate::share::{Finding, HIDDEN, Lack};
-use crate::words::counted;
-use crate::words::quote;
 use checker::render::visible;
+use cluster::faults::PlanFile;
+use judge::Results;
+use judge::words::counted;
+use report::shell::quote;
+use run::folder::{RecordedPlan, RunFolder};
+use run::request::Request;
+use run::runner::Stop;
+use run::trial::Width;
+use search::Outcome;
+use search::shrink::replays::{Limits, Shrinker};
 use std::env;
 use std::io::Write;
 use std::path::{Path, PathBuf};

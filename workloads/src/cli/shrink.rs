@@ -1,13 +1,15 @@
 //! `assay shrink`: reduces a failing run to the parts that are needed for the failure.
 
 use super::{Failure, interrupt, print};
-use crate::campaigns::shrink::{self, Effort, Shrunk};
-use crate::report::{self, Conclusion, Priority, Results, Screen};
-use crate::run::folder::RunFolder;
-use crate::run::runner::{SCENARIO, Stop};
-use crate::run::trial::Width;
-use crate::words::quote;
 use harness::duration;
+use judge::{Conclusion, Results};
+use report::shell::quote;
+use report::{Priority, Screen};
+use run::folder::RunFolder;
+use run::runner::{SCENARIO, Stop};
+use run::trial::Width;
+use search::shrink;
+use search::shrink::{Effort, Shrunk};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};

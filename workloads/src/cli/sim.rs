@@ -2,15 +2,17 @@
 
 use super::rare::RareCounts;
 use super::{ANOMALY, Failure, UNKNOWN, interrupt, merge, print};
-use crate::campaigns::shrink::simulation::{Change, Less, shrink};
-use crate::campaigns::workers::{self, Crew, Ending, Site};
-use crate::report::{Conclusion, Progress};
-use crate::request::{On, Remote};
-use crate::scenario::WorkloadName;
-use crate::sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing};
+use crate::shrink_simulation::{Change, Less, shrink};
 use crate::usage::cpu_s;
+use crate::workers;
+use crate::workers::{Crew, Ending, Site};
+use etcd::scenario::WorkloadName;
+use judge::Conclusion;
 use parking_lot::Mutex;
 use raft::rare::reached_by;
+use report::Progress;
+use run::request::{On, Remote};
+use sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -368,7 +370,7 @@ fn simulate(args: &SimArgs, seed: u64) -> Outcome {
         let again = run(&plan, false);
         if again.trace != outcome.trace {
             let text = format!("not deterministic: {:x}, then {:x}", outcome.trace, again.trace);
-            outcome.failure = Some(crate::sim::Failure::Safety(text));
+            outcome.failure = Some(sim::Failure::Safety(text));
         }
     }
     outcome

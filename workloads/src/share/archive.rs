@@ -2,10 +2,10 @@
 
 use super::redaction::Secrets;
 use super::{FOLDER, Finding, PAGE, files};
-use crate::run::runner::SCENARIO;
 use checker::render::without_colours;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use run::runner::SCENARIO;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Component, Path};

@@ -1,8 +1,8 @@
 //! The user's files that a replay needs: those that the run's flags name, and those that these files name or import.
 
 use super::redaction::Secrets;
-use crate::request::Request;
-use program::Model;
+use external::Model;
+use run::request::Request;
 use secrets::split::{is_source, words};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -235,7 +235,7 @@ mod tests {
         let words = format!("run --system-file {}/db/store.toml --model m.py", folder.path().display());
         let find = |revealed: &[String]| {
             Files::find(
-                &Request::of_command(&crate::words::unquote(&words)).unwrap(),
+                &Request::of_command(&report::shell::unquote(&words)).unwrap(),
                 folder.path(),
                 &Secrets::default(),
                 revealed,

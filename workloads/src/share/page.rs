@@ -2,15 +2,16 @@
 
 use super::redaction::HIDDEN;
 use super::{ARCHIVE, FOLDER, Finding, files};
-use crate::report::{self, Fact, FaultResult, escape_markdown, fenced};
-use crate::request::flags_of;
-use crate::run::runner::ASSERTIONS;
-use crate::words::quote;
 use checker::history::event::OpError;
 use checker::history::{Operation, Outcome};
 use checker::render::without_colours;
 use checker::render::{self, visible};
-use program::WorkloadName;
+use external::WorkloadName;
+use judge::{Fact, FaultResult};
+use report::shell::quote;
+use report::{escape_markdown, fenced};
+use run::request::flags_of;
+use run::runner::ASSERTIONS;
 use std::collections::BTreeSet;
 
 /// Lines of each block. The archive has the rest.
@@ -85,7 +86,7 @@ fn prose(text: &str) -> String {
 }
 
 fn block(text: &str) -> String {
-    let mut lines: Vec<_> = text.lines().map(|line| report::cut(&visible(line), LINE_CHARS)).collect();
+    let mut lines: Vec<_> = text.lines().map(|line| judge::words::cut(&visible(line), LINE_CHARS)).collect();
     if lines.len() > LINES_MAX {
         lines.splice(LINES_MAX / 2..lines.len() - LINES_MAX / 2, ["...".to_owned()]);
     }

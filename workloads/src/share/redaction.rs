@@ -1,10 +1,10 @@
 //! Hides the possible secrets of a run in a finding. It goes to strangers, so this hides more than a run does: also weak
 //! passwords, words that look like keys, and the values of all variables.
 
-use crate::request::{Request, flags_of};
-use crate::run::runner::may_be_secret;
-use program::Model;
+use external::Model;
 use regex_lite::Captures;
+use run::request::{Request, flags_of};
+use run::runner::may_be_secret;
 use secrets::recognise::{
     IN_TEXT, in_file, in_text, is_number, is_path, keys, paths_in, read_files, spellings,
 };
@@ -187,7 +187,7 @@ mod tests {
     use std::fs;
 
     fn request(line: &str) -> Request {
-        Request::of_command(&crate::words::unquote(line)).unwrap()
+        Request::of_command(&report::shell::unquote(line)).unwrap()
     }
 
     #[test]

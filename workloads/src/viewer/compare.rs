@@ -1,8 +1,9 @@
 //! Compares two runs.
 
 use super::index::href;
-use crate::report::{Conclusion, Results, badge, differs, document, mark, service_by_fault};
+use judge::{Conclusion, Results};
 use maud::{Markup, html};
+use report::{badge, differs, document, mark, service_by_fault};
 use std::collections::BTreeMap;
 
 /// A value of the first and of the second run.
@@ -72,7 +73,7 @@ fn numbers(a: &Results, b: &Results) -> Vec<(String, &'static str, Pair)> {
     for name in a.workloads.iter().map(|workload| workload.name.as_str()) {
         let (of_a, of_b) = (workload(a, name), workload(b, name));
         for (what, of) in [("p50", 0), ("p99", 1)] {
-            let value = |one: &Option<crate::report::WorkloadResult>| {
+            let value = |one: &Option<judge::WorkloadResult>| {
                 one.as_ref().map(|one| [one.response.p50_ms, one.response.p99_ms][of])
             };
             rows.push((format!("{name}: response {what}"), "ms", (value(&of_a), value(&of_b))));
@@ -106,7 +107,7 @@ fn checks(a: &Results, b: &Results) -> BTreeMap<String, [Option<Conclusion>; 2]>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Availability, Check, WorkloadResult};
+    use judge::{Availability, Check, WorkloadResult};
 
     #[test]
     fn differences_are_shown_side_by_side() {

@@ -2,13 +2,13 @@
 
 use super::index;
 use super::scan::RunFolders;
-use crate::report::{JUNIT, PAGE};
 use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use report::{JUNIT, PAGE};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;

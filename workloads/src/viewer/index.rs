@@ -1,10 +1,11 @@
 //! The list of runs, and the content of folders.
 
 use super::scan::{Kind, RUNS_MAX, RunSummary};
-use crate::report::{Conclusion, badge, document};
 use checker::sort::SharedSort;
+use judge::Conclusion;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use report::{badge, document};
 use serde::Deserialize;
 use std::path::Path;
 use std::sync::Arc;

@@ -1,10 +1,10 @@
 //! Finds the stored runs.
 
-use crate::campaigns::search::Outcome;
-use crate::report::{self, Conclusion, Results};
-use crate::run::folder::RunFolder;
 use checker::sort::SharedSort;
+use judge::{Conclusion, Results};
 use parking_lot::Mutex;
+use run::folder::RunFolder;
+use search::Outcome;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -229,11 +229,12 @@ impl RunFolders {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Run;
+    use judge::RESULTS_VERSION;
+    use judge::Run;
 
     fn run(started: &str) -> Results {
         let run = Run { started: started.into(), seed: 7, ..Run::default() };
-        Results { v: report::VERSION, run, ..Results::default() }
+        Results { v: RESULTS_VERSION, run, ..Results::default() }
     }
 
     #[test]

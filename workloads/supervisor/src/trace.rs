@@ -39,11 +39,11 @@ pub(crate) struct Trace {
 }
 
 impl Trace {
-    pub fn create(path: &Path) -> io::Result<Trace> {
+    pub(crate) fn create(path: &Path) -> io::Result<Trace> {
         Ok(Trace { file: BufWriter::with_capacity(1 << 16, File::create(path)?), calls: 0, hash: 1 })
     }
 
-    pub fn append(&mut self, event: Event) -> io::Result<()> {
+    pub(crate) fn append(&mut self, event: Event) -> io::Result<()> {
         self.calls += 1;
         for word in event.words() {
             // Source of the factor: Steele et al., SplitMix64.
@@ -53,7 +53,7 @@ impl Trace {
         self.file.write_all(event.words().map(u64::to_le_bytes).as_flattened())
     }
 
-    pub fn flush(&mut self) -> io::Result<()> {
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.file.flush()
     }
 }

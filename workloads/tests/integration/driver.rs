@@ -1,5 +1,6 @@
 //! Tests the driver with faulty servers: which errors prove that a request had no effect.
 
+use etcd::driver::{Certainty, Client, DriverError};
 use proto::etcdserverpb::kv_server::{Kv, KvServer};
 use proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
@@ -14,7 +15,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tonic::{Code, Request, Response, Status};
-use workload::driver::{Certainty, Client, DriverError};
 
 /// Timeout for servers that respond.
 const PATIENT: Duration = Duration::from_secs(20);
@@ -152,7 +152,7 @@ async fn every_answer_is_one_call_and_nothing_is_sent_again() {
     let mut seen = Vec::new();
     for _ in 0..count {
         seen.push(match put(&mut client).await {
-            Ok(answer) => format!("{}", workload::driver::revision(answer.header.as_ref()).unwrap()),
+            Ok(answer) => format!("{}", etcd::driver::revision(answer.header.as_ref()).unwrap()),
             Err(error) => format!("{} {:?}", error.kind(), error.certainty()),
         });
     }
@@ -196,7 +196,7 @@ async fn calls_of_one_operation_share_a_deadline() {
 async fn an_answer_without_a_header_is_malformed() {
     let (address, _, _stop, _server) = serve(vec![Ok(0)]).await;
     let answer = put(&mut client(address, PATIENT)).await.unwrap();
-    let error = workload::driver::revision(answer.header.as_ref()).unwrap_err();
+    let error = etcd::driver::revision(answer.header.as_ref()).unwrap_err();
     assert_eq!((error.kind(), error.certainty()), ("malformed", Certainty::Indeterminate));
 }
 

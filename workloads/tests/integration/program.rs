@@ -75,7 +75,7 @@ fn unsupported_workload_ends_the_run_at_once() {
     }
     let dir = Folder::new();
     dir.run("run --program @echo.py -w g-set --faults kill --time-limit 100s --out out").exits(3);
-    let results = workloads::report::read(&dir.join("out")).unwrap();
+    let results = report::read(&dir.join("out")).unwrap();
     assert!(results.reasons[0].contains("does not support"), "{:?}", results.reasons);
     assert!(results.run.duration_s < 100.0 && results.faults.is_empty(), "{results:?}");
 }

@@ -146,7 +146,7 @@ fn every_workload_has_a_sound_node_and_a_broken_one() {
         return;
     }
     let cases = cases();
-    for workload in program::WorkloadName::ALL {
+    for workload in external::WorkloadName::ALL {
         let name = workload.to_string();
         let has = |finding: fn(&str) -> bool| {
             cases.iter().any(|case| case.workload == name && finding(&case.finding))

@@ -2,7 +2,7 @@
 
 use crate::support::folder::Folder;
 use crate::support::program::without_python;
-use workloads::report::DoubtKind;
+use judge::DoubtKind;
 
 /// A register on one node. `$TROUBLE` names its flaw.
 const NODE: &str = r#"#!/usr/bin/env python3

@@ -26,7 +26,7 @@ pub enum Notation {
 
 /// The reason why a file cannot be read further.
 #[derive(Debug)]
-pub(crate) enum ElementError {
+pub enum ElementError {
     /// The input failed.
     Io(io::Error),
     /// The file ends inside an element.

@@ -22,7 +22,7 @@ const COMMENT: &[u8] = b"#";
 
 /// The text format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Style {
+pub enum Style {
     /// The format of AWDIT's tests.
     Awdit,
     /// The format of Plume.

@@ -257,16 +257,6 @@ impl Store {
         Pair { value, create_revision, mod_revision, version }
     }
 
-    /// Returns the pair of a key at a revision, even if that is compacted.
-    pub(crate) fn get_at(&self, key: &str, rev: i64) -> Option<&Pair> {
-        self.keys.get(key)?.at(rev)?.pair.as_ref()
-    }
-
-    /// Returns the revision of the latest put or deletion of a key, at or before `rev`.
-    pub(crate) fn last_change(&self, key: &str, rev: i64) -> Option<i64> {
-        Some(self.keys.get(key)?.at(rev)?.rev)
-    }
-
     /// Returns the pairs of a range at a revision, in key order.
     pub(crate) fn range_at<'a>(
         &'a self,
@@ -431,7 +421,8 @@ mod tests {
             }
             store.go_back(mark);
             assert_eq!(store, before, "{since:?}");
-            assert_eq!((store.get_at("a", 3), store.rev()), (before.get_at("a", 3), 4));
+            let at_3 = |store: &Store| store.keys["a"].at(3).and_then(|version| version.pair.clone());
+            assert_eq!((at_3(&store), store.rev()), (at_3(&before), 4));
         }
     }
 }

@@ -117,7 +117,7 @@ impl Cluster {
     }
 
     /// Records the member id of a node.
-    pub fn know(&self, member_id: u64, index: NodeIndex) {
+    pub(crate) fn know(&self, member_id: u64, index: NodeIndex) {
         self.etcd.known().ids.insert(member_id, index);
     }
 
@@ -158,7 +158,7 @@ impl Cluster {
     }
 
     /// The leader according to the member with the highest term in `statuses`.
-    pub fn leader_of(&self, statuses: &BTreeMap<NodeIndex, MemberStatus>) -> Option<NodeIndex> {
+    pub(crate) fn leader_of(&self, statuses: &BTreeMap<NodeIndex, MemberStatus>) -> Option<NodeIndex> {
         self.etcd.leader_of(statuses)
     }
 

@@ -11,4 +11,4 @@ mod status;
 pub use cluster::Cluster;
 pub use layout::{CLIENT_PORT, PEER_PORT, url, version_of};
 pub use selection::{fault_names, lack, prepare};
-pub use status::MemberStatus;
+pub(crate) use status::MemberStatus;

@@ -21,7 +21,7 @@ pub struct MemoryLimit {
 }
 
 /// Limits a process to its current memory.
-pub fn limit(pid: u32) -> Result<MemoryLimit, ClusterError> {
+pub(crate) fn limit(pid: u32) -> Result<MemoryLimit, ClusterError> {
     let doing = || ClusterError::io(format!("limiting the memory of process {pid}"));
     let in_use = data_segment(pid).map_err(doing())?;
     let old = exchange(pid, None).map_err(doing())?;

@@ -50,7 +50,7 @@ pub(crate) enum Scope {
 
 /// The effect on a system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tampering {
+pub(crate) enum Tampering {
     /// The call is delayed.
     Delay(Duration),
     /// The call is not executed, and returns this error, such as `EIO`.
@@ -61,7 +61,7 @@ pub enum Tampering {
 
 /// The affected system calls, and the effect on them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failpoint {
+pub(crate) struct Failpoint {
     /// Names of the calls, separated by commas.
     pub calls: &'static str,
     /// The effect on them.
@@ -132,7 +132,7 @@ impl Drop for Tracer {
 
 /// An active failpoint. It detaches from the process when dropped.
 #[derive(Debug)]
-pub struct Armed {
+pub(crate) struct Armed {
     tracer: Tracer,
     /// The files on which calls are affected; empty for all files.
     pub files: Vec<PathBuf>,
@@ -285,7 +285,7 @@ impl Testbed {
 
 impl Armed {
     /// Lines of the trace about calls that were affected, or are currently delayed.
-    pub fn effects(&self) -> Vec<String> {
+    pub(crate) fn effects(&self) -> Vec<String> {
         let text = match &self.tracer {
             Tracer::Strace { trace, .. } => fs::read_to_string(trace).unwrap_or_default(),
             Tracer::CrashPoint { report, .. } => {
@@ -312,7 +312,7 @@ impl Armed {
     ///
     /// # Errors
     /// If the tracer does not end.
-    pub async fn disarm(mut self) -> Result<(), ClusterError> {
+    pub(crate) async fn disarm(mut self) -> Result<(), ClusterError> {
         self.detach().await
     }
 

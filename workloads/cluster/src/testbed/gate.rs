@@ -215,7 +215,7 @@ pub struct Gate {
     signals: Arc<Signals>,
 }
 
-// The public `Loan` of `assay-program` holds a gate and must stay unwind safe, which the mutex of `parking_lot` is not.
+// The public `Loan` of `assay-external` holds a gate and must stay unwind safe, which the mutex of `parking_lot` is not.
 impl RefUnwindSafe for Gate {}
 
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ mod method;
 mod tests;
 
 pub use answer::{Answer, Failure};
-pub use connection::{Connection, Peer, ProtocolError};
+pub use connection::{Connection, Peer};
 pub use method::Method;
 
 /// Feeds arbitrary bytes to a connection, for fuzzing. It only checks that there is no panic.

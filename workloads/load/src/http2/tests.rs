@@ -1,6 +1,7 @@
 //! Tests of a connection with all kinds of server output.
 
-use super::{Answer, Connection, Failure, Method, Peer, ProtocolError};
+use super::connection::ProtocolError;
+use super::{Answer, Connection, Failure, Method, Peer};
 use ::http2::frame::{self, HEAD_BYTES, Head, flag, kind, setting};
 use proptest::prelude::*;
 use rand::{Rng, RngExt, SeedableRng};

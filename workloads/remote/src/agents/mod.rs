@@ -24,7 +24,7 @@ mod tunnel;
 
 pub use agent::Agent;
 pub use error::RemoteError;
-pub use host::Host;
+pub(crate) use host::Host;
 pub use hosts::{Order, lay_out};
 pub use leftover::Leftover;
 pub use login::Login;
@@ -32,7 +32,8 @@ pub(crate) use network::End;
 pub use network::Network;
 pub use protocol::Powers;
 pub(crate) use protocol::Threads;
-pub use service::{Folder, serve, sweep_here, wait_for_agent};
+pub(crate) use service::sweep_here;
+pub use service::{Folder, serve, wait_for_agent};
 pub use shell::Shell;
 pub use site::{Seat, Site};
 pub use ssh::SshHosts;

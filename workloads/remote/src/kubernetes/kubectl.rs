@@ -78,7 +78,7 @@ impl Kubectl {
     }
 
     #[must_use]
-    pub fn in_namespace(&self, namespace: &str) -> Kubectl {
+    pub(crate) fn in_namespace(&self, namespace: &str) -> Kubectl {
         Kubectl { prefix: self.words(&[&format!("--namespace={namespace}")]) }
     }
 
@@ -115,7 +115,7 @@ impl Kubectl {
     }
 
     /// The command line that runs the words after it in a container, with standard input.
-    pub fn exec_words(&self, pod: &str, container: &str) -> Vec<String> {
+    pub(crate) fn exec_words(&self, pod: &str, container: &str) -> Vec<String> {
         self.words(&["exec", "-i", pod, "-c", container, "--"])
     }
 
@@ -136,7 +136,7 @@ impl Kubectl {
     }
 
     /// [`Kubectl::run`] with another time limit.
-    pub async fn run_within(
+    pub(crate) async fn run_within(
         &self,
         limit: Duration,
         arguments: &[&str],

@@ -32,7 +32,7 @@ impl Kubectl {
     /// # Errors
     /// At once for an image that cannot be pulled, and for pods that a controller may not create. After `limit`, with the
     /// reason of the scheduler or the kubelet.
-    pub async fn await_pods(
+    pub(crate) async fn await_pods(
         &self,
         selector: &str,
         count: usize,

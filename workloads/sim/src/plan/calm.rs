@@ -2,8 +2,8 @@
 
 use super::{Plan, stream};
 use crate::time::{Micros, SECOND};
+use etcd::WorkloadName;
 use rand::RngExt as _;
-use workload::WorkloadName;
 
 /// The timeout of requests in a calm run. No other run has it.
 const CALM_DEADLINE_US: Micros = 5 * SECOND;

@@ -7,11 +7,11 @@
 use super::{Plan, stream};
 use crate::faults::{Fault, FaultKind, LeaderFault};
 use crate::time::{Micros, SECOND, TICK_US};
+use etcd::scenario::WorkloadName;
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use workload::scenario::WorkloadName;
 
 /// The weights of the rare workloads: each is drawn in one run of so many, from that stream. Of several, the last wins.
 const RARE_WORKLOADS: [(WorkloadName, u32, u64); 3] =

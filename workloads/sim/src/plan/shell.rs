@@ -2,10 +2,10 @@
 
 use super::{Plan, stream};
 use crate::time::{Micros, SECOND};
+use etcd::WorkloadName;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
-use workload::WorkloadName;
 
 /// Large enough for some hundred writes beside the ballast of the workload `api`.
 const QUOTA_BYTES: u64 = 400_000;

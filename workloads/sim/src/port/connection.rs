@@ -1,6 +1,7 @@
 //! A client's side of HTTP/2, for gRPC and for JSON. It panics if the server breaks the protocol; the world reports that.
 
 use bytes::{Buf as _, Bytes, BytesMut};
+use etcd::driver::DriverError;
 use parking_lot::Mutex;
 use server::http2::frame::{
     self, HEAD_BYTES, Head, PAYLOAD_BYTES_MAX, PREFACE, WINDOW_BYTES_DEFAULT, flag, kind, setting,
@@ -14,7 +15,6 @@ use std::task::{Context, Poll, Wake, Waker};
 use tokio::io::{AsyncRead as _, AsyncWrite as _, DuplexStream, ReadBuf};
 use tonic::codegen::http::HeaderMap;
 use tonic::{Code, Status};
-use workload::driver::DriverError;
 
 /// Size in bytes of a message's prefix: the compression flag and the length.
 const PREFIX_BYTES: usize = 5;

@@ -6,6 +6,7 @@
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
+use etcd::driver::DriverError;
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
 use proto::table::{Field, Kind, fields};
 use rand::RngExt as _;
@@ -14,7 +15,6 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tonic::{Code, Status};
-use workload::driver::DriverError;
 
 const HTTP_STATUS: [u16; 17] =
     [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];

@@ -4,9 +4,9 @@ use super::{DEADLINE_US, Event, World};
 use crate::clients::Process;
 use crate::time::SECOND;
 use checker::history::event::What;
+use etcd::{Completion, Operation};
 use rand::RngExt as _;
 use std::time::Duration;
-use workload::{Completion, Operation};
 
 impl World {
     pub(super) fn start_next_operation(&mut self) {

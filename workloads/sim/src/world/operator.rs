@@ -4,6 +4,7 @@ use super::World;
 use crate::member::Effects;
 use crate::service::OLD_LEASE;
 use crate::time::{SECOND, TICK_US};
+use etcd::WorkloadName;
 use rand::RngExt as _;
 use server::proto::etcdserverpb::alarm_request::AlarmAction;
 use server::proto::etcdserverpb::downgrade_request::DowngradeAction;
@@ -13,7 +14,6 @@ use server::proto::internal::command::Request;
 use server::proto::internal::{
     AuthChange, AuthName, AuthRolePermission, AuthRoleRange, AuthUserRole, AuthUserSecret, MemberAttributes,
 };
-use workload::WorkloadName;
 
 const ADMINISTRATION_REQUESTS: usize = 12;
 /// Ticks between two probing reads of a member.

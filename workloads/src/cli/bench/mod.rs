@@ -6,12 +6,12 @@ mod tests;
 mod versus;
 
 use super::{Failure, Format, colour, log, print, print_json};
-use crate::campaigns::bench::Session;
-use crate::load::Workload;
-use crate::output::print_notes;
-use crate::report;
-use crate::request::bench::BenchArgs;
-use program::WorkloadName;
+use crate::bench;
+use crate::bench::Session;
+use crate::bench::request::BenchArgs;
+use external::WorkloadName;
+use load::Workload;
+use run::output::print_notes;
 use std::io::Write;
 
 const NOT_OPTIMISED: &str = "this build is not optimised, so the generator and Assay's server are several times slower \
@@ -41,9 +41,9 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
             let judged = session.measure(&session.first, &session.dir)?;
             match args.run.output.format {
                 Format::Text if args.run.output.verbose => {
-                    print(&report::judged_text(&judged, &session.dir, colour()))?
+                    print(&bench::judged_text(&judged, &session.dir, colour()))?
                 }
-                Format::Text => print(&report::judged_screen(&judged, &session.dir, colour()))?,
+                Format::Text => print(&bench::judged_screen(&judged, &session.dir, colour()))?,
                 Format::Json => print_json(&judged)?,
             }
             Ok(judged.verdict.exit_code())

@@ -1,13 +1,13 @@
 //! `assay bench --suite`.
 
-use crate::campaigns::bench::stop_on_signals;
-use crate::campaigns::suites::{etcd, large};
+use crate::bench::request::{BenchArgs, Suite};
+use crate::bench::stop_on_signals;
+use crate::bench::suites::{etcd, large};
 use crate::cli::{Failure, Format, UNKNOWN, print};
-use crate::cluster::{Kind, System};
-use crate::request::bench::{BenchArgs, Suite};
-use crate::run::out;
 use cluster::task::WaitFor;
-use program::Placement;
+use cluster::{Kind, System};
+use external::Placement;
+use run::out;
 use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub(super) fn run(suite: Suite, args: &BenchArgs) -> Result<u8, Failure> {
     };
     let measured = run(&runtime, &systems, &start, &dir, &stop)?;
     match args.run.output.format {
-        Format::Json => crate::output::print_json_text(&measured.json)?,
+        Format::Json => run::output::print_json_text(&measured.json)?,
         Format::Text => print(&measured.text)?,
     }
     for reason in &measured.invalid {

@@ -1,11 +1,12 @@
 //! Compares two systems in alternating runs.
 
-use crate::campaigns::bench::{Session, Setup};
+use crate::bench::{Session, Setup};
 use crate::cli::compare::{self, Compared, Gate, System};
 use crate::cli::{Failure, Format, print};
-use crate::load::statistics::Run;
-use crate::output::tell_ci;
-use crate::report::{self, Anomaly, Check, Conclusion, Results, inert_line};
+use judge::{Anomaly, Check, Conclusion, Results};
+use load::statistics::Run;
+use report::inert_line;
+use run::output::tell_ci;
 use std::{fs, io};
 
 impl Session<'_> {

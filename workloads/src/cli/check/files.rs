@@ -1,9 +1,8 @@
 //! Finds histories in files and folders.
 
-use crate::cluster::faults::PlanFile;
-use crate::report;
 use checker::history::import::{Mapping, file};
 use checker::sort::SharedSort;
+use cluster::faults::PlanFile;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};

@@ -1,11 +1,11 @@
 //! Histories with a file for each client.
 
-use crate::report::{Conclusion, WorkloadResult};
 use checker::History;
 use checker::budget::Budget;
 use checker::history::import::Mapping;
 use checker::history::import::file::Form;
 use checker::sort::SharedSort;
+use judge::{Conclusion, WorkloadResult};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 

@@ -1,13 +1,15 @@
 //! The folder of a run gets the verdict of that run again: its histories are checked, and the judge weighs its other evidence.
 
 use super::{CheckArgs, JUDGED_AS};
-use crate::judge::{Observations, Part, Terms};
-use crate::report::{self, Check, Conclusion, Results, WorkloadResult, inert_line};
-use crate::run::folder::{RunFolder, VerdictBasis};
-use crate::run::runner;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
+
+use judge::{Check, Conclusion, Results, WorkloadResult};
+use judge::{Observations, Part, Terms};
+use report::inert_line;
+use run::folder::{RunFolder, VerdictBasis};
+use run::runner;
 
 /// The name of the check that stands for the doubts of a run.
 const CHECK: &str = "run";

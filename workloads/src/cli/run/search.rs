@@ -1,15 +1,18 @@
 //! `assay search`: many short and rough runs of one store.
 
 use super::typed;
-use crate::campaigns::search::{Outcome, Search};
-use crate::campaigns::workers::{self, Crew, Site, request_of_worker};
 use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
-use crate::output::{print_notes, tell_ci};
-use crate::request::{Given, Request, RunArgs};
-use crate::run::out;
-use crate::run::setup::{self, Resolved, check_bounds, choose_rights_of_pods, resolve, steps_of};
+use crate::workers;
+use crate::workers::{Crew, Site, request_of_worker};
 use clap::Arg;
 use harness::duration;
+use run::out;
+use run::output::{print_notes, tell_ci};
+use run::request::{Given, Request, RunArgs};
+use run::setup;
+use run::setup::{Resolved, check_bounds, choose_rights_of_pods, resolve, steps_of};
+use run::stores;
+use search::{Outcome, Search};
 use std::io::Write;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
@@ -105,7 +108,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     choose_rights_of_pods(&mut request)?;
     let request = &request;
     let unused = setup::check_search(request, &given)?;
-    let seed = request.seed.unwrap_or_else(setup::fresh_seed);
+    let seed = request.seed.unwrap_or_else(stores::fresh_seed);
     let mut outcome = Outcome::new(setup::command(program, &typed::with_seed("search", seed)?), seed);
     log();
     let out;
@@ -120,7 +123,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         if request.clock.virtual_time {
             cluster::virtual_time::choose();
         }
-        let tested = setup::open(request, &mut Vec::new())?;
+        let tested = stores::open(request, &mut Vec::new())?;
         let mut request = request.clone();
         print_notes(setup::choose_clock(&mut request, &*tested, args.without.as_deref())?.as_slice());
         let request = &request;

@@ -1,14 +1,18 @@
 //! The profiles `regression` and `soak`, and folders of scenarios: several consecutive runs.
 
 use super::typed;
-use crate::campaigns::series::{Profiled, Series, Suite};
-use crate::campaigns::workers::{self, Crew, Site, request_of_worker};
 use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
-use crate::output::tell_ci;
-use crate::request::{Profile, Request};
-use crate::run::out;
-use crate::run::setup::{self, Setting, fresh_seed};
+use crate::series::{Profiled, Series, Suite};
+use crate::workers;
+use crate::workers::{Crew, Site, request_of_worker};
 use std::path::Path;
+
+use run::out;
+use run::output::tell_ci;
+use run::request::{Profile, Request};
+use run::setup;
+use run::setup::Setting;
+use run::stores::fresh_seed;
 
 pub(super) fn regression(request: &Request, setting: &Setting) -> Result<u8, Failure> {
     let runs = Profiled { request, setting, seed: request.seed.unwrap_or(1) };

@@ -1,11 +1,11 @@
 //! `assay test`: a run with the command line and the defaults of `maelstrom test`.
 
 use crate::cli::Failure;
-use crate::generator::Rate;
-use crate::request::{Concurrency, Given, Nodes, Request, RunArgs};
-use crate::run::setup::resolve;
 use clap::Arg;
-use program::Latency;
+use external::Latency;
+use generator::Rate;
+use run::request::{Concurrency, Given, Nodes, Request, RunArgs};
+use run::setup::resolve;
 use std::time::Duration;
 
 /// The flags of `run` that the help shows, besides those under Maelstrom's heading, each with its text here.
@@ -91,7 +91,8 @@ impl TestArgs {
 mod tests {
     use super::*;
     use crate::cli::{Command, parse};
-    use crate::run::setup::{open, program_of, with_pinned_defaults};
+    use run::setup::with_pinned_defaults;
+    use run::stores::{open, program_of};
 
     fn run(line: &str) -> Request {
         let words = ["assay"].into_iter().chain(line.split(' ')).map(Into::into).collect();

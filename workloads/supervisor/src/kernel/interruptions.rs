@@ -15,7 +15,7 @@ extern "C" fn on_signal(signal: i32) {
     if signal == libc::SIGALRM { &HAS_TICKED } else { &IS_TERMINATED }.store(true, Relaxed);
 }
 
-pub fn catch() -> io::Result<()> {
+pub(crate) fn catch() -> io::Result<()> {
     let action = SigAction::new(SigHandler::Handler(on_signal), SaFlags::empty(), SigSet::empty());
     for signal in [Signal::SIGALRM, Signal::SIGTERM] {
         // SAFETY: the handler only touches atomics.
@@ -29,11 +29,11 @@ pub fn catch() -> io::Result<()> {
 }
 
 /// Whether a second has ended since the last call.
-pub fn take_tick() -> bool {
+pub(crate) fn take_tick() -> bool {
     HAS_TICKED.swap(false, Relaxed)
 }
 
 /// Whether this process got SIGTERM since the last call.
-pub fn take_termination() -> bool {
+pub(crate) fn take_termination() -> bool {
     IS_TERMINATED.swap(false, Relaxed)
 }

@@ -1,8 +1,8 @@
 //! Safe forms of the system calls with which one process controls another.
 
-pub mod descriptor;
-pub mod interruptions;
-pub mod ptrace;
-pub mod sys;
-pub mod time;
-pub mod tracee;
+pub(crate) mod descriptor;
+pub(crate) mod interruptions;
+pub(crate) mod ptrace;
+pub(crate) mod sys;
+pub(crate) mod time;
+pub(crate) mod tracee;

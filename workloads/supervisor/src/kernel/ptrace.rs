@@ -20,13 +20,13 @@ const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
 const SYSTEM_CALL: i32 = libc::SIGTRAP | 0x80;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Report {
+pub(crate) enum Report {
     Stopped(Stop),
     Ended(ExitStatus),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stop {
+pub(crate) enum Stop {
     /// At the entry of a call that the seccomp filter traps.
     Trap,
     /// At the entry or the exit of a call, after [`Until::SystemCall`].
@@ -44,7 +44,7 @@ pub enum Stop {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum Until {
+pub(crate) enum Until {
     AnyEvent,
     /// Also the next entry or exit of a system call.
     SystemCall,
@@ -52,13 +52,13 @@ pub enum Until {
 
 /// What becomes of a tracee when its tracer ends.
 #[derive(Clone, Copy, Debug)]
-pub enum Orphan {
+pub(crate) enum Orphan {
     IsKilled,
     GoesOn,
 }
 
 /// The next thread that stops or ends.
-pub fn wait() -> io::Result<(Pid, Report)> {
+pub(crate) fn wait() -> io::Result<(Pid, Report)> {
     let mut status = 0;
     // SAFETY: the kernel writes one int.
     let tid = Errno::result(unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL) })?;
@@ -93,7 +93,7 @@ impl Tracee {
         Ok(Errno::result(result).map(drop)?)
     }
 
-    pub fn seize(self, orphan: Orphan) -> io::Result<()> {
+    pub(crate) fn seize(self, orphan: Orphan) -> io::Result<()> {
         let options = match orphan {
             Orphan::IsKilled => OPTIONS | libc::PTRACE_O_EXITKILL,
             Orphan::GoesOn => OPTIONS,
@@ -102,13 +102,13 @@ impl Tracee {
         unsafe { self.request(libc::PTRACE_SEIZE, 0, options as u64) }
     }
 
-    pub fn interrupt(self) -> io::Result<()> {
+    pub(crate) fn interrupt(self) -> io::Result<()> {
         // SAFETY: it takes no data.
         unsafe { self.request(libc::PTRACE_INTERRUPT, 0, 0) }
     }
 
     /// `signal` is that of a [`Stop::Signal`], or 0.
-    pub fn resume(self, until: Until, signal: i32) -> io::Result<()> {
+    pub(crate) fn resume(self, until: Until, signal: i32) -> io::Result<()> {
         let request = match until {
             Until::AnyEvent => libc::PTRACE_CONT,
             Until::SystemCall => libc::PTRACE_SYSCALL,
@@ -118,23 +118,23 @@ impl Tracee {
     }
 
     /// Leaves a thread in its [`Stop::Group`] until SIGCONT.
-    pub fn listen(self) -> io::Result<()> {
+    pub(crate) fn listen(self) -> io::Result<()> {
         // SAFETY: it takes no data.
         unsafe { self.request(libc::PTRACE_LISTEN, 0, 0) }
     }
 
-    pub fn detach(self) -> io::Result<()> {
+    pub(crate) fn detach(self) -> io::Result<()> {
         // SAFETY: the data is a number.
         unsafe { self.request(libc::PTRACE_DETACH, 0, 0) }
     }
 
     /// Writes a word, also into code.
-    pub fn poke(self, address: u64, word: u64) -> io::Result<()> {
+    pub(crate) fn poke(self, address: u64, word: u64) -> io::Result<()> {
         // SAFETY: the address is the tracee's, and the data is the word itself.
         unsafe { self.request(libc::PTRACE_POKETEXT, address, word) }
     }
 
-    pub fn registers(self) -> io::Result<user_regs_struct> {
+    pub(crate) fn registers(self) -> io::Result<user_regs_struct> {
         // SAFETY: the struct holds only integers, and the request fills just that struct.
         unsafe {
             let mut registers: user_regs_struct = std::mem::zeroed();
@@ -143,13 +143,13 @@ impl Tracee {
         }
     }
 
-    pub fn set_registers(self, registers: &user_regs_struct) -> io::Result<()> {
+    pub(crate) fn set_registers(self, registers: &user_regs_struct) -> io::Result<()> {
         // SAFETY: the request reads just that struct.
         unsafe { self.request(libc::PTRACE_SETREGS, 0, std::ptr::from_ref(registers) as u64) }
     }
 
     /// The thread of a [`Stop::Clone`].
-    pub fn new_thread(self) -> io::Result<Pid> {
+    pub(crate) fn new_thread(self) -> io::Result<Pid> {
         let mut message = 0_u64;
         // SAFETY: the request writes one word.
         unsafe { self.request(libc::PTRACE_GETEVENTMSG, 0, &raw mut message as u64) }?;
@@ -158,11 +158,11 @@ impl Tracee {
 }
 
 /// The arguments of the system call at which a thread stands. Source: syscall(2).
-pub fn arguments(registers: &user_regs_struct) -> [u64; 6] {
+pub(crate) fn arguments(registers: &user_regs_struct) -> [u64; 6] {
     [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9]
 }
 
-pub fn with_call(registers: &user_regs_struct, number: i64, arguments: [u64; 6]) -> user_regs_struct {
+pub(crate) fn with_call(registers: &user_regs_struct, number: i64, arguments: [u64; 6]) -> user_regs_struct {
     let [rdi, rsi, rdx, r10, r8, r9] = arguments;
     user_regs_struct { orig_rax: number as u64, rdi, rsi, rdx, r10, r8, r9, ..*registers }
 }

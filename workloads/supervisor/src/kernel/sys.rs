@@ -10,16 +10,16 @@ use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-pub type Pid = i32;
+pub(crate) type Pid = i32;
 /// Inode numbers differ between runs, so no order may depend on them.
-pub type Inode = u64;
+pub(crate) type Inode = u64;
 
-pub fn fail<T>(errno: i32) -> io::Result<T> {
+pub(crate) fn fail<T>(errno: i32) -> io::Result<T> {
     Err(io::Error::from_raw_os_error(errno))
 }
 
 /// Turns an error into one that ends the run. An error with a number would be the result of the thread's call instead.
-pub fn fatal(doing: &str) -> impl Fn(io::Error) -> io::Error {
+pub(crate) fn fatal(doing: &str) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::other(format!("{doing}: {error}"))
 }
 
@@ -34,32 +34,32 @@ unsafe fn adopt(result: impl Into<i64>) -> io::Result<File> {
     checked(result).map(|descriptor| unsafe { File::from_raw_fd(descriptor as i32) })
 }
 
-pub fn read_memory(tid: Pid, address: u64, bytes: &mut [u8]) -> io::Result<usize> {
+pub(crate) fn read_memory(tid: Pid, address: u64, bytes: &mut [u8]) -> io::Result<usize> {
     let own = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
     let other = libc::iovec { iov_base: address as *mut _, ..own };
     // SAFETY: in this process, it writes only to `bytes`.
     Ok(checked(unsafe { libc::process_vm_readv(tid, &own, 1, &other, 1, 0) } as i64)? as usize)
 }
 
-pub fn write_memory(tid: Pid, address: u64, bytes: &[u8]) -> io::Result<usize> {
+pub(crate) fn write_memory(tid: Pid, address: u64, bytes: &[u8]) -> io::Result<usize> {
     let own = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
     let other = libc::iovec { iov_base: address as *mut _, ..own };
     // SAFETY: in this process, it only reads `bytes`. The supervisor does not trace itself.
     Ok(checked(unsafe { libc::process_vm_writev(tid, &own, 1, &other, 1, 0) } as i64)? as usize)
 }
 
-pub fn open_process(pid: Pid) -> io::Result<File> {
+pub(crate) fn open_process(pid: Pid) -> io::Result<File> {
     // SAFETY: it takes no pointer, and returns a descriptor.
     unsafe { adopt(libc::syscall(libc::SYS_pidfd_open, pid, 0)) }
 }
 
-pub fn copy_descriptor(process: &File, descriptor: i32) -> io::Result<File> {
+pub(crate) fn copy_descriptor(process: &File, descriptor: i32) -> io::Result<File> {
     // SAFETY: it takes no pointer, and returns a descriptor.
     unsafe { adopt(libc::syscall(libc::SYS_pidfd_getfd, process.as_raw_fd(), descriptor, 0)) }
 }
 
 /// Sends a signal to a process, or to one of its threads. The receiver may have ended.
-pub fn kill(pid: Pid, tid: Option<Pid>, signal: i32) {
+pub(crate) fn kill(pid: Pid, tid: Option<Pid>, signal: i32) {
     // SAFETY: they take no pointer.
     unsafe {
         match tid {
@@ -70,7 +70,7 @@ pub fn kill(pid: Pid, tid: Option<Pid>, signal: i32) {
 }
 
 /// The same as the POSIX timer `id` does it.
-pub fn kill_as_timer(pid: Pid, tid: Option<Pid>, signal: i32, id: i32, value: u64) {
+pub(crate) fn kill_as_timer(pid: Pid, tid: Option<Pid>, signal: i32, id: i32, value: u64) {
     let mut info = [0_u64; size_of::<libc::siginfo_t>() / 8];
     info[..4].copy_from_slice(&[signal as u64, libc::SI_TIMER.cast_unsigned().into(), id as u64, value]);
     // SAFETY: they read one `siginfo_t`.
@@ -83,7 +83,7 @@ pub fn kill_as_timer(pid: Pid, tid: Option<Pid>, signal: i32, id: i32, value: u6
 }
 
 /// Fills in the events without waiting, and returns whether there are any.
-pub fn poll(entries: &mut [libc::pollfd]) -> io::Result<bool> {
+pub(crate) fn poll(entries: &mut [libc::pollfd]) -> io::Result<bool> {
     loop {
         // SAFETY: it stays within the entries.
         match checked(unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, 0) }) {
@@ -94,15 +94,15 @@ pub fn poll(entries: &mut [libc::pollfd]) -> io::Result<bool> {
 }
 
 /// Tells which sockets have got input since the last look.
-pub struct Arrivals(File);
+pub(crate) struct Arrivals(File);
 
 impl Arrivals {
-    pub fn new() -> io::Result<Arrivals> {
+    pub(crate) fn new() -> io::Result<Arrivals> {
         // SAFETY: it takes no pointer, and returns a descriptor.
         unsafe { adopt(libc::epoll_create1(libc::EPOLL_CLOEXEC)) }.map(Arrivals)
     }
 
-    pub fn watch(&self, socket: &impl AsRawFd, token: u64) -> io::Result<()> {
+    pub(crate) fn watch(&self, socket: &impl AsRawFd, token: u64) -> io::Result<()> {
         let mut event =
             libc::epoll_event { events: (libc::EPOLLIN | libc::EPOLLET).cast_unsigned(), u64: token };
         // SAFETY: it reads one event.
@@ -112,7 +112,7 @@ impl Arrivals {
         .map(drop)
     }
 
-    pub fn take(&self) -> io::Result<Vec<u64>> {
+    pub(crate) fn take(&self) -> io::Result<Vec<u64>> {
         const BATCH: usize = 16;
         let mut tokens = Vec::new();
         let mut events = [libc::epoll_event { events: 0, u64: 0 }; BATCH];
@@ -129,7 +129,7 @@ impl Arrivals {
     }
 }
 
-pub fn set_option(socket: &impl AsRawFd, [level, name]: [i32; 2], value: &[u8]) -> io::Result<()> {
+pub(crate) fn set_option(socket: &impl AsRawFd, [level, name]: [i32; 2], value: &[u8]) -> io::Result<()> {
     let length = value.len() as libc::socklen_t;
     // SAFETY: it reads at most `length` bytes. Some options hold a pointer, but none that the kernel writes through.
     checked(unsafe { libc::setsockopt(socket.as_raw_fd(), level, name, value.as_ptr().cast(), length) })
@@ -137,7 +137,7 @@ pub fn set_option(socket: &impl AsRawFd, [level, name]: [i32; 2], value: &[u8]) 
 }
 
 /// At most `room` bytes of the value.
-pub fn option(socket: &impl AsRawFd, [level, name]: [i32; 2], room: u32) -> io::Result<Vec<u8>> {
+pub(crate) fn option(socket: &impl AsRawFd, [level, name]: [i32; 2], room: u32) -> io::Result<Vec<u8>> {
     let mut value = vec![0_u8; room as usize];
     let mut length = room;
     // SAFETY: it writes at most `room` bytes. The buffer holds no pointer.
@@ -149,7 +149,7 @@ pub fn option(socket: &impl AsRawFd, [level, name]: [i32; 2], room: u32) -> io::
 }
 
 /// Number of bytes that a pipe or a socket holds for its reader.
-pub fn unread_bytes(file: &File) -> io::Result<usize> {
+pub(crate) fn unread_bytes(file: &File) -> io::Result<usize> {
     let mut bytes: libc::c_int = 0;
     // SAFETY: it writes one int.
     checked(unsafe { libc::ioctl(file.as_raw_fd(), libc::FIONREAD, &raw mut bytes) })?;
@@ -157,7 +157,7 @@ pub fn unread_bytes(file: &File) -> io::Result<usize> {
 }
 
 /// Swaps two names.
-pub fn exchange(first: &Path, second: &Path) -> io::Result<()> {
+pub(crate) fn exchange(first: &Path, second: &Path) -> io::Result<()> {
     let first = CString::new(first.as_os_str().as_bytes())?;
     let second = CString::new(second.as_os_str().as_bytes())?;
     let here = libc::AT_FDCWD;
@@ -169,7 +169,7 @@ pub fn exchange(first: &Path, second: &Path) -> io::Result<()> {
 }
 
 /// Creates System V memory that every user of this IPC namespace may attach. Returns its id and its address here.
-pub fn share_memory(bytes: usize) -> io::Result<(u64, *mut u8)> {
+pub(crate) fn share_memory(bytes: usize) -> io::Result<(u64, *mut u8)> {
     // SAFETY: it takes no pointer.
     let id = checked(unsafe { libc::shmget(libc::IPC_PRIVATE, bytes, 0o777) })?;
     // SAFETY: the kernel chooses an unused address.
@@ -181,7 +181,7 @@ pub fn share_memory(bytes: usize) -> io::Result<(u64, *mut u8)> {
 ///
 /// # Panics
 /// For a request whose value could be a pointer.
-pub fn interface_request(
+pub(crate) fn interface_request(
     socket: &impl AsRawFd,
     request: u64,
     name: &str,
@@ -197,7 +197,7 @@ pub fn interface_request(
 }
 
 /// Whether no other process holds a lock on the file. The lock lasts while the file is open.
-pub fn try_lock(file: &File) -> bool {
+pub(crate) fn try_lock(file: &File) -> bool {
     // SAFETY: it takes no pointer.
     unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) == 0 }
 }
@@ -206,20 +206,20 @@ pub fn try_lock(file: &File) -> bool {
 ///
 /// # Panics
 /// If the process has several threads.
-pub fn fork() -> io::Result<Pid> {
+pub(crate) fn fork() -> io::Result<Pid> {
     assert_eq!(std::fs::read_dir("/proc/self/task")?.count(), 1, "only a single thread may fork");
     // SAFETY: without other threads, the child inherits no held lock.
     Ok(Errno::result(unsafe { libc::fork() })?)
 }
 
 /// Programs that this process starts get the same addresses in every run.
-pub fn fix_addresses() -> io::Result<()> {
+pub(crate) fn fix_addresses() -> io::Result<()> {
     // SAFETY: it takes no pointer.
     checked(unsafe { libc::syscall(libc::SYS_personality, libc::ADDR_NO_RANDOMIZE) }).map(drop)
 }
 
 /// Drops the ignored signals and open files that this process has inherited, and traps `rdtsc` and the filter's calls.
-pub fn confine(filter: &[libc::sock_filter]) -> io::Result<()> {
+pub(crate) fn confine(filter: &[libc::sock_filter]) -> io::Result<()> {
     for signal in 1..=64 {
         // SAFETY: it reads one `sigaction` of the kernel, whose zeros mean the default. SIGKILL and SIGSTOP refuse that.
         unsafe { libc::syscall(libc::SYS_rt_sigaction, signal, &[0_u64; 4], 0_u64, 8_u64) };
@@ -239,7 +239,7 @@ pub fn confine(filter: &[libc::sock_filter]) -> io::Result<()> {
     }
 }
 
-pub fn cycles() -> u64 {
+pub(crate) fn cycles() -> u64 {
     // SAFETY: every x86-64 processor has the instruction.
     unsafe { std::arch::x86_64::_rdtsc() }
 }

@@ -14,43 +14,43 @@ const TIME_MAX: i64 = 1 << 62;
 
 /// Nanoseconds in a unit of the second field of a time.
 #[derive(Clone, Copy)]
-pub enum Unit {
+pub(crate) enum Unit {
     Timespec = 1,
     Timeval = 1000,
 }
 
 /// The bytes of a file that a process has mapped.
-pub struct Mapping {
+pub(crate) struct Mapping {
     pub path: PathBuf,
     pub bytes: Range<u64>,
 }
 
 /// Resolves all links of a path but for its last part.
-pub fn with_real_folder(path: PathBuf) -> PathBuf {
+pub(crate) fn with_real_folder(path: PathBuf) -> PathBuf {
     let resolved = path.parent().and_then(|parent| Some(parent.canonicalize().ok()?.join(path.file_name()?)));
     resolved.unwrap_or(path)
 }
 
 #[derive(Clone, Copy)]
-pub struct Tracee(pub Pid);
+pub(crate) struct Tracee(pub Pid);
 
 impl Tracee {
-    pub fn read_into(self, address: u64, bytes: &mut [u8]) -> io::Result<()> {
+    pub(crate) fn read_into(self, address: u64, bytes: &mut [u8]) -> io::Result<()> {
         if sys::read_memory(self.0, address, bytes)? == bytes.len() { Ok(()) } else { fail(libc::EFAULT) }
     }
 
-    pub fn read<const N: usize>(self, address: u64) -> io::Result<[u8; N]> {
+    pub(crate) fn read<const N: usize>(self, address: u64) -> io::Result<[u8; N]> {
         let mut bytes = [0; N];
         self.read_into(address, &mut bytes).map(|()| bytes)
     }
 
-    pub fn read_words<const N: usize>(self, address: u64) -> io::Result<[u64; N]> {
+    pub(crate) fn read_words<const N: usize>(self, address: u64) -> io::Result<[u64; N]> {
         let mut words = [[0; 8]; N];
         self.read_into(address, words.as_flattened_mut()).map(|()| words.map(u64::from_ne_bytes))
     }
 
     /// Does nothing for a null pointer, with which a caller declines a result.
-    pub fn write(self, address: u64, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn write(self, address: u64, bytes: &[u8]) -> io::Result<()> {
         if address == 0 || sys::write_memory(self.0, address, bytes)? == bytes.len() {
             Ok(())
         } else {
@@ -58,12 +58,12 @@ impl Tracee {
         }
     }
 
-    pub fn write_words<const N: usize>(self, address: u64, words: [u64; N]) -> io::Result<()> {
+    pub(crate) fn write_words<const N: usize>(self, address: u64, words: [u64; N]) -> io::Result<()> {
         self.write(address, words.map(u64::to_ne_bytes).as_flattened())
     }
 
     /// In ns; `None` for a null pointer.
-    pub fn read_time(self, address: u64, unit: Unit) -> io::Result<Option<i64>> {
+    pub(crate) fn read_time(self, address: u64, unit: Unit) -> io::Result<Option<i64>> {
         if address == 0 {
             return Ok(None);
         }
@@ -75,12 +75,12 @@ impl Tracee {
         }
     }
 
-    pub fn write_time(self, address: u64, ns: i64, unit: Unit) -> io::Result<()> {
+    pub(crate) fn write_time(self, address: u64, ns: i64, unit: Unit) -> io::Result<()> {
         let ns = ns.max(0);
         self.write_words(address, [ns / SECOND, ns % SECOND / unit as i64].map(i64::cast_unsigned))
     }
 
-    pub fn read_path(self, address: u64) -> io::Result<PathBuf> {
+    pub(crate) fn read_path(self, address: u64) -> io::Result<PathBuf> {
         // Most paths are short. A read ends early at an unmapped page.
         for room in [256, libc::PATH_MAX as usize] {
             let mut bytes = vec![0; room];
@@ -94,7 +94,7 @@ impl Tracee {
     }
 
     /// A link to the file of a descriptor, or to the working folder for `AT_FDCWD`.
-    pub fn descriptor_link(self, descriptor: i32) -> PathBuf {
+    pub(crate) fn descriptor_link(self, descriptor: i32) -> PathBuf {
         match descriptor {
             libc::AT_FDCWD => format!("/proc/{}/cwd", self.0).into(),
             _ => format!("/proc/{}/fd/{descriptor}", self.0).into(),
@@ -102,18 +102,18 @@ impl Tracee {
     }
 
     /// A path with which another process reaches what the thread names. A null or empty path names `folder` itself.
-    pub fn locate(self, folder: i32, address: u64) -> io::Result<PathBuf> {
+    pub(crate) fn locate(self, folder: i32, address: u64) -> io::Result<PathBuf> {
         let path = if address == 0 { PathBuf::new() } else { self.read_path(address)? };
         let link = self.descriptor_link(folder);
         Ok(if path == Path::new("") { link } else { link.join(path) })
     }
 
-    pub fn resolve(self, folder: i32, address: u64) -> io::Result<PathBuf> {
+    pub(crate) fn resolve(self, folder: i32, address: u64) -> io::Result<PathBuf> {
         self.locate(folder, address).map(with_real_folder)
     }
 
     /// The shared mappings within these addresses. Source: proc(5), `/proc/PID/maps`.
-    pub fn shared_mappings(self, addresses: Range<u64>) -> Vec<Mapping> {
+    pub(crate) fn shared_mappings(self, addresses: Range<u64>) -> Vec<Mapping> {
         let parse = |line: &str| {
             let mut fields = line.splitn(6, ' ');
             let (start, end) = fields.next()?.split_once('-')?;
@@ -128,23 +128,23 @@ impl Tracee {
     }
 
     /// The set of those for the thread and for its process.
-    pub fn pending_signals(self) -> u64 {
+    pub(crate) fn pending_signals(self) -> u64 {
         let [own, shared] = self.status(["SigPnd", "ShdPnd"], 16);
         own | shared
     }
 
     /// Empty if the thread has ended.
-    pub fn proc_file(self, name: &str) -> String {
+    pub(crate) fn proc_file(self, name: &str) -> String {
         String::from_utf8_lossy(&fs::read(format!("/proc/{0}/task/{0}/{name}", self.0)).unwrap_or_default())
             .into_owned()
     }
 
-    pub fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         self.proc_file("comm").trim().escape_debug().to_string()
     }
 
     /// Numbers of `/proc/TID/status`.
-    pub fn status<const N: usize>(self, names: [&str; N], radix: u32) -> [u64; N] {
+    pub(crate) fn status<const N: usize>(self, names: [&str; N], radix: u32) -> [u64; N] {
         let text = self.proc_file("status");
         names.map(|name| {
             let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));

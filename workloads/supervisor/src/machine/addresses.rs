@@ -11,7 +11,11 @@ use std::net::{IpAddr, SocketAddr};
 const V6_BYTES_MIN: usize = 24;
 
 /// An address of IPv4 is returned in its plain form, also if it was mapped.
-pub fn read_address(call: &Call, socket: &InetSocket, [address, length]: [u64; 2]) -> io::Result<SocketAddr> {
+pub(crate) fn read_address(
+    call: &Call,
+    socket: &InetSocket,
+    [address, length]: [u64; 2],
+) -> io::Result<SocketAddr> {
     let least = if socket.is_v6 { V6_BYTES_MIN } else { size_of::<libc::sockaddr_in>() };
     if (length as u32 as usize) < least {
         return fail(libc::EINVAL);
@@ -26,7 +30,7 @@ pub fn read_address(call: &Call, socket: &InetSocket, [address, length]: [u64; 2
 }
 
 /// Fills the buffer of the second argument. The third one points to its size, and gets that of the whole address.
-pub fn write_address(call: &Call, socket: &InetSocket, address: SocketAddr) -> io::Result<Step> {
+pub(crate) fn write_address(call: &Call, socket: &InetSocket, address: SocketAddr) -> io::Result<Step> {
     let [high, low] = address.port().to_be_bytes();
     let bytes = match socket.in_own_family(address).ip() {
         IpAddr::V4(ip) => [&[libc::AF_INET as u8, 0, high, low], &ip.octets()[..], &[0; 8]].concat(),

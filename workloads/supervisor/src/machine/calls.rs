@@ -10,12 +10,12 @@ use rand::Rng;
 use std::io;
 
 /// The sizes that programs see, in bytes. Half of the memory is free.
-pub const MEMORY: u64 = 16 << 30;
+pub(crate) const MEMORY: u64 = 16 << 30;
 const FREE_DISK: u64 = 4 << 30;
 
 /// When a call stops its thread. It takes time, enters the trace and may end the thread's turn, unless it is free.
 #[derive(Clone, Copy)]
-pub enum Trap {
+pub(crate) enum Trap {
     Timed,
     /// Work on files is free, so that a cache file or a longer search path does not change the schedule.
     Free,
@@ -25,7 +25,7 @@ pub enum Trap {
 
 /// The calls of a number that are trapped. The first field is the index of an argument.
 #[derive(Clone, Copy)]
-pub enum Only {
+pub(crate) enum Only {
     AnyBit(usize, i32),
     AnyOf(usize, &'static [i32]),
     /// All but those of [`Untrapped`](crate::Untrapped).
@@ -33,7 +33,7 @@ pub enum Only {
 }
 
 /// The other calls of these numbers pass, since they neither wait nor change a file.
-pub const CONDITIONS: &[(&[i64], Only)] = &[
+pub(crate) const CONDITIONS: &[(&[i64], Only)] = &[
     (&[SYS_read, SYS_write], Only::Unmarked),
     // Go and libuv often call it without a timeout. Their loops read the clock, so time passes.
     (&[SYS_epoll_pwait], Only::AnyBit(3, -1)),
@@ -56,10 +56,10 @@ pub const CONDITIONS: &[(&[i64], Only)] = &[
     (&[SYS_prctl], Only::AnyOf(0, &[request::OPTION, PR_SET_PDEATHSIG])),
 ];
 
-pub type Handler = fn(&mut Machine, &mut Call) -> io::Result<Step>;
+pub(crate) type Handler = fn(&mut Machine, &mut Call) -> io::Result<Step>;
 
 /// The most frequent ones come first.
-pub const CALLS: &[(&[i64], Trap, Handler)] = &[
+pub(crate) const CALLS: &[(&[i64], Trap, Handler)] = &[
     (&[SYS_futex], Trap::Timed, Machine::futex),
     (&[SYS_read, SYS_readv, SYS_preadv2], Trap::TimedOnStreams, Machine::receive),
     (&[SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev, SYS_pwritev2], Trap::TimedOnStreams, Machine::send),
@@ -145,7 +145,7 @@ const REFUSED: &[(&[i64], &str)] = &[
     ),
 ];
 
-pub fn lookup(number: i64) -> (Trap, Handler) {
+pub(crate) fn lookup(number: i64) -> (Trap, Handler) {
     let found = CALLS.iter().find(|(numbers, ..)| numbers.contains(&number));
     found.map_or((Trap::Free, refuse), |(_, trap, handler)| (*trap, *handler))
 }
@@ -159,7 +159,7 @@ fn refuse(machine: &mut Machine, call: &mut Call) -> io::Result<Step> {
 }
 
 impl Machine {
-    pub fn fill_random(&mut self, call: &Call, address: u64, length: u64) -> io::Result<Step> {
+    pub(crate) fn fill_random(&mut self, call: &Call, address: u64, length: u64) -> io::Result<Step> {
         // The kernel's limit. Source: getrandom(2).
         let mut bytes = vec![0; length.min(32 << 20) as usize];
         self.entropy.fill_bytes(&mut bytes);

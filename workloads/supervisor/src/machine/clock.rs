@@ -11,13 +11,13 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64};
 
 /// Cost of a reading, so that no two are equal.
-pub const READ: i64 = 50;
+pub(crate) const READ: i64 = 50;
 
 const PAGE: usize = 4096;
 /// The address of the vDSO in every process: below the libraries, and in the range that sanitizers leave to the program.
-pub const VDSO: u64 = 0x7e90_0000_0000;
+pub(crate) const VDSO: u64 = 0x7e90_0000_0000;
 /// The address of 16 zero bytes: an empty string, or a timeout of 0.
-pub const ZEROS: u64 = VDSO + PAGE as u64 - 16;
+pub(crate) const ZEROS: u64 = VDSO + PAGE as u64 - 16;
 /// Readings between two stops. A loop that only watches the clock must let other threads run.
 const FREE_READS: i64 = 1000;
 /// Programs subtract durations from the monotonic clock, so it does not start at zero.
@@ -53,18 +53,18 @@ unsafe extern "C" {
     safe static ASSAY_VDSO: [u8; PAGE];
 }
 
-pub fn is_time_of_day(clock: i32) -> bool {
+pub(crate) fn is_time_of_day(clock: i32) -> bool {
     TIMES_OF_DAY.unbounded_shr(clock.cast_unsigned()) & 1 == 1
 }
 
-pub struct Clock {
+pub(crate) struct Clock {
     /// The id of the memory, for `shmat`.
     pub segment: u64,
     shared: &'static Shared,
 }
 
 impl Clock {
-    pub fn new() -> io::Result<Clock> {
+    pub(crate) fn new() -> io::Result<Clock> {
         let (segment, start) = sys::share_memory(2 * PAGE)?;
         // SAFETY: the two pages are new, zeroed and never detached.
         let shared = unsafe {
@@ -74,24 +74,24 @@ impl Clock {
         Ok(Clock { segment, shared })
     }
 
-    pub fn now(&self) -> i64 {
+    pub(crate) fn now(&self) -> i64 {
         self.shared.now.load(Relaxed)
     }
 
-    pub fn advance(&self, by: i64) {
+    pub(crate) fn advance(&self, by: i64) {
         assert!(by >= 0, "virtual time would go back by {} ns", -by);
         self.shared.now.store(self.now() + by, Relaxed);
     }
 
     /// Sets the clocks for the process that runs next.
-    pub fn shift(&self, uptime: i64, time_of_day: i64) {
+    pub(crate) fn shift(&self, uptime: i64, time_of_day: i64) {
         self.shared.uptime.store(UPTIME + uptime, Relaxed);
         self.shared.time_of_day.store(EPOCH.as_nanos() as i64 + time_of_day, Relaxed);
         self.shared.has_read_time_of_day.store(false, Relaxed);
     }
 
     /// The running process's reading of a clock at time 0. Clocks of CPU time run like the monotonic one.
-    pub fn origin(&self, clock: i32) -> i64 {
+    pub(crate) fn origin(&self, clock: i32) -> i64 {
         if !is_time_of_day(clock) {
             return self.shared.uptime.load(Relaxed);
         }
@@ -99,21 +99,21 @@ impl Clock {
         self.shared.time_of_day.load(Relaxed)
     }
 
-    pub fn read(&self, clock: i32) -> i64 {
+    pub(crate) fn read(&self, clock: i32) -> i64 {
         self.origin(clock) + self.now()
     }
 
-    pub fn has_read_time_of_day(&self) -> bool {
+    pub(crate) fn has_read_time_of_day(&self) -> bool {
         self.shared.has_read_time_of_day.load(Relaxed)
     }
 
     /// Returns whether the earlier ones were used up.
-    pub fn grant_reads(&self) -> bool {
+    pub(crate) fn grant_reads(&self) -> bool {
         self.shared.free_reads.swap(FREE_READS, Relaxed) < 0
     }
 
     /// Makes every reading a system call.
-    pub fn deny_reads(&self) {
+    pub(crate) fn deny_reads(&self) {
         self.shared.free_reads.store(0, Relaxed);
     }
 }

@@ -48,7 +48,7 @@ impl Side {
 }
 
 impl Machine {
-    pub fn copy(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn copy(&mut self, call: &mut Call) -> io::Result<Step> {
         let is_sendfile = call.number == libc::SYS_sendfile;
         let [from, from_offset, to, to_offset, length, flags] = match call.args {
             [to, from, offset, length, ..] if is_sendfile => [from, offset, to, 0, length, 0],

@@ -14,7 +14,7 @@ const PAYLOAD_MAX: u64 = 65_507;
 
 impl Machine {
     /// Whether the call sends a datagram that is lost or comes later.
-    pub fn takes_datagram(&mut self, call: &Call, file: &Descriptor) -> io::Result<bool> {
+    pub(crate) fn takes_datagram(&mut self, call: &Call, file: &Descriptor) -> io::Result<bool> {
         let Some(socket) = self.inet(file).filter(|socket| !socket.is_tcp) else { return Ok(false) };
         let address = match call.number {
             libc::SYS_sendto => [call.args[4], call.args[5]],
@@ -36,7 +36,7 @@ impl Machine {
     }
 
     /// Returns the time of the next arrival.
-    pub fn deliver_datagrams(&mut self) -> i64 {
+    pub(crate) fn deliver_datagrams(&mut self) -> i64 {
         while let Some(first) = self.datagrams.first_entry() {
             if *first.key() > self.clock.now() {
                 return *first.key();

@@ -11,7 +11,7 @@ const HOLD: i64 = 24 * 3600 * 1_000_000_000;
 
 impl Machine {
     /// Applies the failpoints to a new call. Returns the error with which it fails.
-    pub fn tamper(&mut self, call: &mut Call) -> io::Result<Option<i32>> {
+    pub(crate) fn tamper(&mut self, call: &mut Call) -> io::Result<Option<i32>> {
         if !self.is_server(call.pid) {
             return Ok(None);
         }
@@ -53,7 +53,7 @@ impl Machine {
     }
 
     /// Delayed calls go on at once.
-    pub fn disarm(&mut self, number: usize) {
+    pub(crate) fn disarm(&mut self, number: usize) {
         let Some(armed) = self.failpoints.get_mut(number) else { return };
         armed.failpoint = None;
         for tid in &std::mem::take(&mut armed.delayed) {

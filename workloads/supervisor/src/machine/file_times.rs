@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use std::time::SystemTime;
 
 /// A device and an inode.
-pub type FileId = (u64, Inode);
+pub(crate) type FileId = (u64, Inode);
 
 /// In ns since the start.
 #[derive(Clone, Copy, Default)]
-pub struct Stamps {
+pub(crate) struct Stamps {
     pub born: i64,
     pub changed: i64,
 }
 
-pub struct FileTimes {
+pub(crate) struct FileTimes {
     /// The real time of the start, in ns since 1970.
     start: i64,
     stamps: BTreeMap<FileId, Stamps>,
@@ -28,30 +28,30 @@ fn real_time() -> i64 {
 }
 
 impl FileTimes {
-    pub fn new() -> FileTimes {
+    pub(crate) fn new() -> FileTimes {
         FileTimes { start: real_time(), stamps: BTreeMap::new() }
     }
 
-    pub fn note_birth(&mut self, file: &FileStat, now: i64) {
+    pub(crate) fn note_birth(&mut self, file: &FileStat, now: i64) {
         self.stamps.insert((file.st_dev, file.st_ino), Stamps { born: now, changed: now });
     }
 
-    pub fn note_change(&mut self, file: &FileStat, now: i64) {
+    pub(crate) fn note_change(&mut self, file: &FileStat, now: i64) {
         self.stamps.entry((file.st_dev, file.st_ino)).or_default().changed = now;
     }
 
     /// Files that no trapped call has made, such as pipes, date from the start.
-    pub fn of(&self, file: FileId) -> Stamps {
+    pub(crate) fn of(&self, file: FileId) -> Stamps {
         self.stamps.get(&file).copied().unwrap_or_default()
     }
 
     /// Whether the kernel has made a stamp during the run. Other stamps are older, or a program has chosen them.
-    pub fn is_real(&self, seconds: i64, ns: i64) -> bool {
+    pub(crate) fn is_real(&self, seconds: i64, ns: i64) -> bool {
         (self.start..=real_time()).contains(&seconds.saturating_mul(SECOND).saturating_add(ns))
     }
 }
 
 /// Seconds since 1970, and ns.
-pub fn date(since_start: i64) -> [i64; 2] {
+pub(crate) fn date(since_start: i64) -> [i64; 2] {
     [EPOCH.as_secs() as i64 + since_start / SECOND, since_start % SECOND]
 }

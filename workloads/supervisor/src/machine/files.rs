@@ -15,12 +15,12 @@ use std::ops::Range;
 use std::path::Path;
 
 const SYNC_TIME: Range<i64> = 200 * MICROSECOND..2 * MILLISECOND;
-pub const LOGGING: &str = "keeping the synced state of a file";
+pub(crate) const LOGGING: &str = "keeping the synced state of a file";
 /// The most that one call transfers. Source: write(2).
 const WRITE_BYTES_MAX: u64 = 0x7fff_f000;
 
 /// A write to a regular file.
-pub struct Write {
+pub(crate) struct Write {
     /// `None` for the position of the descriptor.
     pub offset: Option<u64>,
     pub length: u64,
@@ -29,7 +29,7 @@ pub struct Write {
 }
 
 impl Machine {
-    pub fn disk_at(&mut self, path: &Path) -> Option<&mut Disk> {
+    pub(crate) fn disk_at(&mut self, path: &Path) -> Option<&mut Disk> {
         self.disks.values_mut().find(|disk| path.starts_with(&disk.root))
     }
 
@@ -37,7 +37,7 @@ impl Machine {
         if self.disks.is_empty() { None } else { self.disk_at(&file.path().ok()?) }
     }
 
-    pub fn write_file(&mut self, call: &Call, file: &Descriptor, write: &Write) -> io::Result<Step> {
+    pub(crate) fn write_file(&mut self, call: &Call, file: &Descriptor, write: &Write) -> io::Result<Step> {
         if write.length == 0 {
             return Ok(Step::Pass);
         }
@@ -76,7 +76,7 @@ impl Machine {
         Ok(Step::Pass)
     }
 
-    pub fn resize(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn resize(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = match call.number {
             libc::SYS_truncate => match call.resolve(0, false)? {
                 path if path.is_file() => Descriptor::new(File::open(path)?)?,
@@ -102,7 +102,7 @@ impl Machine {
     }
 
     /// Executes a call that may change the length of a file, and erases these bytes.
-    pub fn erase(&mut self, call: &Call, file: &Descriptor, bytes: Range<u64>) -> io::Result<u64> {
+    pub(crate) fn erase(&mut self, call: &Call, file: &Descriptor, bytes: Range<u64>) -> io::Result<u64> {
         let inode = file.stat.st_ino;
         if let Some(disk) = self.disk_of(file) {
             disk.admit(bytes.is_empty())?;
@@ -131,7 +131,7 @@ impl Machine {
     }
 
     /// A sync covers the writes before its start, and then takes a while. The real disk is not synced.
-    pub fn sync(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn sync(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.progress == 0 {
             match call.number {
                 libc::SYS_msync if call.int(2) & libc::MS_SYNC == 0 => return Ok(Step::Pass),
@@ -202,7 +202,7 @@ impl Machine {
             .collect()
     }
 
-    pub fn map(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn map(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.int(3) & libc::MAP_ANONYMOUS == 0 {
             let file = self.descriptor(call.pid, call.args[4])?;
             if let Some(disk) = self.disk_of(&file) {
@@ -216,7 +216,7 @@ impl Machine {
     }
 
     /// Only calls that allow writes are trapped.
-    pub fn protect(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn protect(&mut self, call: &mut Call) -> io::Result<Step> {
         if self.disks.get(&call.host).is_some_and(|disk| disk.has_mappings) && !is_planted("mprotect-unseen")
         {
             self.mapped_files(call).iter().try_for_each(|(file, _)| self.before_mapping(file))?;

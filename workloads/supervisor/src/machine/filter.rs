@@ -44,7 +44,7 @@ fn body(condition: Only) -> Vec<sock_filter> {
     }
 }
 
-pub fn filter() -> Vec<sock_filter> {
+pub(crate) fn filter() -> Vec<sock_filter> {
     let conditional = CONDITIONS.iter().map(|(numbers, condition)| (numbers, body(*condition)));
     let mut program = vec![load(offset_of!(libc::seccomp_data, nr))];
     for (numbers, body) in conditional.chain(PASSED.iter().map(|numbers| (numbers, vec![PASS]))) {

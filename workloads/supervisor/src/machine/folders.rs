@@ -25,7 +25,7 @@ fn target(mut path: PathBuf) -> PathBuf {
 }
 
 impl Machine {
-    pub fn open(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn open(&mut self, call: &mut Call) -> io::Result<Step> {
         self.disks.get_mut(&call.host).map_or(Ok(()), Disk::flush_closed).map_err(fatal(LOGGING))?;
         let is_at = call.number == libc::SYS_openat;
         let index = usize::from(is_at);
@@ -49,7 +49,7 @@ impl Machine {
         }
     }
 
-    pub fn create(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn create(&mut self, call: &mut Call) -> io::Result<Step> {
         let path = match call.number {
             libc::SYS_mkdir | libc::SYS_mknod => call.resolve(0, false),
             libc::SYS_mkdirat | libc::SYS_mknodat => call.resolve(1, true),
@@ -72,7 +72,7 @@ impl Machine {
         Ok(Step::Pass)
     }
 
-    pub fn remove(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn remove(&mut self, call: &mut Call) -> io::Result<Step> {
         let is_at = call.number == libc::SYS_unlinkat;
         let path = call.resolve(is_at.into(), is_at)?;
         let Ok(removed) = lstat(&path) else { return Ok(Step::Pass) };
@@ -82,7 +82,7 @@ impl Machine {
         Ok(Step::Pass)
     }
 
-    pub fn rename(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn rename(&mut self, call: &mut Call) -> io::Result<Step> {
         let is_at = call.number != libc::SYS_rename;
         let from = call.resolve(is_at.into(), is_at)?;
         let to = call.resolve(if is_at { 3 } else { 1 }, is_at)?;

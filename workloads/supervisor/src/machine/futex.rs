@@ -9,7 +9,7 @@ use std::io;
 const PAGE: u64 = 4096;
 
 impl Machine {
-    pub fn futex(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn futex(&mut self, call: &mut Call) -> io::Result<Step> {
         let [address, _, value, timeout, _, bits] = call.args;
         let operation = call.int(1) & libc::FUTEX_CMD_MASK;
         let is_shared = call.int(1) & libc::FUTEX_PRIVATE_FLAG == 0;

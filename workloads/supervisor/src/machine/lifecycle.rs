@@ -27,7 +27,7 @@ const REFUSAL_EFFECT: i64 = 100 * MILLISECOND;
 
 impl Machine {
     /// Returns the thread's next stop, or `ESRCH` if it ends.
-    pub fn resume(&mut self, tid: Pid, until: Until, signal: i32) -> io::Result<Stop> {
+    pub(crate) fn resume(&mut self, tid: Pid, until: Until, signal: i32) -> io::Result<Stop> {
         let pid = self.thread(tid)?.pid;
         // It fails if the thread was killed from outside. Its end is reported next.
         let _ = Tracee(tid).resume(until, signal);
@@ -76,7 +76,7 @@ impl Machine {
     }
 
     /// Lets a thread go on to the exit of its call.
-    pub fn finish(&mut self, call: &Call) -> io::Result<()> {
+    pub(crate) fn finish(&mut self, call: &Call) -> io::Result<()> {
         assert!(!call.is_executed.replace(true), "call {} is executed twice", call.number);
         let stop = self.resume(call.tid, Until::SystemCall, 0)?;
         assert_eq!(stop, Stop::SystemCall, "call {} has not returned", call.number);
@@ -84,7 +84,7 @@ impl Machine {
     }
 
     /// Has the kernel execute a call that does not block, and returns its result.
-    pub fn execute(&mut self, call: &Call) -> io::Result<u64> {
+    pub(crate) fn execute(&mut self, call: &Call) -> io::Result<u64> {
         if call.number != call.registers.orig_rax as i64 {
             return self.substitute(call, call.number, &call.args);
         }
@@ -93,7 +93,7 @@ impl Machine {
 
     /// The same for another call in its place, with other first arguments. The handler must then answer, which restores the
     /// registers.
-    pub fn substitute(&mut self, call: &Call, number: i64, first: &[u64]) -> io::Result<u64> {
+    pub(crate) fn substitute(&mut self, call: &Call, number: i64, first: &[u64]) -> io::Result<u64> {
         let mut args = call.args;
         args[..first.len()].copy_from_slice(first);
         call.memory().set_registers(&ptrace::with_call(&call.registers, number, args))?;
@@ -123,19 +123,19 @@ impl Machine {
         if self.has_signal(call, None)? { Ok(Step::Pass) } else { Step::wait(retry_at, On::Restart) }
     }
 
-    pub fn lock(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn lock(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.number == libc::SYS_semtimedop && call.args[3] != 0 {
             return self.refuse(call, "semtimedop", libc::ENOSYS);
         }
         self.attempt(call, self.clock.now() + LOCK_RETRY)
     }
 
-    pub fn wait_for_child(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn wait_for_child(&mut self, call: &mut Call) -> io::Result<Step> {
         let options = call.int(if call.number == libc::SYS_wait4 { 2 } else { 3 });
         if options & libc::WNOHANG == 0 { self.attempt(call, NEVER) } else { Ok(Step::Pass) }
     }
 
-    pub fn on_clone(&mut self, tid: Pid, is_vfork: bool) -> io::Result<()> {
+    pub(crate) fn on_clone(&mut self, tid: Pid, is_vfork: bool) -> io::Result<()> {
         let child = Tracee(tid).new_thread()?;
         while !self.unclaimed.remove(&child) {
             self.next_stop(tid)?;
@@ -161,7 +161,7 @@ impl Machine {
     }
 
     /// Gives a new program the virtual vDSO, and seeded bytes for its hash keys. Source: getauxval(3).
-    pub fn on_exec(&mut self, pid: Pid) -> io::Result<()> {
+    pub(crate) fn on_exec(&mut self, pid: Pid) -> io::Result<()> {
         self.resume(pid, Until::SystemCall, 0)?;
         self.end_vfork(pid);
         self.timers.retain(|timer| timer.pid != pid || !matches!(timer.kind, TimerKind::Posix { .. }));
@@ -214,7 +214,7 @@ impl Machine {
         Tracee(pid).set_registers(start).map(|()| result)
     }
 
-    pub fn exit(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn exit(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.number == libc::SYS_exit && self.threads_of(call.pid).count() > 1 {
             // The kernel would report the end of the first thread only after all others.
             return if call.tid == call.pid { Step::wait(NEVER, On::Time) } else { Ok(Step::Pass) };
@@ -224,14 +224,14 @@ impl Machine {
     }
 
     /// Waits until all threads of a dying process have ended.
-    pub fn reap(&mut self, pid: Pid) -> io::Result<()> {
+    pub(crate) fn reap(&mut self, pid: Pid) -> io::Result<()> {
         while self.threads.contains_key(&pid) {
             self.next_stop(pid)?;
         }
         Ok(())
     }
 
-    pub fn note_status(&mut self, tid: Pid, status: ExitStatus) {
+    pub(crate) fn note_status(&mut self, tid: Pid, status: ExitStatus) {
         if tid == self.root {
             self.outcome.status = status.code().or(status.signal().map(|signal| 128 + signal));
         }

@@ -14,7 +14,12 @@ const SWEEP_EVERY: usize = 32;
 
 impl Machine {
     /// The flags of `timerfd` and `signalfd` have the values of those of sockets. Returns the descriptor and the inode.
-    pub fn create_mailbox(&mut self, call: &Call, flags: i32, mailbox: Mailbox) -> io::Result<(u64, Inode)> {
+    pub(crate) fn create_mailbox(
+        &mut self,
+        call: &Call,
+        flags: i32,
+        mailbox: Mailbox,
+    ) -> io::Result<(u64, Inode)> {
         if flags & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) != 0 {
             return fail(libc::EINVAL);
         }
@@ -31,16 +36,16 @@ impl Machine {
         Ok((descriptor, copy.stat.st_ino))
     }
 
-    pub fn is_mailbox(&self, file: &Descriptor) -> bool {
+    pub(crate) fn is_mailbox(&self, file: &Descriptor) -> bool {
         file.is(libc::S_IFSOCK) && self.mailboxes.contains_key(&file.stat.st_ino)
     }
 
     /// Makes it readable, unless it is closed.
-    pub fn ring(&self, mailbox: Inode) {
+    pub(crate) fn ring(&self, mailbox: Inode) {
         let _ = self.bell.send_to_with_flags(&[0], &address_of(mailbox), libc::MSG_DONTWAIT);
     }
 
-    pub fn read_mailbox(&mut self, call: &Call, file: Descriptor) -> io::Result<Step> {
+    pub(crate) fn read_mailbox(&mut self, call: &Call, file: Descriptor) -> io::Result<Step> {
         if !matches!(call.number, libc::SYS_read | libc::SYS_readv | libc::SYS_preadv2) {
             return fail(libc::ENOTSOCK);
         }
@@ -62,6 +67,6 @@ impl Machine {
     }
 }
 
-pub fn silence(mailbox: &Descriptor) {
+pub(crate) fn silence(mailbox: &Descriptor) {
     while mailbox.socket().recv_with_flags(&mut [MaybeUninit::uninit()], libc::MSG_DONTWAIT).is_ok() {}
 }

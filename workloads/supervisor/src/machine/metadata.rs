@@ -40,7 +40,7 @@ impl Machine {
         Ok(if follows { stat(&path) } else { lstat(&path) }?)
     }
 
-    pub fn stat(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn stat(&mut self, call: &mut Call) -> io::Result<Step> {
         let [first, second, third, _, fifth, _] = call.args;
         let (found, result) = match call.number {
             libc::SYS_stat => (Machine::look_up(call, libc::AT_FDCWD, first, 0), second),
@@ -94,7 +94,7 @@ impl Machine {
     }
 
     /// The kernel keeps a time that the program chooses. Without one, it takes the real time.
-    pub fn touch(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn touch(&mut self, call: &mut Call) -> io::Result<Step> {
         let found = match call.number {
             libc::SYS_utime | libc::SYS_utimes => Machine::look_up(call, libc::AT_FDCWD, call.args[0], 0),
             libc::SYS_futimesat => Machine::look_up(call, call.int(0), call.args[1], 0),

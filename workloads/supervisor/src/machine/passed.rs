@@ -4,7 +4,7 @@
 use nix::libc::*;
 
 #[rustfmt::skip]
-pub const PASSED: &[&[i64]] = &[
+pub(crate) const PASSED: &[&[i64]] = &[
     // They change only the memory of the caller, whose addresses are fixed. A shared mapping that grows is still the same file.
     &[
         SYS_brk, SYS_munmap, SYS_mremap, SYS_madvise, SYS_mincore, SYS_mlock, SYS_mlock2, SYS_munlock, SYS_mlockall,

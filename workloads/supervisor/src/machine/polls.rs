@@ -25,7 +25,7 @@ fn milliseconds(timeout: i32) -> Option<i64> {
 }
 
 impl Machine {
-    pub fn epoll_wait(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn epoll_wait(&mut self, call: &mut Call) -> io::Result<Step> {
         let timeout = match call.number {
             libc::SYS_epoll_pwait2 => call.memory().read_time(call.args[3], Unit::Timespec)?,
             _ => milliseconds(call.int(3)),
@@ -38,7 +38,7 @@ impl Machine {
         })
     }
 
-    pub fn poll(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn poll(&mut self, call: &mut Call) -> io::Result<Step> {
         let count @ ..=DESCRIPTORS_MAX = call.args[1] as u32 else { return fail(libc::EINVAL) };
         let mut entries = vec![[0; 8]; count as usize];
         call.memory().read_into(call.args[0], entries.as_flattened_mut())?;
@@ -61,7 +61,7 @@ impl Machine {
         })
     }
 
-    pub fn select(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn select(&mut self, call: &mut Call) -> io::Result<Step> {
         let count @ ..=DESCRIPTORS_MAX = call.args[0] as u32 else { return fail(libc::EINVAL) };
         let mut wanted = Vec::new();
         // The third set is for urgent data, which the virtual network does not carry.

@@ -49,7 +49,7 @@ fn without_volatile(text: &str) -> String {
 }
 
 impl Machine {
-    pub fn open_existing(&mut self, call: &Call, path: &Path, flags: i32) -> io::Result<Step> {
+    pub(crate) fn open_existing(&mut self, call: &Call, path: &Path, flags: i32) -> io::Result<Step> {
         let path = path.to_str().unwrap_or_default();
         if HIDDEN.iter().any(|hidden| path.starts_with(hidden)) {
             return fail(libc::ENOENT);

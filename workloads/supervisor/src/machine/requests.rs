@@ -15,7 +15,7 @@ use std::time::Duration;
 const REQUEST_BYTES_MAX: u64 = 16 << 20;
 
 impl Machine {
-    pub fn prctl(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn prctl(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.int(0) == libc::PR_SET_PDEATHSIG {
             // The kernel would end the process at a moment of its own.
             let signal @ 0..=64 = call.int(1) else { return fail(libc::EINVAL) };

@@ -28,7 +28,7 @@ const FREE_CALLS_MAX: u32 = 20_000;
 const CYCLES_PER_NS: i64 = 3;
 
 impl Machine {
-    pub fn run(mut self, job: &Job) -> io::Result<Outcome> {
+    pub(crate) fn run(mut self, job: &Job) -> io::Result<Outcome> {
         let stop_at = job.stop_at.map_or(NEVER, |time| time.as_nanos() as i64);
         let mut runnable = Vec::new();
         while self.outcome.status.is_none() && !self.is_released && self.clock.now() < stop_at {

@@ -25,7 +25,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 impl Machine {
-    pub fn start(job: &Job, command: Command) -> io::Result<Machine> {
+    pub(crate) fn start(job: &Job, command: Command) -> io::Result<Machine> {
         unshare(CloneFlags::CLONE_NEWIPC).map_err(io::Error::from).map_err(forbidden("an IPC namespace"))?;
         let interface = Interface::new(job.host).map_err(forbidden("a loopback interface"))?;
         sys::fix_addresses().map_err(forbidden("fixed addresses"))?;

@@ -15,7 +15,7 @@ const VALUE: usize = 24;
 const SET_BYTES: u64 = 8;
 
 impl Machine {
-    pub fn signalfd(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn signalfd(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.args[2] != SET_BYTES {
             return fail(libc::EINVAL);
         }
@@ -35,7 +35,7 @@ impl Machine {
     }
 
     /// Makes each `signalfd` of a thread that polls readable if, and only if, the thread has one of its signals.
-    pub fn update_signal_queues(&mut self, call: &Call) -> io::Result<()> {
+    pub(crate) fn update_signal_queues(&mut self, call: &Call) -> io::Result<()> {
         let mut queues = std::mem::take(&mut self.process(call.pid)?.signal_queues);
         let pending = if queues.is_empty() { 0 } else { call.memory().pending_signals() };
         queues.retain(|&(descriptor, inode)| {
@@ -53,7 +53,7 @@ impl Machine {
     }
 
     /// The record of the next signal of the set. The reader's buffer first holds the set, and then the kernel's record.
-    pub fn take_signal(
+    pub(crate) fn take_signal(
         &mut self,
         call: &Call,
         file: &Descriptor,

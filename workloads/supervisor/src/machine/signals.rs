@@ -15,7 +15,7 @@ const fn bit(signal: i32) -> u64 {
 }
 
 impl Machine {
-    pub fn signal(&mut self, pid: Pid, signal: i32) -> io::Result<()> {
+    pub(crate) fn signal(&mut self, pid: Pid, signal: i32) -> io::Result<()> {
         match signal {
             libc::SIGSTOP | libc::SIGCONT => {
                 self.threads_of(pid).for_each(|thread| thread.is_paused = signal == libc::SIGSTOP);
@@ -41,7 +41,7 @@ impl Machine {
     }
 
     /// Wakes the threads that may have to take a signal.
-    pub fn note_signal(&mut self, pid: Pid, only: Option<Pid>) {
+    pub(crate) fn note_signal(&mut self, pid: Pid, only: Option<Pid>) {
         for (tid, thread) in &mut self.threads {
             if thread.pid == pid && only.is_none_or(|only| only == *tid) {
                 thread.is_signalled = true;
@@ -51,7 +51,7 @@ impl Machine {
     }
 
     /// Whether a signal interrupts a call, which may have its own set of blocked signals.
-    pub fn has_signal(&mut self, call: &Call, mask: Option<u64>) -> io::Result<bool> {
+    pub(crate) fn has_signal(&mut self, call: &Call, mask: Option<u64>) -> io::Result<bool> {
         let thread = self.thread(call.tid)?;
         if !thread.is_signalled {
             return Ok(false);
@@ -65,7 +65,7 @@ impl Machine {
         Ok((own | shared) & !(blocked | ignored | IGNORED_BY_DEFAULT & !caught) != 0)
     }
 
-    pub fn kill(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn kill(&mut self, call: &mut Call) -> io::Result<Step> {
         let group = |pid| unistd::getpgid(Some(unistd::Pid::from_raw(pid))).ok().map(unistd::Pid::as_raw);
         let is_target = |pid: &Pid| match call.int(0) {
             0 => group(*pid) == group(call.pid),
@@ -86,7 +86,7 @@ impl Machine {
         self.signal_from(call, &targets, call.int(1))
     }
 
-    pub fn kill_by_descriptor(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn kill_by_descriptor(&mut self, call: &mut Call) -> io::Result<Step> {
         // Source: proc(5), `/proc/PID/fdinfo`.
         let info = call.memory().proc_file(&format!("fdinfo/{}", call.int(0)));
         let pid = info.lines().find_map(|line| line.strip_prefix("Pid:")?.trim().parse().ok());
@@ -117,7 +117,7 @@ impl Machine {
     }
 
     /// The caller itself sends these signals, since glibc checks their sender.
-    pub fn kill_one(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn kill_one(&mut self, call: &mut Call) -> io::Result<Step> {
         let index = usize::from(matches!(call.number, libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo));
         let [tid, signal] = [call.int(index), call.int(index + 1)];
         let pid = self.thread(tid)?.pid;
@@ -128,7 +128,7 @@ impl Machine {
         Ok(Step::Pass)
     }
 
-    pub fn wait_for_signal(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn wait_for_signal(&mut self, call: &mut Call) -> io::Result<Step> {
         let mut deadline = NEVER;
         if call.number == libc::SYS_rt_sigtimedwait {
             if call.memory().pending_signals() & call.memory().read_words::<1>(call.args[0])?[0] != 0 {

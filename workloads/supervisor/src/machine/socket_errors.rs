@@ -9,13 +9,13 @@ use std::io;
 
 impl Machine {
     /// Returns the time at which the network next has work.
-    pub fn advance_network(&mut self) -> io::Result<i64> {
+    pub(crate) fn advance_network(&mut self) -> io::Result<i64> {
         let next = self.network.advance(self.clock.now())?;
         self.abort_sockets();
         Ok(next)
     }
 
-    pub fn abort_sockets(&mut self) {
+    pub(crate) fn abort_sockets(&mut self) {
         for Abort { owner, errno, peer } in std::mem::take(&mut self.network.aborts) {
             // A listener stands for its connections until they are accepted.
             let Some(socket) =
@@ -35,7 +35,7 @@ impl Machine {
         }
     }
 
-    pub fn take_error(&mut self, file: &Descriptor) -> io::Result<Option<i32>> {
+    pub(crate) fn take_error(&mut self, file: &Descriptor) -> io::Result<Option<i32>> {
         let error = self.tcp(file).and_then(|socket| socket.error.take());
         if error.is_some() {
             file.socket().take_error()?;
@@ -44,7 +44,7 @@ impl Machine {
     }
 
     /// The end of a read that the kernel must not execute. Bytes that arrived before a reset can still be read.
-    pub fn before_receive(&mut self, call: &Call, file: &Descriptor) -> io::Result<Option<Step>> {
+    pub(crate) fn before_receive(&mut self, call: &Call, file: &Descriptor) -> io::Result<Option<Step>> {
         let Some(socket) = self.tcp(file) else { return Ok(None) };
         match socket.error {
             _ if socket.connection.is_none() || socket.connected > Some(0) => fail(libc::ENOTCONN),
@@ -62,7 +62,7 @@ impl Machine {
     }
 
     /// The same for a write.
-    pub fn before_send(&mut self, call: &Call, file: &Descriptor) -> io::Result<Option<Step>> {
+    pub(crate) fn before_send(&mut self, call: &Call, file: &Descriptor) -> io::Result<Option<Step>> {
         let Some(socket) = self.tcp(file) else { return Ok(None) };
         if socket.connection.is_none() {
             if call.message_flags() & libc::MSG_NOSIGNAL == 0 {

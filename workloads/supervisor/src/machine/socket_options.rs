@@ -21,13 +21,13 @@ fn stand_in(socket: &InetSocket) -> io::Result<Socket> {
 }
 
 /// Gives an accepted socket those options of its listener that a Unix socket does not inherit.
-pub fn inherit(accepted: &Descriptor, socket: &InetSocket) -> io::Result<()> {
+pub(crate) fn inherit(accepted: &Descriptor, socket: &InetSocket) -> io::Result<()> {
     let mut passed = socket.options.0.iter().filter(|(name, _)| support(**name) == Support::Passed);
     passed.try_for_each(|(name, value)| sys::set_option(&accepted.file, *name, value))
 }
 
 impl Machine {
-    pub fn set_option(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn set_option(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let Some(socket) = self.inet(&file) else { return Ok(Step::Pass) };
         let name = [call.int(1), call.int(2)];
@@ -51,7 +51,7 @@ impl Machine {
         Ok(step)
     }
 
-    pub fn get_option(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn get_option(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let is_connected = self.is_connected(&file);
         let Some(socket) = self.tcp(&file) else { return Ok(Step::Pass) };

@@ -10,23 +10,23 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 impl Machine {
-    pub fn inet(&mut self, file: &Descriptor) -> Option<&mut InetSocket> {
+    pub(crate) fn inet(&mut self, file: &Descriptor) -> Option<&mut InetSocket> {
         if file.is(libc::S_IFSOCK) { self.network.ports.sockets.get_mut(&file.stat.st_ino) } else { None }
     }
 
-    pub fn tcp(&mut self, file: &Descriptor) -> Option<&mut InetSocket> {
+    pub(crate) fn tcp(&mut self, file: &Descriptor) -> Option<&mut InetSocket> {
         self.inet(file).filter(|socket| socket.is_tcp)
     }
 
     /// Must be called before a thread asks the kernel for its addresses.
-    pub fn show_interface(&mut self, call: &Call) -> io::Result<()> {
+    pub(crate) fn show_interface(&mut self, call: &Call) -> io::Result<()> {
         if !self.interface.show(call.host)? {
             self.note_refusal(call, "a network interface with the node's address")?;
         }
         Ok(())
     }
 
-    pub fn socket(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn socket(&mut self, call: &mut Call) -> io::Result<Step> {
         let family @ (libc::AF_INET | libc::AF_INET6) = call.int(0) else { return Ok(Step::Pass) };
         let kind = call.int(1) & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC);
         let descriptor = match [kind, call.int(2)] {
@@ -55,7 +55,7 @@ impl Machine {
         Ok(Step::Return(descriptor as i64))
     }
 
-    pub fn bind(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn bind(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let Some(socket) = self.inet(&file) else { return Ok(Step::Pass) };
         let address = read_address(call, socket, [call.args[1], call.args[2]])?;
@@ -69,7 +69,7 @@ impl Machine {
         self.network.ports.bind(&file, address).map(|()| Step::Return(0))
     }
 
-    pub fn listen(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn listen(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let Some(socket) = self.tcp(&file).cloned() else { return Ok(Step::Pass) };
         if socket.connection.is_some() {
@@ -85,7 +85,7 @@ impl Machine {
     }
 
     /// The way of a socket's packets to `remote`, and the two addresses that they carry. It binds a socket of UDP.
-    pub fn route(
+    pub(crate) fn route(
         &mut self,
         file: &Descriptor,
         mut remote: SocketAddr,
@@ -117,7 +117,7 @@ impl Machine {
         Ok((Route { hosts: [socket.host, to], ports: [local.port(), remote.port()] }, [local, remote]))
     }
 
-    pub fn connect(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn connect(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let Some(socket) = self.inet(&file).cloned() else { return self.lock(call) };
         if i32::from(u16::from_ne_bytes(call.memory().read(call.args[1])?)) == libc::AF_UNSPEC {
@@ -175,12 +175,12 @@ impl Machine {
         self.block(call, file, libc::POLLOUT).or_else(|_| fail(libc::EINPROGRESS))
     }
 
-    pub fn is_connected(&mut self, file: &Descriptor) -> bool {
+    pub(crate) fn is_connected(&mut self, file: &Descriptor) -> bool {
         let open = self.tcp(file).filter(|socket| !socket.is_aborted).and_then(|socket| socket.connection);
         open.is_some_and(|id| self.network.is_established(id))
     }
 
-    pub fn accept(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn accept(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let listener = self.tcp(&file).cloned();
         if listener.as_ref().is_some_and(|socket| !socket.is_listening) {
@@ -218,7 +218,7 @@ impl Machine {
         written.map(|_| Step::Return(descriptor as i64))
     }
 
-    pub fn shutdown(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn shutdown(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let is_connected = self.is_connected(&file);
         match (self.tcp(&file), call.int(1)) {
@@ -235,7 +235,7 @@ impl Machine {
         }
     }
 
-    pub fn socket_address(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn socket_address(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.descriptor(call.pid, call.args[0])?;
         let is_connected = self.is_connected(&file);
         let Some(socket) = self.inet(&file) else { return Ok(Step::Pass) };

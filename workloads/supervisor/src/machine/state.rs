@@ -25,9 +25,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 /// The kernel's default delay of timeouts. Source: prctl(2), `PR_SET_TIMERSLACK`.
-pub const SLACK: i64 = 50 * MICROSECOND;
+pub(crate) const SLACK: i64 = 50 * MICROSECOND;
 
-pub struct Machine {
+pub(crate) struct Machine {
     pub clock: Clock,
     /// Chooses threads and the durations of syncs.
     pub schedule: ChaCha8Rng,
@@ -59,7 +59,7 @@ pub struct Machine {
     pub outcome: Outcome,
 }
 
-pub struct Thread {
+pub(crate) struct Thread {
     pub pid: Pid,
     pub host: Host,
     /// The call at whose entry it stands, if that is not handled yet.
@@ -75,7 +75,7 @@ pub struct Thread {
 }
 
 impl Thread {
-    pub fn new(pid: Pid, host: Host) -> Thread {
+    pub(crate) fn new(pid: Pid, host: Host) -> Thread {
         Thread {
             pid,
             host,
@@ -88,12 +88,12 @@ impl Thread {
         }
     }
 
-    pub fn wake(&mut self) {
+    pub(crate) fn wake(&mut self) {
         self.wait.take_if(|wait| !matches!(wait.on, On::Vfork(_)));
     }
 }
 
-pub struct Process {
+pub(crate) struct Process {
     pub pidfd: File,
     /// The thread that started it, and the signal that it gets at the end of that thread.
     pub creator: Pid,
@@ -107,7 +107,7 @@ pub struct Process {
 }
 
 impl Process {
-    pub fn new(pid: Pid, creator: Pid, extra_uptime: Option<i64>) -> io::Result<Process> {
+    pub(crate) fn new(pid: Pid, creator: Pid, extra_uptime: Option<i64>) -> io::Result<Process> {
         let pidfd = sys::open_process(pid).map_err(sys::fatal("pidfd_open"))?;
         Ok(Process {
             pidfd,
@@ -121,13 +121,13 @@ impl Process {
 }
 
 #[derive(Default)]
-pub struct HostClock {
+pub(crate) struct HostClock {
     pub offset_s: i64,
     pub was_read: bool,
 }
 
 /// It holds no copy of the sender's socket, which would keep the port from a restarted server.
-pub struct Datagram {
+pub(crate) struct Datagram {
     pub pid: Pid,
     pub descriptor: u64,
     pub inode: Inode,
@@ -137,13 +137,13 @@ pub struct Datagram {
 
 /// What a socket stands in for.
 #[derive(Clone, Copy)]
-pub enum Mailbox {
+pub(crate) enum Mailbox {
     Timer,
     /// With its set of signals.
     Signals(u64),
 }
 
-pub struct Timer {
+pub(crate) struct Timer {
     pub pid: Pid,
     pub kind: TimerKind,
     pub clock: i32,
@@ -156,20 +156,20 @@ pub struct Timer {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum TimerKind {
+pub(crate) enum TimerKind {
     Alarm,
     Posix { id: i32, signal: i32, thread: Option<Pid>, value: u64 },
     Descriptor(Inode),
 }
 
 impl Timer {
-    pub fn mailbox(&self) -> Option<Inode> {
+    pub(crate) fn mailbox(&self) -> Option<Inode> {
         if let TimerKind::Descriptor(inode) = self.kind { Some(inode) } else { None }
     }
 }
 
 #[derive(Default)]
-pub struct Armed {
+pub(crate) struct Armed {
     /// `None` after it was disarmed.
     pub failpoint: Option<Failpoint>,
     pub tally: Tally,
@@ -180,7 +180,7 @@ pub struct Armed {
 }
 
 /// A system call in progress.
-pub struct Call {
+pub(crate) struct Call {
     pub tid: Pid,
     pub pid: Pid,
     pub host: Host,
@@ -199,7 +199,7 @@ pub struct Call {
 }
 
 impl Call {
-    pub fn new(tid: Pid, thread: &Thread, registers: libc::user_regs_struct, began: i64) -> Call {
+    pub(crate) fn new(tid: Pid, thread: &Thread, registers: libc::user_regs_struct, began: i64) -> Call {
         Call {
             tid,
             pid: thread.pid,
@@ -216,16 +216,16 @@ impl Call {
     }
 
     /// Another call of the same thread, for a handler that is built on another one.
-    pub fn with(&self, number: i64, args: [u64; 6]) -> Call {
+    pub(crate) fn with(&self, number: i64, args: [u64; 6]) -> Call {
         Call { number, args, is_executed: Cell::new(false), file: None, ..*self }
     }
 
     /// The path in the argument `index`, with links resolved but for its last part. With `is_at`, the argument before is its folder.
-    pub fn resolve(&self, index: usize, is_at: bool) -> io::Result<PathBuf> {
+    pub(crate) fn resolve(&self, index: usize, is_at: bool) -> io::Result<PathBuf> {
         self.memory().resolve(if is_at { self.int(index - 1) } else { libc::AT_FDCWD }, self.args[index])
     }
 
-    pub fn message_flags(&self) -> i32 {
+    pub(crate) fn message_flags(&self) -> i32 {
         match self.number {
             libc::SYS_sendto | libc::SYS_recvfrom => self.int(3),
             libc::SYS_sendmsg | libc::SYS_recvmsg => self.int(2),
@@ -233,22 +233,22 @@ impl Call {
         }
     }
 
-    pub fn memory(&self) -> Tracee {
+    pub(crate) fn memory(&self) -> Tracee {
         Tracee(self.tid)
     }
 
     /// An argument of the type `int`, whose upper bits are undefined.
-    pub fn int(&self, index: usize) -> i32 {
+    pub(crate) fn int(&self, index: usize) -> i32 {
         self.args[index] as i32
     }
 
-    pub fn deadline(&self, timeout: Option<i64>) -> i64 {
+    pub(crate) fn deadline(&self, timeout: Option<i64>) -> i64 {
         timeout.map_or(NEVER, |timeout| self.began + timeout + SLACK)
     }
 }
 
 /// The decision of a handler. An error with a number becomes the result of the call.
-pub enum Step {
+pub(crate) enum Step {
     /// The kernel executes the call, or has done so.
     Pass,
     Return(i64),
@@ -256,17 +256,17 @@ pub enum Step {
 }
 
 impl Step {
-    pub fn wait(deadline: i64, on: On) -> io::Result<Step> {
+    pub(crate) fn wait(deadline: i64, on: On) -> io::Result<Step> {
         Ok(Step::Wait(Wait { deadline, on }))
     }
 }
 
-pub struct Wait {
+pub(crate) struct Wait {
     pub deadline: i64,
     pub on: On,
 }
 
-pub enum On {
+pub(crate) enum On {
     Time,
     Futex {
         address: u64,
@@ -281,23 +281,23 @@ pub enum On {
 }
 
 impl Machine {
-    pub fn thread(&mut self, tid: Pid) -> io::Result<&mut Thread> {
+    pub(crate) fn thread(&mut self, tid: Pid) -> io::Result<&mut Thread> {
         self.threads.get_mut(&tid).map_or_else(|| fail(libc::ESRCH), Ok)
     }
 
-    pub fn process(&mut self, pid: Pid) -> io::Result<&mut Process> {
+    pub(crate) fn process(&mut self, pid: Pid) -> io::Result<&mut Process> {
         self.processes.get_mut(&pid).map_or_else(|| fail(libc::ESRCH), Ok)
     }
 
-    pub fn threads_of(&mut self, pid: Pid) -> impl Iterator<Item = &mut Thread> {
+    pub(crate) fn threads_of(&mut self, pid: Pid) -> impl Iterator<Item = &mut Thread> {
         self.threads.values_mut().filter(move |thread| thread.pid == pid)
     }
 
-    pub fn is_server(&self, pid: Pid) -> bool {
+    pub(crate) fn is_server(&self, pid: Pid) -> bool {
         self.processes.get(&pid).is_some_and(|process| process.extra_uptime.is_some())
     }
 
-    pub fn file(&mut self, pid: Pid, descriptor: u64) -> io::Result<File> {
+    pub(crate) fn file(&mut self, pid: Pid, descriptor: u64) -> io::Result<File> {
         match sys::copy_descriptor(&self.process(pid)?.pidfd, descriptor as i32) {
             Err(error) if !matches!(error.raw_os_error(), Some(libc::EBADF | libc::ESRCH)) => {
                 Err(sys::fatal("copying a descriptor with pidfd_getfd")(error))
@@ -306,16 +306,16 @@ impl Machine {
         }
     }
 
-    pub fn descriptor(&mut self, pid: Pid, descriptor: u64) -> io::Result<Descriptor> {
+    pub(crate) fn descriptor(&mut self, pid: Pid, descriptor: u64) -> io::Result<Descriptor> {
         Descriptor::new(self.file(pid, descriptor)?)
     }
 
-    pub fn first_descriptor(&mut self, call: &mut Call) -> io::Result<Descriptor> {
+    pub(crate) fn first_descriptor(&mut self, call: &mut Call) -> io::Result<Descriptor> {
         call.file.take().map_or_else(|| self.descriptor(call.pid, call.args[0]), Ok)
     }
 
     /// A process's socket with this inode, which probably still has this descriptor.
-    pub fn find_socket(&mut self, pid: Pid, descriptor: u64, inode: Inode) -> Option<Descriptor> {
+    pub(crate) fn find_socket(&mut self, pid: Pid, descriptor: u64, inode: Inode) -> Option<Descriptor> {
         let mut open = |descriptor| {
             self.descriptor(pid, descriptor)
                 .ok()
@@ -328,7 +328,7 @@ impl Machine {
     }
 
     /// Records that the caller lacks a feature, unless it is the command itself.
-    pub fn note_refusal(&mut self, call: &Call, feature: &str) -> io::Result<()> {
+    pub(crate) fn note_refusal(&mut self, call: &Call, feature: &str) -> io::Result<()> {
         if call.pid != self.root {
             self.outcome.refusals.insert(feature.to_owned());
             self.process(call.pid)?.refusal = Some((feature.to_owned(), call.began));
@@ -337,7 +337,7 @@ impl Machine {
     }
 
     /// Answers as a kernel without the feature does.
-    pub fn refuse(&mut self, call: &Call, feature: &str, errno: i32) -> io::Result<Step> {
+    pub(crate) fn refuse(&mut self, call: &Call, feature: &str, errno: i32) -> io::Result<Step> {
         self.note_refusal(call, feature).and_then(|()| fail(errno))
     }
 }

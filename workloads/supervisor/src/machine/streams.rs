@@ -10,10 +10,10 @@ use std::io::{self, Read};
 use std::mem::offset_of;
 
 /// Bytes that the supervisor copies at once.
-pub const CHUNK: u64 = 1 << 16;
+pub(crate) const CHUNK: u64 = 1 << 16;
 
 /// The address and the length of each buffer of a call.
-pub fn buffers(call: &Call) -> io::Result<Vec<[u64; 2]>> {
+pub(crate) fn buffers(call: &Call) -> io::Result<Vec<[u64; 2]>> {
     let [_, mut address, mut count, ..] = call.args;
     match call.number {
         libc::SYS_readv | libc::SYS_preadv2 | libc::SYS_writev | libc::SYS_pwritev | libc::SYS_pwritev2 => {}
@@ -26,7 +26,7 @@ pub fn buffers(call: &Call) -> io::Result<Vec<[u64; 2]>> {
     (0..count).map(|index| call.memory().read_words(address.wrapping_add(16 * u64::from(index)))).collect()
 }
 
-pub fn length(buffers: &[[u64; 2]]) -> u64 {
+pub(crate) fn length(buffers: &[[u64; 2]]) -> u64 {
     buffers.iter().fold(0, |sum, [_, length]| sum.saturating_add(*length))
 }
 
@@ -54,7 +54,7 @@ impl Call {
 }
 
 impl Machine {
-    pub fn receive(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn receive(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.first_descriptor(call)?;
         if file.is_random() {
             let [address, length] =
@@ -104,7 +104,7 @@ impl Machine {
         Ok(Step::Pass)
     }
 
-    pub fn send(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn send(&mut self, call: &mut Call) -> io::Result<Step> {
         let file = self.first_descriptor(call)?;
         if file.is(libc::S_IFREG) {
             let write =
@@ -157,7 +157,7 @@ impl Machine {
     }
 
     /// `sendmmsg` and `recvmmsg` may handle fewer messages than they are given. Here they handle one.
-    pub fn first_message(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn first_message(&mut self, call: &mut Call) -> io::Result<Step> {
         let [descriptor, messages, count, flags, ..] = call.args;
         if count as u32 == 0 {
             return Ok(Step::Pass);
@@ -216,14 +216,14 @@ impl Machine {
     }
 
     /// Like [`Machine::block`], but a signal or a timeout ends the call with the bytes that it has moved.
-    pub fn block_midway(&mut self, call: &Call, file: Descriptor, events: i16) -> io::Result<Step> {
+    pub(crate) fn block_midway(&mut self, call: &Call, file: Descriptor, events: i16) -> io::Result<Step> {
         let step = self.block(call, file, events);
         let is_cut_short = call.progress > 0 && !matches!(step, Ok(Step::Wait(_)));
         if is_cut_short { Ok(Step::Return(call.progress)) } else { step }
     }
 
     /// Lets a blocking call wait for a descriptor that is not ready, within the timeout of its socket.
-    pub fn block(&mut self, call: &Call, file: Descriptor, events: i16) -> io::Result<Step> {
+    pub(crate) fn block(&mut self, call: &Call, file: Descriptor, events: i16) -> io::Result<Step> {
         let timeout = match events {
             _ if !file.is(libc::S_IFSOCK) => None,
             libc::POLLIN => file.socket().read_timeout()?,

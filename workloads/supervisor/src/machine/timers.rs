@@ -15,7 +15,7 @@ use std::io;
 const NANOSLEEP_MIN: i64 = MILLISECOND;
 
 impl Machine {
-    pub fn sleep(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn sleep(&mut self, call: &mut Call) -> io::Result<Step> {
         let has_clock = call.number == libc::SYS_clock_nanosleep;
         let args = &call.args[if has_clock { 2 } else { 0 }..];
         let is_absolute = has_clock && call.int(1) & libc::TIMER_ABSTIME != 0;
@@ -37,7 +37,7 @@ impl Machine {
         fail(libc::EINTR)
     }
 
-    pub fn alarm(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn alarm(&mut self, call: &mut Call) -> io::Result<Step> {
         let [first, second, third, ..] = call.args;
         // Timers of CPU time never expire.
         if call.number != libc::SYS_alarm && call.int(0) != libc::ITIMER_REAL {
@@ -63,7 +63,7 @@ impl Machine {
         }
     }
 
-    pub fn create_timer(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn create_timer(&mut self, call: &mut Call) -> io::Result<Step> {
         if call.number == libc::SYS_timerfd_create {
             let (libc::CLOCK_REALTIME | libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME) = call.int(0) else {
                 return fail(libc::EINVAL);
@@ -88,7 +88,7 @@ impl Machine {
         Ok(Step::Pass)
     }
 
-    pub fn use_timer(&mut self, call: &mut Call) -> io::Result<Step> {
+    pub(crate) fn use_timer(&mut self, call: &mut Call) -> io::Result<Step> {
         let has_descriptor = matches!(call.number, libc::SYS_timerfd_settime | libc::SYS_timerfd_gettime);
         let socket = has_descriptor.then(|| self.descriptor(call.pid, call.args[0])).transpose()?;
         let is_meant = |timer: &Timer| match (timer.kind, &socket) {
@@ -159,7 +159,7 @@ impl Machine {
     }
 
     /// `None` if the `timerfd` has not expired.
-    pub fn take_expirations(&mut self, file: &Descriptor) -> Option<i64> {
+    pub(crate) fn take_expirations(&mut self, file: &Descriptor) -> Option<i64> {
         let is_due =
             |timer: &Timer| timer.mailbox() == Some(file.stat.st_ino) && timer.due <= self.clock.now();
         let index = self.timers.iter().position(is_due)?;
@@ -208,7 +208,7 @@ impl Machine {
     }
 
     /// Returns the time of the next expiry.
-    pub fn fire_timers(&mut self) -> io::Result<i64> {
+    pub(crate) fn fire_timers(&mut self) -> io::Result<i64> {
         while let Some(index) = self.next_timer() {
             let Timer { pid, kind, due, interval, .. } = self.timers[index];
             if due > self.clock.now() {

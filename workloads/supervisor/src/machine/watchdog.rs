@@ -17,7 +17,7 @@ const PROGRESS_MIN: i64 = 10 * MILLISECOND;
 const TICKS_PER_S: u64 = 100;
 
 #[derive(Default)]
-pub struct Watchdog {
+pub(crate) struct Watchdog {
     /// The thread's CPU time at the first tick since the last stop.
     first_ticks: Option<u64>,
     blocked_s: u32,
@@ -26,17 +26,17 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    pub fn start() -> io::Result<Watchdog> {
+    pub(crate) fn start() -> io::Result<Watchdog> {
         interruptions::catch().map(|()| Watchdog::default())
     }
 
-    pub fn note_stop(&mut self) {
+    pub(crate) fn note_stop(&mut self) {
         self.first_ticks = None;
         self.blocked_s = 0;
     }
 
     /// The end of a sentence about the running thread, if it holds up the machine.
-    pub fn complaint(&mut self, tid: Pid, now: i64) -> Option<String> {
+    pub(crate) fn complaint(&mut self, tid: Pid, now: i64) -> Option<String> {
         if !interruptions::take_tick() {
             return None;
         }

@@ -4,11 +4,11 @@ use crate::support::program::assay_command;
 use checker::History;
 use checker::history::event::{Event, Header, OpError, What};
 use checker::history::recorder::ROLE;
+use judge::{Conclusion, FaultResult, NodeResult, Results, Run, WorkloadResult};
 use serde_json::{Value, json};
 use std::fs;
 use std::io::Write;
 use std::path::Path;
-use workloads::report::{self, Conclusion, FaultResult, NodeResult, Results, Run, WorkloadResult};
 
 /// Operations per second of the histories.
 const RATE: u64 = 2000;
@@ -34,7 +34,7 @@ pub fn make(dir: &Path, operations: u64, forged: bool) -> usize {
         rate_per_s: RATE,
         ..WorkloadResult::default()
     };
-    report::measure(&history, &mut workload);
+    judge::measure(&history, &mut workload);
     let checked = assay_command().args(["check", "--format", "json"]).arg(&path).output().unwrap();
     let checked: WorkloadResult = serde_json::from_slice(&checked.stdout).unwrap();
     workload.verdict = checked.verdict;
@@ -62,7 +62,7 @@ pub fn make(dir: &Path, operations: u64, forged: bool) -> usize {
         }
     };
     let mut results = Results {
-        v: report::VERSION,
+        v: judge::RESULTS_VERSION,
         verdict: workload.verdict,
         run: Run {
             command: "assay run --workload set --seed 7".into(),

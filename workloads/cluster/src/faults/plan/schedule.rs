@@ -26,7 +26,7 @@ pub struct Pace {
 
 impl Pace {
     /// The pace for a run of this length. Short runs have short faults, so that there is time for several of each kind.
-    pub fn for_length(length: Duration) -> Pace {
+    pub(crate) fn for_length(length: Duration) -> Pace {
         if length < Duration::from_secs(45) {
             // Around the default election timeout of one second, so that some of the faults cause an election.
             Pace { fault_ms: 900..=1800, gap_ms: 300..=700 }

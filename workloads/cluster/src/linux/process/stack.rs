@@ -4,7 +4,7 @@
 const TRAILING_MAX: usize = 3;
 
 /// Whether this line reports a panic of a Rust, Go or Zig program.
-pub fn is_panic(line: &str) -> bool {
+pub(crate) fn is_panic(line: &str) -> bool {
     line.contains("panicked at")
         || line.starts_with("panic:")
         || line.starts_with("fatal error:")

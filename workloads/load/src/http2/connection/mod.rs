@@ -7,5 +7,6 @@ mod send;
 mod state;
 mod stream;
 
-pub use peer::{Peer, ProtocolError};
+pub use peer::Peer;
+pub(crate) use peer::ProtocolError;
 pub use state::Connection;

@@ -144,7 +144,7 @@ impl<T> Connection<T> {
     }
 
     /// Cancels calls for which `late` returns true, starting with the oldest, up to the first one that is not late.
-    pub fn expire(&mut self, late: impl Fn(&T) -> bool, mut each: impl FnMut(T)) {
+    pub(crate) fn expire(&mut self, late: impl Fn(&T) -> bool, mut each: impl FnMut(T)) {
         while let Some(oldest) = self.streams.front() {
             if oldest.as_ref().is_some_and(|stream| !late(&stream.token)) {
                 return;

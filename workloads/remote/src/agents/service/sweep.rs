@@ -15,7 +15,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Lists the leftovers, and removes them if asked. The parts of a run in progress are none.
-pub async fn sweep_here(removes: bool) -> Vec<Leftover> {
+pub(crate) async fn sweep_here(removes: bool) -> Vec<Leftover> {
     let dead: Vec<(PathBuf, String)> = folders().filter(|(path, _)| is_abandoned(path)).collect();
     let mut found = Vec::new();
     for mark in BTreeSet::from_iter(dead.iter().map(|(_, mark)| mark)) {

@@ -1,23 +1,29 @@
 //! Resolves command lines to the behaviour of their runs, and starts nothing.
 
-use crate::campaigns::series::request_of_preset;
-use crate::campaigns::workers;
 use crate::cli::run::SearchArgs;
 use crate::cli::{Cli, Command, Failure, definition};
-use crate::cluster::faults::PlanFile;
-use crate::cluster::{ClusterError, Kind, Node, NodeIndex};
-use crate::report::{self, Results};
-use crate::request::{Cluster, Given, Profile, Request};
-use crate::run::runner::{self, Deployment, Member, RunSpec};
-use crate::run::setup::{
-    Draft, EtcdApi, Resolved, Setting, StoreUnderTest, check_command, check_search, faults_of, open, open_on,
-    program_of, protocol_workloads, read_baseline, resolve, space, system_before_upgrade, system_of, width,
-};
-use crate::scenario::WorkloadName::{Api, Kv, Watch};
+use crate::series::request_of_preset;
+use crate::workers;
 use async_trait::async_trait;
 use clap::FromArgMatches;
-use program::{Generator, Placement, Subject, SystemFile, WorkloadName};
+use cluster::faults::PlanFile;
+use cluster::{ClusterError, Kind, Node, NodeIndex};
+use etcd::scenario::WorkloadName::{Api, Kv, Watch};
+use external::{Generator, Placement, Subject, SystemFile, WorkloadName};
+use judge::RESULTS_VERSION;
+use judge::Results;
 use remote::{Powers, Seat, Site};
+use run::request::{Cluster, Given, Profile, Request};
+use run::runner;
+use run::runner::RunSpec;
+use run::setup::{
+    Draft, Resolved, Setting, StoreKind, check_command, check_search, faults_of, read_baseline, resolve,
+    space, width,
+};
+use run::stores::etcd::{EtcdApi, system_before_upgrade, system_of};
+use run::stores::external::protocol_workloads;
+use run::stores::{Deployment, Member};
+use run::stores::{open, open_on, program_of};
 use std::any::Any;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -73,7 +79,7 @@ impl Bed {
         for path in ["etcd", "old/etcd"].map(|name| bed.write(name, "#!/bin/sh\necho etcd Version: 3.5.0")) {
             fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
         }
-        report::write(bed.folder.path(), &Results { v: report::VERSION, ..Results::default() }).unwrap();
+        report::write(bed.folder.path(), &Results { v: RESULTS_VERSION, ..Results::default() }).unwrap();
         PlanFile::new(Vec::new()).write(bed.folder.path()).unwrap();
         bed
     }
@@ -145,7 +151,7 @@ impl Bed {
     }
 
     /// Stores that only ssh, docker, kubectl or a server could describe get a stand-in. The questions count as behaviour.
-    fn open(&self, request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn StoreUnderTest>, Failure> {
+    fn open(&self, request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn StoreKind>, Failure> {
         let named = &request.store;
         let remote = &request.hosts.remote;
         outcome.add((
@@ -179,7 +185,7 @@ impl Bed {
     }
 }
 
-fn open_started(request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn StoreUnderTest>, Failure> {
+fn open_started(request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn StoreKind>, Failure> {
     let remote = &request.hosts.remote;
     if request.store.program.is_some() || !remote.is_named(request.hosts.cluster) {
         return open(request, &mut Vec::new());
@@ -208,7 +214,7 @@ impl Outcome {
         self.behaviour.push(format!("{part:?}"));
     }
 
-    fn add_runs(&mut self, request: &Request, tested: Arc<dyn StoreUnderTest>) -> Result<(), Failure> {
+    fn add_runs(&mut self, request: &Request, tested: Arc<dyn StoreKind>) -> Result<(), Failure> {
         let setting =
             Setting { tested, notes: Vec::new(), baseline: read_baseline(request)?, program: String::new() };
         for one in setting.tested.runs(request)? {

@@ -1,6 +1,6 @@
 use super::bed::{Bed, LEAST};
-use crate::catalogue::STORES;
-use program::WorkloadName;
+use external::WorkloadName;
+use run::ready_stores::STORES;
 
 /// The flags of each kind of hosts, and the keys that these do not use.
 const HOSTS: [(&str, &[&str]); 4] = [

@@ -11,8 +11,8 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-pub const PAGE: u64 = 4096;
-pub const WHOLE: Range<u64> = 0..u64::MAX;
+pub(crate) const PAGE: u64 = 4096;
+pub(crate) const WHOLE: Range<u64> = 0..u64::MAX;
 /// The unit that a disk writes atomically.
 const SECTOR: usize = 512;
 
@@ -20,7 +20,7 @@ type Page = [u8; PAGE as usize];
 
 /// The effect of a power loss on the unsynced sectors of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub(crate) enum Fate {
     Lost,
     Kept,
     /// The first ones are kept.
@@ -31,7 +31,7 @@ pub enum Fate {
 
 /// How far a file that has grown since its sync reaches after a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Growth {
+pub(crate) enum Growth {
     Lost,
     /// Up to the first new sector that is lost.
     WithData,
@@ -39,7 +39,7 @@ pub enum Growth {
     Kept,
 }
 
-pub struct Content {
+pub(crate) struct Content {
     file: File,
     /// Its place among the files of the disk. Their inodes would differ between runs.
     pub order: u64,
@@ -70,7 +70,7 @@ struct Flush {
 
 impl Content {
     /// All that the file holds now counts as durable.
-    pub fn new(path: &Path, order: u64) -> io::Result<Content> {
+    pub(crate) fn new(path: &Path, order: u64) -> io::Result<Content> {
         // Only the owner may read a file without changing its time of access.
         let open = |flags| File::options().read(true).write(true).custom_flags(flags).open(path);
         let file = open(nix::libc::O_NOATIME).or_else(|_| open(0))?;
@@ -89,11 +89,11 @@ impl Content {
         })
     }
 
-    pub fn is_mapped(&self) -> bool {
+    pub(crate) fn is_mapped(&self) -> bool {
         self.is_mapped
     }
 
-    pub fn is_durable(&self) -> io::Result<bool> {
+    pub(crate) fn is_durable(&self) -> io::Result<bool> {
         Ok(!self.is_mapped
             && self.pages.is_empty()
             && self.resizes.is_empty()
@@ -101,7 +101,7 @@ impl Content {
             && self.length == self.present_length()?)
     }
 
-    pub fn is_deleted(&self) -> bool {
+    pub(crate) fn is_deleted(&self) -> bool {
         self.had_name && self.file.metadata().is_ok_and(|metadata| metadata.nlink() == 0)
     }
 
@@ -154,16 +154,16 @@ impl Content {
         Ok(())
     }
 
-    pub fn before_write(&mut self, bytes: Range<u64>) -> io::Result<()> {
+    pub(crate) fn before_write(&mut self, bytes: Range<u64>) -> io::Result<()> {
         self.save(pages_of(bytes))
     }
 
     /// For bytes that become zeros, or disappear.
-    pub fn before_erasure(&mut self, bytes: Range<u64>) -> io::Result<()> {
+    pub(crate) fn before_erasure(&mut self, bytes: Range<u64>) -> io::Result<()> {
         self.save(self.pages_with_data(bytes))
     }
 
-    pub fn before_mapping(&mut self) -> io::Result<()> {
+    pub(crate) fn before_mapping(&mut self) -> io::Result<()> {
         self.before_erasure(WHOLE)?;
         if !std::mem::replace(&mut self.is_mapped, true) {
             self.has_changed_in_memory()?;
@@ -172,7 +172,7 @@ impl Content {
     }
 
     /// Whether the file is mapped, and has changed since the last call. It reads the whole file.
-    pub fn has_changed_in_memory(&mut self) -> io::Result<bool> {
+    pub(crate) fn has_changed_in_memory(&mut self) -> io::Result<bool> {
         if !self.is_mapped {
             return Ok(false);
         }
@@ -188,13 +188,13 @@ impl Content {
     }
 
     /// Notes the change `number`, which has set the length. It can become durable before the data below it (`ext4_setattr`).
-    pub fn note_resize(&mut self, number: u64, length: u64) {
+    pub(crate) fn note_resize(&mut self, number: u64, length: u64) {
         self.resizes.push((number, length));
     }
 
     /// The present bytes become durable with this change. Only the latest such state is kept, so it also stands for an earlier
     /// one, unless a truncation lies between them.
-    pub fn flush_with(&mut self, change: u64) -> io::Result<()> {
+    pub(crate) fn flush_with(&mut self, change: u64) -> io::Result<()> {
         // ext4 starts to write only if the file needs new blocks (`ext4_alloc_da_blocks`).
         let allocated = self.resizes.iter().map(|(_, length)| *length).fold(self.length, u64::min);
         let length = self.present_length()?;
@@ -209,7 +209,7 @@ impl Content {
     }
 
     /// Makes the lengths and the flush of the changes up to `last` durable.
-    pub fn commit(&mut self, last: u64) -> io::Result<()> {
+    pub(crate) fn commit(&mut self, last: u64) -> io::Result<()> {
         if let Some(Flush { change, length, pages }) = self.flush.take_if(|flush| flush.change <= last) {
             if self.is_mapped {
                 return self.sync(WHOLE).map(drop);
@@ -224,7 +224,7 @@ impl Content {
         Ok(())
     }
 
-    pub fn commit_lengths(&mut self, last: u64) {
+    pub(crate) fn commit_lengths(&mut self, last: u64) {
         let later = self.resizes.split_off(self.resizes.partition_point(|(number, _)| *number <= last));
         let committed = std::mem::replace(&mut self.resizes, later);
         committed.iter().for_each(|(_, length)| self.set_length(*length));
@@ -240,7 +240,7 @@ impl Content {
 
     /// Makes these bytes durable, with the length that they need. Returns whether that may take new blocks: a page of zeros may be
     /// a hole.
-    pub fn sync(&mut self, bytes: Range<u64>) -> io::Result<bool> {
+    pub(crate) fn sync(&mut self, bytes: Range<u64>) -> io::Result<bool> {
         let mut takes_blocks = self.flush.as_ref().is_some_and(|flush| flush.length > self.length);
         self.commit(u64::MAX)?;
         self.unwritten.retain(|number| !pages_of(bytes.clone()).contains(number));
@@ -265,7 +265,7 @@ impl Content {
     }
 
     /// Turns the unwritten pages into zeros: all in a total loss, and else those from some place on, or none.
-    pub fn lose_unwritten(&mut self, is_total: bool, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn lose_unwritten(&mut self, is_total: bool, rng: &mut impl Rng) -> io::Result<()> {
         if self.unwritten.is_empty() || !is_total && rng.random() {
             return Ok(());
         }
@@ -279,7 +279,7 @@ impl Content {
         Ok(())
     }
 
-    pub fn lose_power(self, mut fate: Fate, mut growth: Growth, rng: &mut impl Rng) -> io::Result<()> {
+    pub(crate) fn lose_power(self, mut fate: Fate, mut growth: Growth, rng: &mut impl Rng) -> io::Result<()> {
         if !self.resizes.is_empty() {
             // The bytes since a lost truncation are in other blocks.
             (fate, growth) = (Fate::Lost, Growth::Lost);

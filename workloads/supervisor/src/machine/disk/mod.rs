@@ -5,7 +5,10 @@ mod names;
 mod rewrite;
 mod volume;
 
-pub use content::{PAGE, WHOLE};
-pub use names::{Change, Former};
-pub use rewrite::Rewrite;
-pub use volume::{Disk, Integrity};
+pub(crate) use content::PAGE;
+pub(crate) use content::WHOLE;
+pub(crate) use names::Change;
+pub(crate) use names::Former;
+pub(crate) use rewrite::Rewrite;
+pub(crate) use volume::Disk;
+pub(crate) use volume::Integrity;

@@ -8,7 +8,7 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 /// A creation, a removal or a rename. It is durable or lost as a whole.
-pub struct Change {
+pub(crate) struct Change {
     pub path: PathBuf,
     /// The earlier name of the file that is now at `path`.
     pub source: Option<PathBuf>,
@@ -16,7 +16,7 @@ pub struct Change {
 }
 
 /// The entry that was at a path before a change.
-pub enum Former {
+pub(crate) enum Former {
     Nothing,
     File(Backup),
     Folder(Box<Metadata>),
@@ -25,7 +25,7 @@ pub enum Former {
 }
 
 /// A further link to a file, outside the disk's folder.
-pub struct Backup {
+pub(crate) struct Backup {
     link: PathBuf,
     inode: Inode,
 }
@@ -38,11 +38,11 @@ impl Drop for Backup {
 }
 
 impl Change {
-    pub fn creation(path: &Path) -> Change {
+    pub(crate) fn creation(path: &Path) -> Change {
         Change { path: path.to_owned(), source: None, former: Former::Nothing }
     }
 
-    pub fn paths(&self) -> impl Iterator<Item = &PathBuf> {
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &PathBuf> {
         std::iter::once(&self.path).chain(&self.source)
     }
 
@@ -89,7 +89,7 @@ impl Change {
 
 /// Chooses the changes of a folder's entries for [`Names::commit`]. A change has the paths of its own time, so this follows the
 /// folder back through its renames.
-pub fn in_folder(folder: &Path) -> impl FnMut(u64, &Change) -> bool {
+pub(crate) fn in_folder(folder: &Path) -> impl FnMut(u64, &Change) -> bool {
     let mut folder = Some(folder.to_owned());
     move |_, change| {
         let Some(later) = folder.take() else { return false };
@@ -107,7 +107,7 @@ fn clear(path: &Path) -> io::Result<()> {
     }
 }
 
-pub struct Names {
+pub(crate) struct Names {
     /// Each with its number, the oldest first.
     changes: Vec<(u64, Change)>,
     /// The folder of the backups.
@@ -116,16 +116,16 @@ pub struct Names {
 }
 
 impl Names {
-    pub fn new(trash: PathBuf) -> Names {
+    pub(crate) fn new(trash: PathBuf) -> Names {
         Names { changes: Vec::new(), trash, backups: 0 }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.changes.is_empty()
     }
 
     /// Must be called before the entry at a path is removed or replaced.
-    pub fn back_up(&mut self, path: &Path) -> io::Result<Former> {
+    pub(crate) fn back_up(&mut self, path: &Path) -> io::Result<Former> {
         let Ok(metadata) = fs::symlink_metadata(path) else { return Ok(Former::Nothing) };
         if metadata.is_dir() {
             return Ok(Former::Folder(Box::new(metadata)));
@@ -139,12 +139,12 @@ impl Names {
         Ok(Former::File(Backup { link, inode: metadata.ino() }))
     }
 
-    pub fn add(&mut self, number: u64, change: Change) {
+    pub(crate) fn add(&mut self, number: u64, change: Change) {
         self.changes.push((number, change));
     }
 
     /// Number of the links to a file that only the backups have.
-    pub fn hidden_links(&self, inode: Inode) -> u64 {
+    pub(crate) fn hidden_links(&self, inode: Inode) -> u64 {
         let is_backup =
             |change: &Change| matches!(&change.former, Former::File(backup) if backup.inode == inode);
         self.changes.iter().filter(|(_, change)| is_backup(change)).count() as u64
@@ -152,7 +152,7 @@ impl Names {
 
     /// Makes the chosen changes durable. So are the earlier changes of the same names, and those in folders that they remove.
     /// `is_chosen` gets each change once, the newest first.
-    pub fn commit(&mut self, mut is_chosen: impl FnMut(u64, &Change) -> bool) {
+    pub(crate) fn commit(&mut self, mut is_chosen: impl FnMut(u64, &Change) -> bool) {
         let mut fixed_names = BTreeSet::new();
         let mut removed_folders = Vec::new();
         let mut renames: Vec<[PathBuf; 2]> = Vec::new();
@@ -178,7 +178,7 @@ impl Names {
         self.changes = pending;
     }
 
-    pub fn undo_all(&mut self) -> io::Result<()> {
+    pub(crate) fn undo_all(&mut self) -> io::Result<()> {
         while let Some((_, change)) = self.changes.pop() {
             match change.undo() {
                 // A durable change has taken its folder away.

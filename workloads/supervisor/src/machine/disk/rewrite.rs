@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-pub struct Rewrite {
+pub(crate) struct Rewrite {
     /// The folder of the process's descriptors in `/proc`.
     descriptors: PathBuf,
     /// The device and the inode.
@@ -14,17 +14,17 @@ pub struct Rewrite {
 }
 
 impl Rewrite {
-    pub fn new(descriptors: PathBuf, file: (u64, u64)) -> Rewrite {
+    pub(crate) fn new(descriptors: PathBuf, file: (u64, u64)) -> Rewrite {
         let mut rewrite = Rewrite { descriptors, file, link: None };
         rewrite.link = rewrite.find();
         rewrite
     }
 
-    pub fn inode(&self) -> u64 {
+    pub(crate) fn inode(&self) -> u64 {
         self.file.1
     }
 
-    pub fn is_closed(&mut self) -> bool {
+    pub(crate) fn is_closed(&mut self) -> bool {
         if self.link.as_ref().is_some_and(|link| self.leads_to_file(link)) {
             return false;
         }

@@ -25,14 +25,14 @@ const TOTAL_LOSS_ONE_IN: u32 = 3;
 
 /// The metadata that a sync must write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Integrity {
+pub(crate) enum Integrity {
     /// The metadata that a read of the data needs, as with `fdatasync`.
     Data,
     /// Also times and the count of links, as with `fsync`.
     File,
 }
 
-pub struct Disk {
+pub(crate) struct Disk {
     pub root: PathBuf,
     pub state: DiskState,
     /// Whether `mprotect` could make a mapping of one of its files writable.
@@ -55,7 +55,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    pub fn new(root: &Path, model: DiskModel, rng: ChaCha8Rng) -> io::Result<Disk> {
+    pub(crate) fn new(root: &Path, model: DiskModel, rng: ChaCha8Rng) -> io::Result<Disk> {
         let root = root.canonicalize()?;
         Ok(Disk {
             names: Names::new(root.with_extension("removed")),
@@ -76,7 +76,7 @@ impl Disk {
     }
 
     /// The error with which the disk refuses a change.
-    pub fn admit(&self, takes_space: bool) -> io::Result<()> {
+    pub(crate) fn admit(&self, takes_space: bool) -> io::Result<()> {
         match self.state {
             DiskState::Off => fail(libc::EIO),
             DiskState::ReadOnly => fail(libc::EROFS),
@@ -86,7 +86,7 @@ impl Disk {
     }
 
     /// The undo log of a file that is about to change. `path` opens it.
-    pub fn content(&mut self, inode: Inode, path: &Path) -> io::Result<&mut Content> {
+    pub(crate) fn content(&mut self, inode: Inode, path: &Path) -> io::Result<&mut Content> {
         self.flush_closed()?;
         self.note_metadata(inode, Integrity::File);
         Ok(match self.contents.entry(inode) {
@@ -99,20 +99,20 @@ impl Disk {
     }
 
     /// Notes a change of a file's metadata that a sync of this or a higher integrity must write.
-    pub fn note_metadata(&mut self, inode: Inode, integrity: Integrity) {
+    pub(crate) fn note_metadata(&mut self, inode: Inode, integrity: Integrity) {
         let weakest = self.in_transaction.entry(inode).or_insert(integrity);
         *weakest = integrity.min(*weakest);
     }
 
     /// `length` is `None` if the call has changed only the blocks of the file.
-    pub fn note_resize(&mut self, inode: Inode, length: Option<u64>) {
+    pub(crate) fn note_resize(&mut self, inode: Inode, length: Option<u64>) {
         self.latest += 1;
         if let Some((content, length)) = self.contents.get_mut(&inode).zip(length) {
             content.note_resize(self.latest, length);
         }
     }
 
-    pub fn note_rewrite(&mut self, rewrite: Rewrite) {
+    pub(crate) fn note_rewrite(&mut self, rewrite: Rewrite) {
         if self.model == DiskModel::Ext4 {
             self.rewrites.retain(|other| other.inode() != rewrite.inode());
             self.rewrites.push(rewrite);
@@ -121,7 +121,7 @@ impl Disk {
 
     /// ext4 starts to write an emptied file when it is closed (`ext4_release_file`). This must precede each change, and each
     /// call that may open the file again.
-    pub fn flush_closed(&mut self) -> io::Result<()> {
+    pub(crate) fn flush_closed(&mut self) -> io::Result<()> {
         for closed in self.rewrites.extract_if(.., Rewrite::is_closed) {
             if let Some(content) = self.contents.get_mut(&closed.inode()) {
                 self.latest += 1;
@@ -131,20 +131,20 @@ impl Disk {
         Ok(())
     }
 
-    pub fn back_up(&mut self, path: &Path) -> io::Result<Former> {
+    pub(crate) fn back_up(&mut self, path: &Path) -> io::Result<Former> {
         self.names.back_up(path)
     }
 
-    pub fn has_changed_in_memory(&mut self, inode: Inode) -> io::Result<bool> {
+    pub(crate) fn has_changed_in_memory(&mut self, inode: Inode) -> io::Result<bool> {
         self.contents.get_mut(&inode).map_or(Ok(false), Content::has_changed_in_memory)
     }
 
-    pub fn hidden_links(&self, inode: Inode) -> u64 {
+    pub(crate) fn hidden_links(&self, inode: Inode) -> u64 {
         self.names.hidden_links(inode)
     }
 
     /// `inode` is what the changed path names now, or has named if it was removed.
-    pub fn note_change(&mut self, change: Change, inode: Inode) -> io::Result<()> {
+    pub(crate) fn note_change(&mut self, change: Change, inode: Inode) -> io::Result<()> {
         self.flush_closed()?;
         self.latest += 1;
         // ext4 first writes the data of a file that replaces another, but not for an exchange.
@@ -174,7 +174,12 @@ impl Disk {
     }
 
     /// ext4 writes whole pages. If the sync needs a change of its journal, all names and lengths become durable with it.
-    pub fn sync_file(&mut self, inode: Inode, bytes: Range<u64>, integrity: Integrity) -> io::Result<()> {
+    pub(crate) fn sync_file(
+        &mut self,
+        inode: Inode,
+        bytes: Range<u64>,
+        integrity: Integrity,
+    ) -> io::Result<()> {
         self.flush_closed()?;
         let bytes = if is_planted("range-syncs-file") { WHOLE } else { bytes };
         if self.model == DiskModel::Posix {
@@ -193,7 +198,7 @@ impl Disk {
         Ok(())
     }
 
-    pub fn sync_folder(&mut self, folder: &Path) -> io::Result<()> {
+    pub(crate) fn sync_folder(&mut self, folder: &Path) -> io::Result<()> {
         self.flush_closed()?;
         match self.model {
             DiskModel::Ext4 => self.commit(self.latest),
@@ -204,7 +209,7 @@ impl Disk {
         }
     }
 
-    pub fn sync_all(&mut self) -> io::Result<()> {
+    pub(crate) fn sync_all(&mut self) -> io::Result<()> {
         for inode in self.contents.keys().copied().collect::<Vec<_>>() {
             self.write_back(inode, WHOLE)?;
         }
@@ -228,7 +233,7 @@ impl Disk {
         self.contents.values_mut().try_for_each(|content| content.commit(last))
     }
 
-    pub fn lose_power(&mut self) -> io::Result<()> {
+    pub(crate) fn lose_power(&mut self) -> io::Result<()> {
         self.flush_closed()?;
         self.rewrites.clear();
         let is_first = !std::mem::replace(&mut self.has_lost_power, true);

@@ -19,20 +19,20 @@ const WINDOW: usize = 1 << 20;
 const FULL_RETRY: i64 = 2 * MILLISECOND;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub(crate) enum Side {
     Client,
     Server,
 }
 
 /// A program's socket that must get an error. Its connection ends when `peer` is dropped.
-pub struct Abort {
+pub(crate) struct Abort {
     pub owner: Inode,
     pub errno: i32,
     pub peer: Socket,
 }
 
 /// What a connection works with.
-pub struct Context<'a> {
+pub(crate) struct Context<'a> {
     pub links: &'a mut Links,
     pub ports: &'a Ports,
     pub aborts: &'a mut Vec<Abort>,
@@ -47,7 +47,7 @@ enum Packet {
 }
 
 /// One side of a connection, with the packets that it has sent.
-pub struct End {
+pub(crate) struct End {
     /// The peer of the program's socket; `None` once that is aborted, or has answered with a reset.
     socket: Option<Socket>,
     /// The program's socket. Until it is accepted, that is the listener.
@@ -68,7 +68,7 @@ pub struct End {
     stalled_since: Option<i64>,
 }
 
-pub struct Connection {
+pub(crate) struct Connection {
     /// The client comes first.
     ends: [End; 2],
     /// Since when a direction drops all packets.
@@ -76,7 +76,7 @@ pub struct Connection {
 }
 
 impl End {
-    pub fn new(socket: Socket, owner: Inode, route: Route, now: i64) -> End {
+    pub(crate) fn new(socket: Socket, owner: Inode, route: Route, now: i64) -> End {
         End {
             socket: Some(socket),
             owner,
@@ -252,22 +252,22 @@ impl End {
 }
 
 impl Connection {
-    pub fn new(client: End, server: End) -> Connection {
+    pub(crate) fn new(client: End, server: End) -> Connection {
         Connection { ends: [client, End { is_accepted: false, ..server }], cut_since: None }
     }
 
-    pub fn note_input(&mut self, side: Side) {
+    pub(crate) fn note_input(&mut self, side: Side) {
         self.ends[side as usize].has_input = true;
     }
 
-    pub fn note_accepted(&mut self, owner: Inode) {
+    pub(crate) fn note_accepted(&mut self, owner: Inode) {
         let server = &mut self.ends[Side::Server as usize];
         server.owner = owner;
         server.is_accepted = true;
     }
 
     /// Returns when it next has work; `None` if it is over.
-    pub fn serve(&mut self, context: &mut Context<'_>) -> Option<i64> {
+    pub(crate) fn serve(&mut self, context: &mut Context<'_>) -> Option<i64> {
         let [client, server] = &mut self.ends;
         let is_cut = context.links.cuts(client.route) || context.links.cuts(server.route);
         self.cut_since = is_cut.then(|| self.cut_since.unwrap_or(context.now));

@@ -17,7 +17,7 @@ const PEER: &str = "veth0";
 /// The loopback is the first interface of every namespace.
 const LOOPBACK_INDEX: u32 = 1;
 
-pub struct Interface {
+pub(crate) struct Interface {
     control: UdpSocket,
     /// `None` if the kernel cannot make such an interface.
     shown: Option<Host>,
@@ -86,7 +86,7 @@ fn socket_address(address: [u8; 4]) -> Vec<u8> {
 
 impl Interface {
     /// Starts the loopback, and makes all addresses in the class A network of `host` local.
-    pub fn new(host: Host) -> io::Result<Interface> {
+    pub(crate) fn new(host: Host) -> io::Result<Interface> {
         let mut interface = Interface { control: UdpSocket::bind((Host::UNSPECIFIED, 0))?, shown: None };
         interface.raise("lo")?;
         make_local(host, 1)?;
@@ -134,7 +134,7 @@ impl Interface {
     }
 
     /// Returns false if there is no `eth0`.
-    pub fn show(&mut self, host: Host) -> io::Result<bool> {
+    pub(crate) fn show(&mut self, host: Host) -> io::Result<bool> {
         if self.shown.is_some_and(|shown| shown != host) {
             self.assign(host).map_err(sys::fatal("setting the address of eth0"))?;
         }

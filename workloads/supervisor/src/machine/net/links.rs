@@ -16,7 +16,7 @@ const RETRANSMISSION_MAX: i64 = 120 * SECOND;
 const RETRANSMISSIONS_MAX: u32 = 6;
 
 /// The first time from `now` on at which TCP sends a packet again that it first sent at `since`.
-pub fn next_retransmission(since: i64, now: i64) -> i64 {
+pub(crate) fn next_retransmission(since: i64, now: i64) -> i64 {
     let mut time = since;
     let mut timeout = RETRANSMISSION;
     while time < now {
@@ -28,13 +28,13 @@ pub fn next_retransmission(since: i64, now: i64) -> i64 {
 
 /// The sender and then the receiver.
 #[derive(Clone, Copy)]
-pub struct Route {
+pub(crate) struct Route {
     pub hosts: [Host; 2],
     pub ports: [u16; 2],
 }
 
 impl Route {
-    pub fn reversed(mut self) -> Route {
+    pub(crate) fn reversed(mut self) -> Route {
         self.hosts.reverse();
         self.ports.reverse();
         self
@@ -46,12 +46,12 @@ impl Route {
 }
 
 #[derive(Default)]
-pub struct Layer {
+pub(crate) struct Layer {
     pub rules: Vec<Rule>,
     pub counts: BTreeMap<[Host; 2], Counts>,
 }
 
-pub struct Links {
+pub(crate) struct Links {
     pub layers: BTreeMap<u8, Layer>,
     /// When each link with a limited rate has sent its last packet.
     busy_until: BTreeMap<[Host; 2], i64>,
@@ -59,7 +59,7 @@ pub struct Links {
 }
 
 impl Links {
-    pub fn new(rng: ChaCha8Rng) -> Links {
+    pub(crate) fn new(rng: ChaCha8Rng) -> Links {
         Links { layers: BTreeMap::new(), busy_until: BTreeMap::new(), rng }
     }
 
@@ -71,34 +71,34 @@ impl Links {
         self.rules(route).any(|rule| rule.effect == effect)
     }
 
-    pub fn has_rule(&self, route: Route) -> bool {
+    pub(crate) fn has_rule(&self, route: Route) -> bool {
         self.rules(route).next().is_some()
     }
 
     /// Whether packets with payload do not arrive.
-    pub fn holds(&self, route: Route) -> bool {
+    pub(crate) fn holds(&self, route: Route) -> bool {
         self.has(route, Effect::Hold) || self.cuts(route)
     }
 
     /// Whether no packet arrives.
-    pub fn cuts(&self, route: Route) -> bool {
+    pub(crate) fn cuts(&self, route: Route) -> bool {
         self.has(route, Effect::Cut)
     }
 
     /// Whether both packets of a handshake arrive. Counts the one that does not.
-    pub fn shakes_hands(&mut self, route: Route, now: i64) -> bool {
+    pub(crate) fn shakes_hands(&mut self, route: Route, now: i64) -> bool {
         let cut = [route, route.reversed()].into_iter().find(|route| self.cuts(*route));
         cut.map(|route| self.send(route, 0, now)).is_none()
     }
 
     /// Counts a packet of TCP, and returns when it arrives unless it is held.
-    pub fn send(&mut self, route: Route, bytes: usize, now: i64) -> i64 {
+    pub(crate) fn send(&mut self, route: Route, bytes: usize, now: i64) -> i64 {
         let (arrival, losses) = self.transmit(route, bytes, now, RETRANSMISSIONS_MAX);
         arrival + (RETRANSMISSION << losses) - RETRANSMISSION
     }
 
     /// The same for UDP; `None` if it is lost.
-    pub fn send_datagram(&mut self, route: Route, bytes: usize, now: i64) -> Option<i64> {
+    pub(crate) fn send_datagram(&mut self, route: Route, bytes: usize, now: i64) -> Option<i64> {
         let (arrival, losses) = self.transmit(route, bytes, now, 1);
         (losses == 0 && !self.holds(route)).then_some(arrival)
     }

@@ -8,9 +8,9 @@ mod network;
 mod options;
 mod ports;
 
-pub use connection::Abort;
-pub use interface::Interface;
-pub use links::Route;
-pub use network::Network;
-pub use options::{Support, describe, support};
-pub use ports::InetSocket;
+pub(crate) use connection::Abort;
+pub(crate) use interface::Interface;
+pub(crate) use links::Route;
+pub(crate) use network::Network;
+pub(crate) use options::{Support, describe, support};
+pub(crate) use ports::InetSocket;

@@ -16,7 +16,7 @@ use std::net::SocketAddr;
 
 const CONNECT_RETRY: i64 = SECOND;
 
-pub struct Network {
+pub(crate) struct Network {
     pub links: Links,
     pub ports: Ports,
     /// The errors that the last [`Network::advance`] has found.
@@ -48,7 +48,7 @@ struct Handshake {
 type Dialled = (Socket, Inode);
 
 impl Network {
-    pub fn new(rng: ChaCha8Rng) -> io::Result<Network> {
+    pub(crate) fn new(rng: ChaCha8Rng) -> io::Result<Network> {
         let gate = Socket::new(Domain::UNIX, Type::STREAM, None)?;
         gate.bind(&abstract_address("gate"))?;
         gate.listen(1)?;
@@ -66,28 +66,28 @@ impl Network {
         })
     }
 
-    pub fn set_rules(&mut self, layer: u8, rules: Vec<Rule>) {
+    pub(crate) fn set_rules(&mut self, layer: u8, rules: Vec<Rule>) {
         self.links.layers.entry(layer).or_default().rules = rules;
         self.due.extend(self.connections.keys().map(|id| (0, *id)));
     }
 
-    pub fn is_connecting(&self, id: u64) -> bool {
+    pub(crate) fn is_connecting(&self, id: u64) -> bool {
         self.handshakes.contains_key(&id)
     }
 
     /// False after an error, and after both sides have ended their streams.
-    pub fn is_established(&self, id: u64) -> bool {
+    pub(crate) fn is_established(&self, id: u64) -> bool {
         self.connections.contains_key(&id)
     }
 
     /// Must be called after a change of its options.
-    pub fn review(&mut self, id: u64) {
+    pub(crate) fn review(&mut self, id: u64) {
         self.due.extend(self.is_established(id).then_some((0, id)));
     }
 
     /// Connects a program's socket, which becomes writable after the handshake. Returns the number of the connection. A refusal is
     /// an error only for a socket that blocks. Others get it as an [`Abort`].
-    pub fn connect(
+    pub(crate) fn connect(
         &mut self,
         file: &Descriptor,
         route: Route,
@@ -173,7 +173,7 @@ impl Network {
     }
 
     /// Returns the addresses of the client and the server of a new socket, and the number of its connection.
-    pub fn accept(&mut self, accepted: &Descriptor) -> Option<([SocketAddr; 2], u64)> {
+    pub(crate) fn accept(&mut self, accepted: &Descriptor) -> Option<([SocketAddr; 2], u64)> {
         let peer = accepted.socket().peer_addr().ok()?;
         let mut words = str::from_utf8(peer.as_abstract_namespace()?).ok()?.split(' ');
         let addresses = [words.next()?.parse().ok()?, words.next()?.parse().ok()?];
@@ -186,7 +186,7 @@ impl Network {
     }
 
     /// Takes what programs have sent, and delivers what is due. Returns the time of the next delivery.
-    pub fn advance(&mut self, now: i64) -> io::Result<i64> {
+    pub(crate) fn advance(&mut self, now: i64) -> io::Result<i64> {
         for token in if self.connections.is_empty() { Vec::new() } else { self.arrivals.take()? } {
             if let Some(connection) = self.connections.get_mut(&(token / 2)) {
                 connection.note_input([Side::Client, Side::Server][token as usize % 2]);

@@ -11,10 +11,10 @@ const RETRANSMISSIONS_TIME: i64 = 924_600 * MILLISECOND;
 const FIRST_RETRANSMISSION: i64 = 400 * MILLISECOND;
 
 /// A level and a name.
-pub type Name = [i32; 2];
+pub(crate) type Name = [i32; 2];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Support {
+pub(crate) enum Support {
     /// [`Options`] gives it its effect.
     Imitated,
     /// It has the same effect on a Unix socket.
@@ -24,7 +24,7 @@ pub enum Support {
     Refused,
 }
 
-pub fn support(name: Name) -> Support {
+pub(crate) fn support(name: Name) -> Support {
     match name {
         [SOL_SOCKET, SO_KEEPALIVE | SO_LINGER | SO_REUSEADDR | SO_REUSEPORT]
         | [IPPROTO_TCP, TCP_KEEPIDLE | TCP_KEEPINTVL | TCP_KEEPCNT | TCP_USER_TIMEOUT | TCP_SYNCNT]
@@ -50,7 +50,7 @@ pub fn support(name: Name) -> Support {
 }
 
 /// The name of a refused option, for the user.
-pub fn describe(name: Name) -> String {
+pub(crate) fn describe(name: Name) -> String {
     let known = match name {
         [SOL_SOCKET, SO_RCVLOWAT] => "SO_RCVLOWAT",
         [SOL_SOCKET, SO_BINDTODEVICE] => "SO_BINDTODEVICE",
@@ -65,7 +65,7 @@ pub fn describe(name: Name) -> String {
 
 /// The values that a program has set. The kernel has accepted them for a real TCP socket.
 #[derive(Clone, Debug, Default)]
-pub struct Options(pub BTreeMap<Name, Vec<u8>>);
+pub(crate) struct Options(pub BTreeMap<Name, Vec<u8>>);
 
 impl Options {
     /// The int with this index in the value.
@@ -73,37 +73,37 @@ impl Options {
         Some(i32::from_ne_bytes(*self.0.get(&name)?.as_chunks().0.get(index)?).into())
     }
 
-    pub fn is_on(&self, name: Name) -> bool {
+    pub(crate) fn is_on(&self, name: Name) -> bool {
         self.int(name, 0).is_some_and(|value| value != 0)
     }
 
-    pub fn resets_at_close(&self) -> bool {
+    pub(crate) fn resets_at_close(&self) -> bool {
         self.is_on([SOL_SOCKET, SO_LINGER]) && self.int([SOL_SOCKET, SO_LINGER], 1) == Some(0)
     }
 
-    pub fn user_timeout(&self) -> Option<i64> {
+    pub(crate) fn user_timeout(&self) -> Option<i64> {
         self.int([IPPROTO_TCP, TCP_USER_TIMEOUT], 0).filter(|ms| *ms > 0).map(|ms| ms * MILLISECOND)
     }
 
     /// Time for which sent bytes may lack their acknowledgement.
-    pub fn send_timeout(&self) -> i64 {
+    pub(crate) fn send_timeout(&self) -> i64 {
         self.user_timeout().map_or(RETRANSMISSIONS_TIME, |timeout| FIRST_RETRANSMISSION + timeout)
     }
 
     /// The first retry of a handshake comes after a second, and the pauses double.
-    pub fn connect_timeout(&self) -> i64 {
+    pub(crate) fn connect_timeout(&self) -> i64 {
         let retries = self.int([IPPROTO_TCP, TCP_SYNCNT], 0).unwrap_or(6).min(30);
         self.user_timeout().map_or(((2 << retries) - 1) * SECOND, |timeout| timeout.max(SECOND))
     }
 
     /// Time without a packet from the peer before the first probe; `None` without keep-alive.
-    pub fn idle_time(&self) -> Option<i64> {
+    pub(crate) fn idle_time(&self) -> Option<i64> {
         let seconds = self.int([IPPROTO_TCP, TCP_KEEPIDLE], 0).unwrap_or(7200);
         self.is_on([SOL_SOCKET, SO_KEEPALIVE]).then_some(seconds * SECOND)
     }
 
     /// Time without a packet from the peer after which keep-alive gives up. A user timeout replaces the number of probes.
-    pub fn silence_timeout(&self) -> Option<i64> {
+    pub(crate) fn silence_timeout(&self) -> Option<i64> {
         let idle = self.idle_time()?;
         let interval = self.int([IPPROTO_TCP, TCP_KEEPINTVL], 0).unwrap_or(75) * SECOND;
         let probes = match self.user_timeout() {

@@ -14,7 +14,7 @@ use std::ops::Range;
 const EPHEMERAL_PORTS: Range<u16> = 32768..61000;
 
 #[derive(Clone)]
-pub struct InetSocket {
+pub(crate) struct InetSocket {
     pub host: Host,
     pub is_tcp: bool,
     pub is_v6: bool,
@@ -36,7 +36,7 @@ pub struct InetSocket {
 }
 
 impl InetSocket {
-    pub fn new(host: Host, is_tcp: bool, is_v6: bool, user: (Pid, u64)) -> InetSocket {
+    pub(crate) fn new(host: Host, is_tcp: bool, is_v6: bool, user: (Pid, u64)) -> InetSocket {
         let any: IpAddr = if is_v6 { Ipv6Addr::UNSPECIFIED.into() } else { Ipv4Addr::UNSPECIFIED.into() };
         InetSocket {
             host,
@@ -54,11 +54,11 @@ impl InetSocket {
         }
     }
 
-    pub fn is_bound(&self) -> bool {
+    pub(crate) fn is_bound(&self) -> bool {
         self.local.port() != 0
     }
 
-    pub fn takes_v4(&self) -> bool {
+    pub(crate) fn takes_v4(&self) -> bool {
         !self.options.is_on([libc::IPPROTO_IPV6, libc::IPV6_V6ONLY])
     }
 
@@ -76,7 +76,7 @@ impl InetSocket {
     }
 }
 
-pub struct Ports {
+pub(crate) struct Ports {
     pub sockets: BTreeMap<Inode, InetSocket>,
     /// The sockets that were bound to each port, the oldest first. Some may be closed.
     holders: BTreeMap<(Host, u16), Vec<Inode>>,
@@ -84,7 +84,7 @@ pub struct Ports {
 }
 
 impl Ports {
-    pub fn new() -> Ports {
+    pub(crate) fn new() -> Ports {
         Ports { sockets: BTreeMap::new(), holders: BTreeMap::new(), ephemeral: EPHEMERAL_PORTS.cycle() }
     }
 
@@ -94,7 +94,7 @@ impl Ports {
         holders.clone()
     }
 
-    pub fn free_port(&mut self, host: Host) -> io::Result<u16> {
+    pub(crate) fn free_port(&mut self, host: Host) -> io::Result<u16> {
         for _ in EPHEMERAL_PORTS {
             let port = self.ephemeral.next().expect("a cycle has no end");
             if self.holders(host, port).is_empty() {
@@ -105,7 +105,7 @@ impl Ports {
     }
 
     /// Fails if another socket has the address of `socket`, which is the state of the socket `inode` or its next state.
-    pub fn check_free(&mut self, inode: Inode, socket: &InetSocket) -> io::Result<()> {
+    pub(crate) fn check_free(&mut self, inode: Inode, socket: &InetSocket) -> io::Result<()> {
         let others = self.holders(socket.host, socket.local.port());
         let is_taken =
             others.iter().any(|other| *other != inode && socket.conflicts_with(&self.sockets[other]));
@@ -113,7 +113,7 @@ impl Ports {
     }
 
     /// Binds a socket of TCP or UDP. The port 0 stands for a free one.
-    pub fn bind(&mut self, file: &Descriptor, mut local: SocketAddr) -> io::Result<()> {
+    pub(crate) fn bind(&mut self, file: &Descriptor, mut local: SocketAddr) -> io::Result<()> {
         let inode = file.stat.st_ino;
         let host = self.sockets[&inode].host;
         if local.port() == 0 {
@@ -138,7 +138,7 @@ impl Ports {
     }
 
     /// The listening sockets of a host, by their ports.
-    pub fn listeners(&mut self, host: Host) -> Vec<(Inode, SocketAddr)> {
+    pub(crate) fn listeners(&mut self, host: Host) -> Vec<(Inode, SocketAddr)> {
         let ports: Vec<u16> =
             self.holders.range((host, 0)..=(host, u16::MAX)).map(|((_, port), _)| *port).collect();
         let open: Vec<Inode> = ports.into_iter().flat_map(|port| self.holders(host, port)).collect();
@@ -150,7 +150,7 @@ impl Ports {
     }
 
     /// The listener that gets a connection. The client's port chooses among those that share an address.
-    pub fn listener(&mut self, host: Host, [client, server]: [SocketAddr; 2]) -> Option<Inode> {
+    pub(crate) fn listener(&mut self, host: Host, [client, server]: [SocketAddr; 2]) -> Option<Inode> {
         let mut found = self.holders(host, server.port());
         found.retain(|inode| self.sockets[inode].is_listening && self.sockets[inode].covers(server.ip()));
         // The kernel prefers an exact address, and then its own family.
@@ -165,7 +165,7 @@ impl Ports {
 
 impl InetSocket {
     /// A socket of IPv6 takes and shows addresses of IPv4 in their mapped form.
-    pub fn in_own_family(&self, address: SocketAddr) -> SocketAddr {
+    pub(crate) fn in_own_family(&self, address: SocketAddr) -> SocketAddr {
         match address.ip() {
             IpAddr::V4(ip) if self.is_v6 => (ip.to_ipv6_mapped(), address.port()).into(),
             IpAddr::V4(_) | IpAddr::V6(_) => address,

@@ -1,0 +1,1 @@
+../../server/raft/build.rs

@@ -1,0 +1,149 @@
+//! The ready stores: the folders of `examples/` that have a system file, built into the program.
+
+pub mod findings;
+
+use external::SystemFile;
+use report::shell::quote;
+
+/// A ready store.
+#[derive(Debug, PartialEq)]
+pub struct Entry {
+    pub name: &'static str,
+    /// Name and text of each file that a run needs. The system file comes first.
+    pub files: &'static [(&'static str, &'static str)],
+    /// The text of its `findings.toml`.
+    pub findings: &'static str,
+}
+
+/// The catalogue of etcd, which has no system file.
+pub const ETCD_FINDINGS: &str = include_str!("../stores/etcd/findings.toml");
+
+/// Lists the stores, each with the files that it has besides the usual ones.
+macro_rules! stores {
+    ($($name:literal $(: $($more:literal)*)?;)*) => {
+        pub const STORES: &[Entry] = &[$(Entry {
+            name: $name,
+            files: files!($name: "store.toml" "adapter.py" "maelstrom.py" $($($more)*)?),
+            findings: include_str!(concat!("../stores/", $name, "/findings.toml")),
+        }),*];
+    };
+}
+
+macro_rules! files {
+    ($name:literal: $($file:literal)*) => {
+        &[$(($file, include_str!(concat!("../stores/", $name, "/", $file)))),*]
+    };
+}
+
+stores! {
+    "consul": "stale-mode.scenario.toml";
+    "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_open_transaction.go"
+        "confirm_open_transaction.sh" "confirm_shifted_answers.go" "confirm_shifted_answers.sh"
+        "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go"
+        "exec-twice.scenario.toml" "stale-segments.scenario.toml";
+    "galera": "confirm_garbled_log.sh" "schema.sql" "start.sh" "garbled-log.scenario.toml";
+    "garage": "confirm_aborted_put.py" "layout.py" "prepare.sh" "s3.py";
+    "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
+        "server.go"
+        "verify-leader.scenario.toml";
+    "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
+        "confirm_second_cluster.py" "confirm_skipped_write.py"
+        "local_cluster.py" "manifest.toml" "server.rs"
+        "deleted-wal.scenario.toml" "read-at-start.scenario.toml"
+        "second-cluster.scenario.toml" "skipped-write.scenario.toml";
+    "minio": "confirm_objects.py"
+        "aborted-put.scenario.toml" "dirty-listing.scenario.toml"
+        "hidden-put.scenario.toml" "stale-listing.scenario.toml";
+    "mongodb": "admin.py";
+    "mysql": "my.cnf" "schema.sql";
+    "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py"
+        "rejected-write.scenario.toml" "repeated-write.scenario.toml";
+    "nomad": "confirm_locks.py"
+        "endless-lock.scenario.toml" "forgotten-ttl.scenario.toml"
+        "late-release.scenario.toml" "stale-mode.scenario.toml";
+    "omnipaxos": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
+        "delta-snapshot.scenario.toml" "early-trim.scenario.toml";
+    "ovsdb": "assay.ovsschema" "confirm_executed_twice.py" "confirm_stale_leader.py"
+        "local_cluster.py" "rpc.py"
+        "executed-twice.scenario.toml" "stale-leader.scenario.toml";
+    "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
+    "postgresql": "confirm_forgotten_conflict.py" "schema.sql";
+    "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
+        "confirm_leader_changed.py" "confirm_stuck_follower.py" "confirm_truncated_without_conflict.py"
+        "server.py"
+        "commit-in-snapshot.scenario.toml" "journal-cleared.scenario.toml"
+        "leader-changed.scenario.toml" "stuck-follower.scenario.toml"
+        "truncated-without-conflict.scenario.toml";
+    "rabbitmq": "confirm_forgotten_queue.py" "holds.sh";
+    "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
+        "batch-append.scenario.toml";
+    "redis": "torn-multi.sh"
+        "sync-every-second.scenario.toml";
+    "redis-cluster";
+    "redis-sentinel": "empty-primary.scenario.toml" "split-brain.scenario.toml";
+    "seaweedfs": "confirm_emptied_object.py" "confirm_false_404.py" "local_cluster.py" "start.sh"
+        "emptied-object.scenario.toml" "false-404.scenario.toml";
+    "zookeeper": "java.sh"
+        "local-read.scenario.toml";
+}
+
+impl Entry {
+    pub fn named(name: &str) -> Option<&'static Entry> {
+        STORES.iter().find(|store| store.name.eq_ignore_ascii_case(name))
+    }
+
+    /// The name and the text of each of its scenarios.
+    pub fn scenarios(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+        self.files.iter().filter_map(|(name, text)| Some((name.strip_suffix(".scenario.toml")?, *text)))
+    }
+
+    pub fn system_file(&self) -> SystemFile {
+        let mut file = SystemFile::built_in(self.files).expect("a test reads every system file");
+        let assay = std::env::current_exe().map_or("assay".into(), |path| quote(&path.to_string_lossy()));
+        file.set_export(&format!("{assay} init --store {} store.toml >/dev/null", self.name));
+        file
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+    use std::fs;
+    use std::path::Path;
+
+    fn names(folder: &Path) -> BTreeSet<String> {
+        let all =
+            fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        all.filter(|name| !["__pycache__", "store"].contains(&name.as_str())).collect()
+    }
+
+    #[test]
+    fn every_example_with_a_system_file_is_built_in_whole() {
+        let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("stores");
+        let mut folders = names(&examples);
+        folders.retain(|name| examples.join(name).join("store.toml").exists());
+        assert_eq!(folders, STORES.iter().map(|store| store.name.to_owned()).collect());
+        for store in STORES {
+            let built_in =
+                store.files.iter().map(|(name, _)| *name).chain(["findings.toml"]).map(str::to_owned);
+            assert_eq!(names(&examples.join(store.name)), built_in.collect(), "{}", store.name);
+        }
+    }
+
+    #[test]
+    fn every_store_describes_itself() {
+        for store in STORES {
+            let file = store.system_file();
+            assert!(!file.about.is_empty() && !file.tables().names().is_empty(), "{}", store.name);
+            assert!(file.default_faults().is_some(), "{}", store.name);
+            // A library runs behind our own server, so users have no server, configuration or cluster of it.
+            let is_library = store.files.iter().any(|(name, _)| name.starts_with("server."));
+            let of_servers = ["[server]", "[endpoints]", "CONFIG_TEXT"].into_iter().filter(|_| !is_library);
+            for part in of_servers.chain(["\ninstall", "\nclaim = ", "\nclient = ", "\nuser = "]) {
+                let has_part = store.files.iter().any(|(_, text)| text.contains(part));
+                assert!(has_part, "{} lacks {part}", store.name);
+            }
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The `findings.toml` of a store.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Findings {
+    pub finding: Vec<ListedFinding>,
+    /// These show too seldom for `assay gallery`, so they have no run.
+    pub rare: Vec<ListedFinding>,
+    pub rare_crash: Vec<RareCrash>,
+}
+
+impl Findings {
+    pub fn parse(text: &str) -> Findings {
+        toml::from_str(text).expect("a test reads all findings")
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct ListedFinding {
+    pub name: String,
+    pub what: String,
+    pub source: String,
+    pub kind: Kind,
+    pub script: Option<String>,
+    /// Arguments of `assay run`.
+    pub run: String,
+    /// The affected releases, if the arguments do not choose one.
+    pub releases: Option<Vec<String>>,
+    /// Further arguments and a release, with which the run must be valid.
+    pub control: String,
+    pub control_release: String,
+    pub shown_by: Vec<String>,
+    /// A finding without it is never recognised.
+    pub evidence: Option<Evidence>,
+}
+
+/// How a finding relates to its source.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    #[default]
+    Bug,
+    Setting,
+    Similar,
+    /// No report of it was found; the source is the code at fault.
+    New,
+}
+
+/// A bug that the controls have too. It is neither a find nor a false alarm.
+#[derive(Clone, Debug, Deserialize)]
+pub struct RareCrash {
+    pub issue: u32,
+    pub logged: String,
+}
+
+/// All conditions must hold.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Evidence {
+    /// The run has one of these settings, as `NAME=VALUE`.
+    pub settings: Vec<String>,
+    /// A fault whose name begins with one of these had begun by the end of the witness's last operation.
+    pub faults: Vec<String>,
+    /// The longest time from the end of that fault to this operation, in seconds.
+    pub(crate) within_s: Option<f64>,
+    /// The anomaly quotes this text.
+    pub logged: String,
+    /// The log of a node has this text.
+    pub(crate) in_logs: Option<String>,
+    /// An operation of the witness is this request.
+    pub request: Option<String>,
+    /// An operation of the witness failed with this error.
+    pub refused: Option<String>,
+    /// An operation of the witness found no such key.
+    pub absent: bool,
+    /// The same, after a write of that key with an unknown outcome.
+    pub(crate) vanished: bool,
+    /// A watch of etcd began at the revision of a compaction, and skipped a deletion of that revision.
+    pub(crate) skipped_compacted_deletion: bool,
+}
+
+impl Evidence {
+    /// Whether it has a mark of the bug itself. Any bug of the store may need the same settings, faults and requests.
+    pub(crate) fn is_specific(&self) -> bool {
+        !self.logged.is_empty() || self.in_logs.is_some() || self.refused.is_some() || self.vanished
+    }
+}

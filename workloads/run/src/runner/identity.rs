@@ -1,0 +1,118 @@
+//! The versions, images, files and settings that a run has tested.
+
+use super::collected::SharedCollected;
+use cluster::testbed::Testbed;
+use external::Identity;
+use judge::Fact;
+use report::rfc3339;
+use ring::digest::{SHA256, digest};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// A larger file is named by its size and time, since its checksum would delay every round of a search.
+const CHECKSUM_BYTES_MAX: u64 = 64 << 20;
+/// Parts of the names of settings whose values are hidden.
+const SECRET_NAMES: [&str; 12] =
+    ["pass", "pw", "secret", "token", "key", "cookie", "cred", "auth", "salt", "licen", "private", "login"];
+/// A longer value may be a token under any name.
+const VALUE_CHARS_MAX: usize = 19;
+
+/// Adds the programs that the servers run, if they are processes of this machine.
+pub async fn state(identity: Identity, testbed: Option<&Testbed>, collected: &SharedCollected) {
+    // By name, with the path to read. The link of a process still leads to a program that was replaced.
+    let mut files: BTreeMap<PathBuf, PathBuf> =
+        identity.files.iter().map(|path| (path.clone(), path.clone())).collect();
+    if let Some(testbed) = testbed
+        && identity.images.is_empty()
+    {
+        for node in testbed.indexes() {
+            let links =
+                testbed.pids(node).await.into_iter().map(|pid| PathBuf::from(format!("/proc/{pid}/exe")));
+            files.extend(links.filter_map(|link| Some((fs::read_link(&link).ok()?, link))));
+        }
+    }
+    let describe = move || {
+        files
+            .iter()
+            .filter_map(|(name, path)| Some((name.display().to_string(), fingerprint(path)?)))
+            .collect()
+    };
+    let files: Vec<(String, String)> = tokio::task::spawn_blocking(describe).await.unwrap_or_default();
+    identity.settings.iter().for_each(|(name, value)| secrets::learn_variable(name, value));
+    let settings: BTreeSet<String> =
+        identity.settings.iter().map(|(name, value)| setting(name, value)).collect();
+    let tested = |part: &str, values: Vec<String>| {
+        (!values.is_empty()).then(|| Fact::Tested { part: part.to_owned(), values })
+    };
+    let facts = [
+        tested("version", by_value(&identity.versions)),
+        tested("image", by_value(&identity.images)),
+        (!files.is_empty()).then_some(Fact::Files { files }),
+        tested("settings", settings.into_iter().collect()),
+    ];
+    let failures = identity.failures.iter().map(|why| format!("the store's version is unknown: {why}"));
+    let mut collected = collected.lock();
+    facts.into_iter().flatten().for_each(|fact| collected.state(fact));
+    collected.notes.extend(failures);
+}
+
+/// Each value once, with its nodes if they differ.
+fn by_value(of_nodes: &[(String, String)]) -> Vec<String> {
+    let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (node, value) in of_nodes {
+        nodes.entry(value).or_default().push(node);
+    }
+    if nodes.len() == 1 {
+        return nodes.into_keys().map(str::to_owned).collect();
+    }
+    nodes.iter().map(|(value, nodes)| format!("{value} on {}", nodes.join("+"))).collect()
+}
+
+fn fingerprint(path: &Path) -> Option<String> {
+    let metadata = fs::metadata(path).ok().filter(|metadata| metadata.is_file() && metadata.len() > 0)?;
+    if metadata.len() > CHECKSUM_BYTES_MAX {
+        return Some(format!("{} bytes of {}", metadata.len(), rfc3339(metadata.modified().ok()?)));
+    }
+    let checksum = digest(&SHA256, &fs::read(path).ok()?);
+    Some(format!("sha256:{:016x}", u64::from_be_bytes(*checksum.as_ref().first_chunk()?)))
+}
+
+fn setting(name: &str, value: &str) -> String {
+    format!("{name}={}", if may_be_secret(name, value) { "<hidden>" } else { value })
+}
+
+/// Only paths and short, plain values are safe to show, since URLs and lists of options may hold passwords.
+pub fn may_be_secret(name: &str, value: &str) -> bool {
+    let is_plain = value.len() <= VALUE_CHARS_MAX
+        && !value.contains("--")
+        && value.chars().all(|letter| letter.is_ascii_alphanumeric() || " .,_-+".contains(letter));
+    (!is_plain || SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part)))
+        && !secrets::recognise::is_path(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_that_may_be_secrets_are_hidden() {
+        assert_eq!(setting("ISOLATION", "repeatable read"), "ISOLATION=repeatable read");
+        assert_eq!(setting("TLS_KEY", "/etc/db/key.pem"), "TLS_KEY=/etc/db/key.pem");
+        for (name, value) in [
+            ("Root_Password", "a"),
+            ("URL", "db://a:b@c"),
+            ("ARGS", "--requirepass a"),
+            ("X", "0123456789abcdef0123"),
+        ] {
+            assert_eq!(setting(name, value), format!("{name}=<hidden>"));
+        }
+    }
+
+    #[test]
+    fn nodes_are_named_only_if_they_differ() {
+        let all = [("n1", "7"), ("n2", "7"), ("n3", "8")].map(|(node, value)| (node.into(), value.into()));
+        assert_eq!(by_value(&all[..2]), ["7"]);
+        assert_eq!(by_value(&all), ["7 on n1+n2", "8 on n3"]);
+    }
+}

@@ -1,0 +1,278 @@
+//! Recognises the catalogued findings of a ready store by their evidence. The kind of an anomaly says little, since a broken adapter causes
+//! the same kinds.
+
+use super::signature::matches_signature;
+use crate::ready_stores::Entry;
+use crate::ready_stores::findings::{Evidence, Findings, ListedFinding};
+use checker::History;
+use checker::history::{Operation, Outcome};
+use judge::{Anomaly, Check, Fact, FaultResult, Results};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+/// The variables of a ready store that choose its server.
+const BUILD: [&str; 3] = ["VERSION", "SUITE", "PROGRAMS"];
+
+/// An anomaly with its run.
+struct Case<'a> {
+    anomaly: &'a Anomaly,
+    /// All of its workload.
+    operations: &'a [Operation],
+    results: &'a Results,
+    folder: &'a Path,
+}
+
+/// Names the findings, if they fit every anomaly of the run. They are only similar unless all the evidence is specific, and the run has
+/// tested the build in which they were found.
+pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut Results) {
+    let findings = explain(store, folder, results).unwrap_or_default();
+    let is_known = findings.values().all(|is_specific| *is_specific) && has_default_build(store, results);
+    for name in findings.keys().map(|name| format!("{}/{name}", store.name)) {
+        results.state(if is_known { Fact::Known { name } } else { Fact::Similar { name } });
+    }
+}
+
+fn has_default_build(store: &Entry, results: &Results) -> bool {
+    let file: Value = toml::from_str(store.files[0].1).expect("a test reads all system files");
+    let mut of_build = settings(results)
+        .filter_map(|setting| setting.split_once('='))
+        .filter(|(name, _)| BUILD.contains(name));
+    of_build.all(|(name, value)| file["environment"][name].as_str().unwrap_or_default() == value)
+}
+
+/// Each as `NAME=VALUE`.
+fn settings(results: &Results) -> impl Iterator<Item = &String> {
+    results.facts.iter().flat_map(|fact| match fact {
+        Fact::Tested { part, values } if part == "settings" => &values[..],
+        _ => &[],
+    })
+}
+
+/// Returns the name of each finding, and whether its evidence is specific.
+fn explain(store: &Entry, folder: &Path, results: &Results) -> Option<BTreeMap<String, bool>> {
+    let Findings { finding, rare, .. } = Findings::parse(store.findings);
+    let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
+    let mut names = BTreeMap::new();
+    for (checks, history) in of_workloads.chain([(&results.checks, None)]) {
+        let mut failed: Vec<&Check> = checks.iter().filter(|check| !check.anomalies.is_empty()).collect();
+        if failed.is_empty() {
+            continue;
+        }
+        if failed.len() > 1 {
+            // It sees the same anomalies as the others, but does not tell their kinds apart.
+            failed.retain(|check| check.name != "online");
+        }
+        let history = history.map(|file| History::load(&folder.join(file))).transpose().ok()?;
+        let operations = history.as_ref().map_or(&[][..], History::operations);
+        for anomaly in failed.iter().flat_map(|check| &check.anomalies) {
+            let case = Case { anomaly, operations, results, folder };
+            let fitting = finding.iter().chain(&rare).filter(|known| case.shows(known));
+            let (name, is_specific) = fitting
+                .map(|known| (&known.name, known.evidence.as_ref().is_some_and(Evidence::is_specific)))
+                .min_by_key(|(_, is_specific)| !is_specific)?;
+            names.insert(name.clone(), is_specific);
+        }
+    }
+    Some(names)
+}
+
+impl Case<'_> {
+    fn witness(&self) -> impl Iterator<Item = &Operation> {
+        self.anomaly.operations.iter().filter_map(|id| self.operations.get(*id as usize))
+    }
+
+    fn shows(&self, known: &ListedFinding) -> bool {
+        let Some(evidence) = &known.evidence else { return false };
+        let Evidence { settings, faults, within_s, in_logs, request, refused, absent, vanished, .. } =
+            evidence;
+        let is_cause = |fault: &FaultResult| {
+            let name = fault.value["fault"].as_str().unwrap_or_default();
+            fault.is_proved()
+                && faults.iter().any(|start| name.starts_with(start))
+                && self.follows(fault, within_s.unwrap_or(f64::INFINITY))
+        };
+        known.shown_by.contains(&self.anomaly.kind)
+            && (settings.is_empty() || settings.iter().any(|setting| self.has_setting(setting)))
+            && (faults.is_empty() || self.results.faults.iter().any(is_cause))
+            && matches_signature(evidence, self.anomaly, self.operations)
+            && request.as_ref().is_none_or(|f| self.witness().any(|operation| operation.f == *f))
+            && refused.as_ref().is_none_or(|kind| self.witness().any(|operation| is_refused(operation, kind)))
+            && (!absent || self.witness().any(is_absent))
+            && (!vanished || self.witness().any(|read| self.has_vanished(read)))
+            && in_logs.as_ref().is_none_or(|text| self.is_logged(text))
+    }
+
+    fn has_setting(&self, setting: &str) -> bool {
+        settings(self.results).any(|one| one == setting)
+    }
+
+    /// An anomaly without operations, such as a failed assertion, has no time.
+    fn follows(&self, fault: &FaultResult, within_s: f64) -> bool {
+        let seconds = |ns: u64| ns as f64 / 1e9;
+        self.witness().max_by_key(|operation| operation.invoked.t).is_none_or(|last| {
+            last.ended().is_none_or(|end| fault.act_s() <= seconds(end.t))
+                && fault.end_s.is_none_or(|end_s| seconds(last.invoked.t) <= end_s + within_s)
+        })
+    }
+
+    fn has_vanished(&self, read: &Operation) -> bool {
+        let is_open_write = |other: &Operation| {
+            other.is_info()
+                && other.f != "read"
+                && other.key == read.key
+                && read.ended().is_some_and(|end| other.invoked.t < end.t)
+        };
+        is_absent(read) && self.operations.iter().any(is_open_write)
+    }
+
+    fn is_logged(&self, text: &str) -> bool {
+        let files = fs::read_dir(self.folder.join("nodes")).into_iter().flatten().flatten();
+        let logs =
+            files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|end| end == "log"));
+        logs.flat_map(fs::read).any(|log| String::from_utf8_lossy(&log).contains(text))
+    }
+}
+
+fn is_refused(operation: &Operation, kind: &str) -> bool {
+    matches!(&operation.outcome, Outcome::Fail { error, .. } if error.kind == kind)
+}
+
+fn is_absent(read: &Operation) -> bool {
+    is_refused(read, "key_does_not_exist")
+        || read.f == "read" && read.answer().is_some_and(|value| value.is_null())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ready_stores::STORES;
+    use judge::Results;
+    use judge::WorkloadResult;
+    use serde_json::json;
+
+    /// A run whose witness begins in second 20. Each word is a request and its outcome. The fault lasts for a second.
+    fn recognised(
+        store: &str,
+        kind: &str,
+        witness: &str,
+        (fault, start_s): (&str, f64),
+        text: &str,
+    ) -> Option<Fact> {
+        let folder = tempfile::tempdir().unwrap();
+        let mut lines = vec![
+            json!({"v": 1, "seed": 1, "scenario": "s", "system": "s", "nodes": 1, "clock": "monotonic_ns"}),
+        ];
+        for (p, word) in (0_u64..).zip(witness.split_whitespace()) {
+            let (f, outcome) = word.split_once(':').unwrap();
+            let event = |i: u64, kind: &str| json!({"i": i, "t": (20 + p) * 1_000_000_000, "type": kind, "p": p, "f": f, "key": "1"});
+            let mut end = event(2 * p + 1, "ok");
+            match outcome {
+                "1" | "null" => end["value"] = outcome.parse::<Value>().unwrap(),
+                error => {
+                    end["type"] = if error == "deadline" { "info" } else { "fail" }.into();
+                    end["error"] = json!({"kind": error, "text": ""});
+                }
+            }
+            lines.extend([event(2 * p, "invoke"), end]);
+        }
+        fs::write(folder.path().join("h"), lines.iter().map(|line| format!("{line}\n")).collect::<String>())
+            .unwrap();
+        fs::create_dir(folder.path().join("nodes")).unwrap();
+        fs::write(folder.path().join("nodes/n1.log"), text).unwrap();
+        let operations = (0..witness.split_whitespace().count() as _).collect();
+        let anomalies = vec![Anomaly { kind: kind.into(), operations, ..Anomaly::default() }];
+        let checks = vec![Check { anomalies, ..Check::default() }];
+        let value = json!({"fault": fault});
+        let results = Results {
+            workloads: vec![WorkloadResult { history: "h".into(), checks, ..WorkloadResult::default() }],
+            faults: vec![FaultResult {
+                value,
+                start_s,
+                end_s: Some(start_s + 1.0),
+                proof: "seen".into(),
+                ..FaultResult::default()
+            }],
+            ..Results::default()
+        };
+        let values = text.split(", ").map(str::to_owned).collect();
+        let mut results =
+            Results { facts: vec![Fact::Tested { part: "settings".into(), values }], ..results };
+        recognise(Entry::named(store).unwrap(), folder.path(), &mut results);
+        results.facts.get(1).cloned()
+    }
+
+    fn explained(store: &str, kind: &str, witness: &str, fault: (&str, f64), text: &str) -> bool {
+        recognised(store, kind, witness, fault, text).is_some()
+    }
+
+    /// A planted bug: the store loses a write, under the very settings and faults of a catalogued finding.
+    #[test]
+    fn lost_write_is_never_a_known_finding() {
+        for store in STORES {
+            let Findings { finding, rare, .. } = Findings::parse(store.findings);
+            for ListedFinding { name, shown_by, evidence, .. } in finding.iter().chain(&rare) {
+                let Some(Evidence { settings, faults, request, .. }) = evidence else { continue };
+                let witness = format!("{}:1 read:null", request.as_deref().unwrap_or("write"));
+                let fault = (faults.first().map_or("kill", String::as_str), 19.5);
+                for kind in shown_by {
+                    let fact = recognised(store.name, kind, &witness, fault, &settings.join(", "));
+                    assert!(!matches!(fact, Some(Fact::Known { .. })), "{name} {kind}: {fact:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn finding_in_another_build_is_only_similar() {
+        let name = || "nats/rejected-write".to_owned();
+        let with = |settings| {
+            recognised("nats", "failed-op-observed", "cas:txn_conflict read:1", ("pause-one", 19.0), settings)
+        };
+        assert_eq!(with("SUITE=sid, VERSION="), Some(Fact::Known { name: name() }));
+        for settings in ["SUITE=trixie", "VERSION=3", "PROGRAMS=<hidden>"] {
+            assert_eq!(with(settings), Some(Fact::Similar { name: name() }));
+        }
+    }
+
+    #[test]
+    fn all_evidence_is_well_formed() {
+        for store in STORES {
+            assert_eq!(explain(store, Path::new("."), &Results::default()), Some(BTreeMap::new()));
+        }
+    }
+
+    #[test]
+    fn fault_must_come_just_before_the_anomaly() {
+        let after = |fault| explained("hiqlite", "not-linearizable", "write:1 read:1", fault, "");
+        assert!(after(("kill-all", 19.0)));
+        for fault in [("pause-minority", 19.0), ("kill-all", 1.0), ("kill-all", 30.0)] {
+            assert!(!after(fault), "{fault:?}");
+        }
+    }
+
+    #[test]
+    fn kind_and_evidence_must_match() {
+        let missing_drive = "drive not found, will be retried";
+        for (expected, store, kind, witness, fault, text) in [
+            (true, "minio", "not-linearizable", "write:deadline read:null", "pause-one", ""),
+            (false, "minio", "phantom-value", "write:deadline read:null", "pause-one", ""),
+            (false, "minio", "not-linearizable", "write:deadline read:1", "pause-one", ""),
+            (false, "minio", "not-linearizable", "write:1 read:null", "pause-one", ""),
+            (true, "minio", "not-linearizable", "read:null", "kill-one", missing_drive),
+            (false, "minio", "not-linearizable", "read:null", "kill-one", ""),
+            (true, "nats", "failed-op-observed", "cas:txn_conflict read:1", "pause-one", ""),
+            (false, "nats", "failed-op-observed", "cas:unavailable read:1", "pause-one", ""),
+            (true, "nomad", "two-holders", "acquire:1 acquire:1", "kill-one", "A=1, HOLDER_WRITES=true"),
+            (false, "nomad", "two-holders", "acquire:1 acquire:1", "kill-one", "A=1, HOLDER_WRITES=false"),
+            (false, "pysyncobj", "assertion", "", "pause-one", ""),
+        ] {
+            assert_eq!(
+                explained(store, kind, witness, (fault, 19.0), text),
+                expected,
+                "{store} {kind} {witness}"
+            );
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Runs: a store, load and faults on it, and a verdict.
+//!
+//! ```text
+//! start the store
+//! each phase:  the loop of the crate `harness`
+//! stop the store -> write the observations -> check every history -> the judge -> results and report
+//! ```
+//!
+//! Every failure on the way, including a panic, is an observation too. The verdict is then at best `unknown`,
+//! and everything recorded so far is kept and reported.
+
+pub mod assertions;
+mod checks;
+pub mod collected;
+pub mod identity;
+pub mod kept;
+mod known_findings;
+mod observed;
+mod online;
+mod phase;
+mod run;
+mod signature;
+pub mod spec;
+mod speed_probe;
+mod started;
+mod steps;
+mod stop;
+pub mod store;
+mod verdict;
+mod wind_up;
+
+pub use assertions::CHECK as ASSERTIONS;
+pub use checks::{conclude, draw, report_as_run};
+pub use identity::may_be_secret;
+pub use kept::Kept;
+pub use observed::amend;
+pub use run::RunError;
+pub(crate) use run::{plan_file, write_results};
+pub use run::{plans, run_and_keep};
+pub use signature::matches_signature;
+pub use spec::{Recorded, RunSpec};
+pub use started::{Evidence, Started};
+pub(crate) use steps::Steps;
+pub use steps::{DISK_CALLS, SCENARIO};
+pub use stop::Stop;
+pub use store::{Api, PreparedStore, weight};
+pub use verdict::judge_folder;
+pub(crate) use wind_up::WIND_UP;

@@ -1,0 +1,70 @@
+//! Brings the histories in a run's folder to the checker and to the judge.
+
+use super::checks::{self, CHECK_LIMIT};
+use super::spec::RunSpec;
+use super::{known_findings, steps};
+use checker::{Cancel, History, Options};
+use judge::{Conclusion, Doubt, DoubtKind, Results, WorkloadResult};
+use judge::{Judge, Observations, Part};
+use std::path::Path;
+
+/// Completes the results of a run that has just ended.
+pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel, results: &mut Results) {
+    // The histories of benchmarks are long.
+    let time_limit = if observed.bench.is_some() { 2 * CHECK_LIMIT } else { CHECK_LIMIT };
+    let options = Options { time_limit, cancel: cancel.clone(), ..Options::default() };
+    let mut judge = Judge::new(observed);
+    for part in &observed.parts {
+        let check = |history: &History, workload: &mut WorkloadResult| {
+            checks::check_guarded(history, &options, spec, (&observed.terms, part), workload)
+        };
+        if examine(&mut judge, &spec.out, part, check) == Conclusion::Anomaly && observed.bench.is_none() {
+            let mut early = results.clone();
+            judge.so_far(&mut early);
+            write_early(&spec.out, early);
+        }
+    }
+    judge.conclude(results);
+    steps::write_misses(observed, &results.faults, &spec.out);
+    spec.ready_store.into_iter().for_each(|store| known_findings::recognise(store, &spec.out, results));
+}
+
+/// The verdict of a stored run. `check` gives the results of the checker for each history.
+pub fn judge_folder(
+    folder: &Path,
+    observed: &Observations,
+    mut check: impl FnMut(&Part, &mut WorkloadResult),
+) -> Results {
+    let mut judge = Judge::new(observed);
+    for part in &observed.parts {
+        examine(&mut judge, folder, part, |_, workload| {
+            check(part, workload);
+            true
+        });
+    }
+    let mut results = Results::default();
+    judge.conclude(&mut results);
+    results
+}
+
+fn examine(
+    judge: &mut Judge<'_>,
+    folder: &Path,
+    part: &Part,
+    check: impl FnOnce(&History, &mut WorkloadResult) -> bool,
+) -> Conclusion {
+    let history = match &part.missing {
+        Some(why) => Err(why.clone()),
+        None => History::load(&folder.join(&part.history)).map_err(|error| error.to_string()),
+    };
+    judge.examine(part, history.as_ref().map_err(String::as_str), check)
+}
+
+/// Writes preliminary results, so that the evidence survives a check that crashes this process.
+pub(super) fn write_early(out: &Path, mut early: Results) {
+    let sentence = "this was written before all checks had ended: the harness has not come to its end since";
+    early.doubt(Doubt::new(DoubtKind::HarnessError, sentence));
+    if let Err(error) = report::write_all(out, &early) {
+        tracing::warn!(%error, "the early report is not written");
+    }
+}

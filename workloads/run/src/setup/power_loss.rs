@@ -1,0 +1,102 @@
+//! Takes virtual time for the power losses of a promise, if this machine gives the nodes no disks of their own.
+
+use super::effects::check_command;
+use super::faults::{fault_names, promised};
+use super::rounds::{Workload, calm};
+use super::store::StoreKind;
+use crate::failure::Failure;
+use crate::request::{Given, Output, Request, Series};
+use crate::trial;
+use cluster::faults::Fault;
+use cluster::testbed::Need;
+use cluster::{Lack, netns, virtual_time};
+use generator::Rate;
+use judge::Conclusion;
+use judge::words::cut;
+use report::inert_line;
+use std::io::Write;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+/// The virtual time of the probe's load. It outlasts a first election.
+const PROBE_LOAD: Duration = Duration::from_secs(6);
+const PROBE_RATE: u64 = 30;
+/// Real time. A store that needs longer is too slow on virtual time.
+const PROBE_LIMIT: Duration = Duration::from_secs(45);
+const REASON_CHARS_MAX: usize = 100;
+
+/// Why the store of this process does not run on virtual time.
+static FAILED_PROBE: OnceLock<String> = OnceLock::new();
+
+/// Moves the request and this process to virtual time, if only that gives the store the faults on disks that its system file promises,
+/// and a calm run on it is `valid`. `without` names faults that the user does not want. Returns a note on the change.
+pub fn choose_clock(
+    request: &mut Request,
+    tested: &dyn StoreKind,
+    without: Option<&str>,
+) -> Result<Option<String>, Failure> {
+    let is_open = fault_names(request).is_none() && request.replay.is_none();
+    if !is_open || !tested.properties().runs_side_by_side {
+        return Ok(None);
+    }
+    let parse = |names: &str| tested.parse_faults(names).unwrap_or_default();
+    let unwanted = parse(without.unwrap_or_default());
+    let (_, left_out) = tested.possible(parse(&promised(tested).unwrap_or_default()));
+    let gains = |(fault, lack): &(Fault, Lack)| {
+        !unwanted.contains(*fault)
+            && tested.too_small(*fault).is_none()
+            && would_help(request, tested, *fault, lack)
+    };
+    if !left_out.iter().any(gains) {
+        return Ok(None);
+    }
+    let _ = writeln!(secrets::stderr(), "trying the store on virtual time, where power losses need no root");
+    if let Some(why) = probe(request, tested)? {
+        let why = inert_line(why.split(['\n', ';']).next().unwrap_or_default());
+        let _ = FAILED_PROBE.set(cut(&why, REASON_CHARS_MAX));
+        return Ok(None);
+    }
+    request.clock.virtual_time = true;
+    virtual_time::choose();
+    Ok(Some("power losses on real time need root and loop devices, so Assay took virtual time".to_owned()))
+}
+
+/// The text of a lack, with virtual time as a further remedy, or with the reason why it is none.
+pub(super) fn explain(request: &Request, tested: &dyn StoreKind, fault: Fault, lack: &Lack) -> String {
+    let text = &lack.text;
+    match FAILED_PROBE.get() {
+        _ if !would_help(request, tested, fault, lack) => text.clone(),
+        Some(why) => format!("the store does not run on virtual time ({why}), and on real time {text}"),
+        None => format!("{text}, or add --virtual-time"),
+    }
+}
+
+fn would_help(request: &Request, tested: &dyn StoreKind, fault: Fault, lack: &Lack) -> bool {
+    let is_accepted = || {
+        let changed = request.with(|changed| changed.clock.virtual_time = true);
+        !request.series.is_of_bench && check_command(&changed, &Given::of(&changed)).is_ok()
+    };
+    lack.of_machine
+        && fault.needs().contains(&Need::Disks)
+        && tested.properties().runs_side_by_side
+        && !request.clock.virtual_time
+        && netns::allows_virtual_time()
+        && is_accepted()
+}
+
+/// Returns why a calm run on virtual time is not `valid`.
+fn probe(request: &Request, tested: &dyn StoreKind) -> Result<Option<String>, Failure> {
+    let name = tested.runs(request)?.first().unwrap_or(request).workload().to_owned();
+    let alone = Request { series: Series::default(), output: Output::default(), ..request.clone() };
+    let mut run =
+        calm(&alone, &Workload { name, ..Workload::default() }, PROBE_LOAD, request.seed.unwrap_or(1));
+    run.load.rate = Rate::new(PROBE_RATE);
+    run.clock.virtual_time = true;
+    let folder = tempfile::tempdir()?;
+    Ok(match trial::run(run, &folder.path().join("probe"), PROBE_LIMIT) {
+        Ok(trial) if trial.results.verdict == Conclusion::Valid => None,
+        Ok(trial) if trial.took >= PROBE_LIMIT => Some("it is too slow there".to_owned()),
+        Ok(trial) => Some(trial.results.sentence()),
+        Err(failure) => Some(failure.to_string()),
+    })
+}

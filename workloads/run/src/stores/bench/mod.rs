@@ -1,0 +1,9 @@
+//! Connects the load generator to the stores that benchmarks measure.
+
+mod adapters;
+mod running;
+mod servers;
+
+pub use adapters::{SharedRequests, adapters, testbed};
+pub use running::{access, leader, log_in, remove_keys, write_budget};
+pub use servers::{behind_adapters, endpoints, members, of_endpoint};

@@ -1,0 +1,48 @@
+//! The servers that a benchmark sends its load to, and whose use of resources it records.
+
+use crate::failure::Failure;
+use cluster::testbed::Testbed;
+use cluster::{Cluster, ProcessState};
+use load::{ADAPTER_SUFFIX, Endpoint, MonitoredServer};
+
+pub fn endpoints(cluster: &Cluster) -> Result<Vec<Endpoint>, Failure> {
+    cluster
+        .testbed()
+        .nodes()
+        .iter()
+        .map(|node| Endpoint::parse(&node.client_url).map_err(Failure::Unknown))
+        .collect()
+}
+
+/// The members of a cluster. Their processes and files are visible only if it `is_local`.
+pub async fn members(cluster: &Cluster, is_local: bool) -> Vec<MonitoredServer> {
+    let mut members = Vec::new();
+    for node in cluster.testbed().nodes() {
+        let pid = match cluster.testbed().state(node.index).await {
+            ProcessState::Running { pid } | ProcessState::Paused { pid } => Some(pid),
+            ProcessState::Killed | ProcessState::Exited { .. } => None,
+        };
+        members.push(MonitoredServer {
+            name: node.name.clone(),
+            pid: pid.filter(|_| is_local),
+            address: Endpoint::parse(&node.client_url).ok().map(|endpoint| endpoint.address),
+            data: is_local.then(|| node.data.clone()),
+        });
+    }
+    members
+}
+
+pub fn of_endpoint(endpoint: &Endpoint) -> MonitoredServer {
+    // The sampler does not support TLS.
+    let address = Some(endpoint.address).filter(|_| endpoint.encryption.is_none());
+    MonitoredServer { name: endpoint.url.clone(), pid: None, address, data: None }
+}
+
+/// All nodes, and the adapters of the first `adapted` of them.
+pub fn behind_adapters(testbed: &Testbed, adapted: usize) -> Vec<MonitoredServer> {
+    let monitored = |name, data| MonitoredServer { name, pid: None, address: None, data };
+    let nodes = testbed.nodes().iter();
+    let adapters =
+        nodes.clone().take(adapted).map(|node| monitored(format!("{}{ADAPTER_SUFFIX}", node.name), None));
+    nodes.map(|node| monitored(node.name.clone(), Some(node.data.clone()))).chain(adapters).collect()
+}

@@ -1,0 +1,12 @@
+//! The kinds of stores. Each folder has all that a run does differently for its kind.
+
+pub mod access;
+pub mod bench;
+pub mod etcd;
+pub mod external;
+pub mod open;
+
+pub use self::etcd::{Deployment, Member, remove_keys};
+pub(crate) use self::etcd::{EtcdStore, QuotaGuard};
+pub use access::greet;
+pub use open::{fresh_seed, kind, open, open_here, open_on, own_prefix, program_of, set_variables, system};

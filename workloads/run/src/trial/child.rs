@@ -1,0 +1,153 @@
+//! A run as a child process, which reads its request from standard input.
+
+use super::interruption::Interruption;
+use crate::failure::{Failure, USAGE};
+use crate::folder::RunFolder;
+use crate::request::Request;
+use crate::runner::WIND_UP;
+use cluster::faults::PlanFile;
+use cluster::netns;
+use judge::Results;
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::Signal;
+use std::fs::{self, File};
+use std::io::{self, Seek, Write};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{self, Command, Stdio};
+use std::time::{Duration, Instant};
+
+/// The hidden subcommand of a child.
+pub const SUBCOMMAND: &str = "requested";
+/// It stays valid if the file is replaced.
+pub(super) const THIS_PROGRAM: &str = "/proc/self/exe";
+
+pub(super) struct Child {
+    process: process::Child,
+    out: PathBuf,
+    started: Instant,
+    /// The time until its cluster was up; `None` while it starts.
+    start_up: Option<Duration>,
+    is_wound_up: bool,
+    interruption: Interruption,
+}
+
+impl Child {
+    pub(super) fn start(
+        program: &Path,
+        request: &Request,
+        out: &Path,
+        shows_progress: bool,
+    ) -> io::Result<Child> {
+        fs::create_dir_all(out.parent().unwrap_or(Path::new(".")))?;
+        let mut command = Command::new(program);
+        if program == Path::new(THIS_PROGRAM) {
+            // The results name the program in the command that repeats the run.
+            command.arg0(std::env::args_os().next().unwrap_or_else(|| "assay".into()));
+        }
+        command.args([SUBCOMMAND, "--"]).arg(out);
+        // Unlike a pipe, a file never makes the parent wait. It has no name, since the request may hold a password.
+        let mut input = tempfile::tempfile()?;
+        input.write_all(&serde_json::to_vec(request)?)?;
+        input.rewind()?;
+        command.stdin(input).stdout(Stdio::null());
+        if !shows_progress {
+            command.stderr(File::create(log_path(out))?);
+        }
+        // The plan of the child then has references that this process can resolve.
+        secrets::hand_over(&mut command, &secrets::conceal(&request.command()));
+        // The parent writes the one summary.
+        command.env_remove("GITHUB_STEP_SUMMARY");
+        netns::set_apart(&mut command);
+        end_with_this_thread(&mut command);
+        Ok(Child {
+            process: command.spawn()?,
+            out: out.to_owned(),
+            started: Instant::now(),
+            start_up: None,
+            is_wound_up: false,
+            interruption: Interruption::default(),
+        })
+    }
+
+    pub(super) fn age(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    /// See [`Trial::start_up`](super::Trial::start_up); `None` while the cluster starts. Must be called often, since it also measures.
+    pub(super) fn start_up(&mut self) -> Option<Duration> {
+        if self.start_up.is_none() && has_started(&self.out) {
+            self.start_up = Some(self.age());
+        }
+        self.start_up
+    }
+
+    /// Asks a run of a search to end its faults and its load, and to give its verdict.
+    pub(super) fn wind_up(&mut self) {
+        if !std::mem::replace(&mut self.is_wound_up, true) && fs::write(self.out.join(WIND_UP), "").is_err() {
+            self.interrupt();
+        }
+    }
+
+    pub(super) fn interrupt(&mut self) {
+        self.interruption.signal(self.process.id());
+    }
+
+    pub(super) fn has_ended(&mut self) -> bool {
+        !matches!(self.process.try_wait(), Ok(None))
+    }
+
+    /// The error is the run's own message, if it has one.
+    pub(super) fn results(&mut self) -> Result<Results, Failure> {
+        let status = self.process.wait()?;
+        if self.is_wound_up {
+            let _ = fs::remove_file(self.out.join(WIND_UP));
+        }
+        // The results of a failed start say less than its exit status: the user must mend the request.
+        let is_refused = status.code() == Some(USAGE.into());
+        let results = if is_refused {
+            Err(io::Error::other("it was refused"))
+        } else {
+            RunFolder::at(&self.out).results()
+        };
+        results.map_err(|error| {
+            let log = fs::read_to_string(log_path(&self.out)).unwrap_or_default();
+            Failure::of_child(status, &log, || {
+                let error = crate::out::why_unwritable(&self.out).unwrap_or_else(|| error.to_string());
+                format!("the run into {} ended ({status}) without results: {error}", self.out.display())
+            })
+        })
+    }
+
+    pub(super) fn remove_files(&self) {
+        remove(&self.out);
+    }
+}
+
+/// Whether the cluster of a run is up. The run writes its plan then.
+pub fn has_started(out: &Path) -> bool {
+    out.join(PlanFile::NAME).exists()
+}
+
+/// `with_extension` would cut names with dots, such as versions.
+fn log_path(out: &Path) -> PathBuf {
+    let mut name = out.as_os_str().to_owned();
+    name.push(".log");
+    name.into()
+}
+
+/// Removes the folder and the messages of a run that has ended.
+pub fn remove(out: &Path) {
+    let errors =
+        [fs::remove_dir_all(out), fs::remove_file(log_path(out))].into_iter().filter_map(Result::err);
+    for error in errors.filter(|error| error.kind() != io::ErrorKind::NotFound) {
+        tracing::warn!(run = %out.display(), %error, "the files of a run stay");
+    }
+}
+
+/// Has the kernel interrupt the command if this process is killed.
+#[expect(unsafe_code, reason = "only the child itself can ask for it, between fork and exec")]
+pub fn end_with_this_thread(command: &mut Command) {
+    // SAFETY: it makes one system call.
+    unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGTERM)?)) };
+}

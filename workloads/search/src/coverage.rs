@@ -1,0 +1,137 @@
+//! The faults, workloads, messages and assertions that the rounds of a search have tested.
+
+use super::growth::{Growth, Step};
+use super::required::Counts;
+use super::situations;
+use harness::scenario::SOME_SKIPPED;
+use judge::Results;
+use report::figures;
+use run::runner::ASSERTIONS;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Maximum number of names in each table of the coverage.
+const NAMES_MAX: usize = 10_000;
+
+/// Sums over the rounds that had a verdict.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Coverage {
+    pub(super) rounds: u64,
+    pub operations: u64,
+    /// The situations that were played, and those among them that reached every step.
+    #[serde(default)]
+    pub(super) situations: u64,
+    #[serde(default)]
+    pub(super) reached_situations: u64,
+    /// Only those that show from the start of one fault to the next.
+    pub(super) leader_changes: u64,
+    /// Rounds.
+    pub workloads: Counts,
+    /// Rounds, by their kind.
+    #[serde(default)]
+    pub(super) kinds: Counts,
+    /// Proved faults.
+    pub faults: Counts,
+    /// The faults that the tour has played, and that `faults` counts under the names of their steps.
+    #[serde(default)]
+    pub(super) toured: BTreeSet<String>,
+    /// For each family with a fault that missed the store, the first such observation.
+    #[serde(default)]
+    pub(super) misses: BTreeMap<String, String>,
+    pub(super) message_types: Counts,
+    /// How often each held.
+    pub(super) assertions: Counts,
+    /// Rounds, by the parts that their verdicts do not cover.
+    #[serde(default)]
+    pub(super) left_out: Counts,
+    /// The promised faults and families that the hosts cannot inject.
+    #[serde(default)]
+    pub(super) impossible_faults: BTreeSet<String>,
+    /// The assertions that a round has violated.
+    #[serde(default)]
+    pub(super) broken: BTreeSet<String>,
+    #[serde(default)]
+    pub(super) growth: Growth,
+}
+
+impl Coverage {
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.faults.contains_key(name) || self.toured.contains(name) || self.workloads.contains_key(name)
+    }
+
+    pub(super) fn add_situations(&mut self, results: &Results) {
+        let [played, reached] = situations::counts(results);
+        self.situations += played;
+        self.reached_situations += reached;
+    }
+
+    pub(super) fn add_round(&mut self, results: &Results, at_s: f64) {
+        self.rounds += 1;
+        self.operations += results.total().total();
+        add(&mut self.workloads, results.workloads.iter().map(|workload| (workload.name.clone(), 1)));
+        add(&mut self.faults, proved_faults(results).map(|name| (name, 1)));
+        for fault in &results.faults {
+            let family = fault.value["fault"].as_str().and_then(|name| name.split('-').next());
+            if let Some((family, seen)) = family.zip(fault.miss()) {
+                self.misses.entry(family.to_owned()).or_insert_with(|| seen.to_owned());
+            }
+        }
+        // Drawn steps promise no particular situation.
+        add(
+            &mut self.left_out,
+            results.left_out.iter().filter(|part| *part != SOME_SKIPPED).map(|part| (part.clone(), 1)),
+        );
+        self.impossible_faults.extend(results.impossible_faults().into_iter().map(str::to_owned));
+        add(&mut self.message_types, figures::message_types(results));
+        let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
+        for (name, count) in assertions.flat_map(|check| &check.counts) {
+            match name.strip_prefix(figures::BROKEN) {
+                Some(label) => _ = self.broken.insert(label.to_owned()),
+                None => add(&mut self.assertions, [(name.clone(), *count)]),
+            }
+        }
+        self.growth.add_steps([Step { at_s, rounds: 1, faults: proved_faults(results).count() as u64 }]);
+        for (counts, firsts) in [
+            (&self.workloads, &mut self.growth.workloads),
+            (&self.faults, &mut self.growth.faults),
+            (&self.message_types, &mut self.growth.message_types),
+            (&self.assertions, &mut self.growth.assertions),
+        ] {
+            for (name, _) in counts.iter().filter(|(_, count)| **count > 0) {
+                firsts.entry(name.clone()).or_insert(at_s);
+            }
+        }
+    }
+
+    pub(super) fn add(&mut self, other: Coverage) {
+        self.rounds += other.rounds;
+        self.situations += other.situations;
+        self.reached_situations += other.reached_situations;
+        self.misses.extend(other.misses);
+        self.toured.extend(other.toured);
+        self.operations += other.operations;
+        self.leader_changes += other.leader_changes;
+        add(&mut self.workloads, other.workloads);
+        add(&mut self.kinds, other.kinds);
+        add(&mut self.faults, other.faults);
+        add(&mut self.message_types, other.message_types);
+        add(&mut self.left_out, other.left_out);
+        add(&mut self.assertions, other.assertions);
+        self.impossible_faults.extend(other.impossible_faults);
+        self.broken.extend(other.broken);
+        self.growth.add(other.growth);
+    }
+}
+
+pub(super) fn add(sum: &mut Counts, more: impl IntoIterator<Item = (String, u64)>) {
+    for (name, count) in more {
+        if sum.len() < NAMES_MAX || sum.contains_key(&name) {
+            *sum.entry(name).or_default() += count;
+        }
+    }
+}
+
+pub(super) fn proved_faults(results: &Results) -> impl Iterator<Item = String> {
+    let proved = results.faults.iter().filter(|fault| fault.is_proved());
+    proved.map(|fault| fault.value["fault"].as_str().unwrap_or(&fault.f).to_owned())
+}

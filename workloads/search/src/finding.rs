@@ -1,0 +1,157 @@
+//! A finding of a search: its anomaly, its runs, and the result of shrinking it.
+
+use super::coverage::proved_faults;
+use crate::shrink::Reliability;
+use checker::AnomalyKind;
+use checker::isolation::levels::STRONGEST;
+use judge::{Fact, Results};
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+
+/// The faults that a search adds to a promise, and that Maelstrom never injects.
+const UNUSUAL_FAULTS: [(&str, &str); 3] = [
+    ("disk-full", "a node with a full disk may crash or refuse, but gives no wrong answer"),
+    ("message-repeat", "a message may come twice, unlike in Maelstrom"),
+    ("client-cut", "the adapter repeats no request after a reset, and reports its outcome as unknown"),
+];
+
+/// The anomalies of one kind.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Finding {
+    pub(super) kind: String,
+    pub(super) sentence: String,
+    pub(super) witness: String,
+    /// The check that has found it.
+    #[serde(default)]
+    pub(super) check: String,
+    /// The consistency level of that check, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) level: Option<String>,
+    /// The catalogued findings that explain its run, as `STORE/NAME`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) known: Vec<String>,
+    /// The same if another bug could have left their evidence. It is then treated as a new one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) similar: Vec<String>,
+    pub(super) rounds: u64,
+    /// The end of the first of them, in s from the start of the search; `None` for a calm run.
+    #[serde(default)]
+    pub(super) found_s: Option<f64>,
+    /// Folders of the first run that showed it, and of the smallest one, relative to that of the search.
+    pub(super) first: PathBuf,
+    pub(super) smallest: PathBuf,
+    /// Replays of the first run, and those among them that showed it again.
+    pub(super) replays: u32,
+    pub(super) came_again: u32,
+    /// Whether it repeats exactly, as a sentence; and for a search in real time, the run that shows it on virtual time.
+    pub(super) exactness: Option<String>,
+    pub(super) exact: Option<PathBuf>,
+    /// Set if the folder of the first run has a scenario that shows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) scenario: Option<Reliability>,
+    /// Otherwise the reason, if the search has tried.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) no_scenario: Option<String>,
+    /// The faults of the smallest run, and their number in the first.
+    pub(super) faults: Vec<String>,
+    pub(super) faults_at_first: usize,
+    pub(super) operations: u64,
+}
+
+impl Finding {
+    /// Whether the catalogue of the store lacks it.
+    pub(super) fn is_new(&self) -> bool {
+        self.known.is_empty()
+    }
+
+    pub(super) fn headline(&self) -> String {
+        let known = match (&self.known[..], &self.similar[..]) {
+            ([], []) => String::new(),
+            ([], similar) => format!(" (similar to {})", similar.join(" and ")),
+            (known, _) => format!(" (known as {})", known.join(" and ")),
+        };
+        format!("{}{known}: {}", self.kind, self.sentence)
+    }
+
+    /// The conditions under which the finding is a bug of the store, one sentence for each.
+    pub(super) fn assumptions(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        if [AnomalyKind::FailedOpObserved, AnomalyKind::G1a].iter().any(|kind| kind.to_string() == self.kind)
+        {
+            all.push("the write's error means that it had no effect; `assay check-adapter` tests that of an adapter".to_owned());
+        }
+        match &self.level {
+            Some(level) => {
+                all.push(format!("the store promises the level {level}; if not, name its own with --level"))
+            }
+            None if self.kind == "no-recovery" => {
+                all.push(
+                    "the store recovers in time; if it needs longer, give it more time with --final-reads"
+                        .to_owned(),
+                );
+            }
+            None if self.check.is_empty() => {}
+            None => all.push(format!("the store must pass the check `{}`", self.check)),
+        }
+        let unusual =
+            UNUSUAL_FAULTS.iter().filter(|(fault, _)| self.faults.iter().any(|other| other == fault));
+        all.extend(unusual.map(|(fault, assumption)| format!("{assumption}; if not, add --without {fault}")));
+        all
+    }
+
+    /// Takes the evidence of a smaller run in this folder.
+    pub(super) fn shrink_to(&mut self, results: &Results, folder: PathBuf) {
+        let Some(small) = Finding::of(results, folder) else { return };
+        self.kind = small.kind;
+        self.sentence = small.sentence;
+        self.witness = small.witness;
+        self.check = small.check;
+        self.smallest = small.smallest;
+        self.faults = small.faults;
+        self.operations = small.operations;
+        self.exactness = small.exactness.or(self.exactness.take());
+    }
+
+    pub(super) fn of(results: &Results, folder: PathBuf) -> Option<Finding> {
+        let (workload, check, anomaly) = results.clearest_anomaly()?;
+        let mut levels = Vec::new();
+        let mut known = Vec::new();
+        let mut similar = Vec::new();
+        for fact in &results.facts {
+            match fact {
+                Fact::Level { level, .. } if results.workloads.iter().all(|one| one.name == workload) => {
+                    levels.push(level.as_str())
+                }
+                Fact::Known { name } => known.push(name.clone()),
+                Fact::Similar { name } => similar.push(name.clone()),
+                _ => {}
+            }
+        }
+        let faults: Vec<String> = proved_faults(results).collect();
+        Some(Finding {
+            kind: anomaly.kind.clone(),
+            sentence: anomaly.sentence.clone(),
+            witness: anomaly.text.clone(),
+            check: check.name.clone(),
+            level: match &levels[..] {
+                [] => (check.name == "isolation").then(|| STRONGEST.to_owned()),
+                named => Some(named.join(" and ")),
+            },
+            known,
+            similar,
+            rounds: 1,
+            found_s: None,
+            first: folder.clone(),
+            smallest: folder,
+            replays: 0,
+            came_again: 0,
+            exactness: results.exactness().map(|(_, note)| note),
+            exact: None,
+            scenario: None,
+            no_scenario: None,
+            faults_at_first: faults.len(),
+            faults,
+            operations: results.total().total(),
+        })
+    }
+}

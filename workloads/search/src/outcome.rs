@@ -1,0 +1,351 @@
+//! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
+
+use super::coverage::{Coverage, add};
+use super::finding::Finding;
+use super::required::Required;
+use super::time_use::TimeAccount;
+use super::tour::Checklist;
+use judge::{Conclusion, Results};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+const VERSION: u32 = 1;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Outcome {
+    v: u32,
+    pub verdict: Conclusion,
+    /// Why the verdict is not `valid`, one sentence each.
+    pub(super) reasons: Vec<String>,
+    /// Those of the reasons that do not follow from other fields. Early releases did not tell them apart.
+    #[serde(default)]
+    doubts: Option<Vec<String>>,
+    /// The one of the doubts that says which promised faults the hosts cannot inject.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unmet_promise: Option<String>,
+    /// Repeats the search.
+    pub(super) command: String,
+    pub seed: u64,
+    /// The store, and the start of its first run, as in the results of a run. Empty if the store never served.
+    #[serde(default)]
+    pub system: String,
+    #[serde(default)]
+    pub started: String,
+    pub duration_s: f64,
+    pub(super) findings: Vec<Finding>,
+    pub coverage: Coverage,
+    #[serde(default)]
+    pub(super) named: Required,
+    #[serde(default)]
+    pub(super) tour: Checklist,
+    /// A program's election and the causes of its messages, as a sentence.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) learnt: String,
+    /// The time of the calm runs and the rounds, without that of shrinking.
+    #[serde(default)]
+    pub(super) time: TimeAccount,
+    /// Whether no node was at the centre of the calm run's messages. The leaders that faults record are then only the busiest nodes.
+    #[serde(skip)]
+    pub(super) lacks_leader: bool,
+    /// Whether the store has failed its probe of virtual time.
+    #[serde(skip)]
+    pub(super) needs_real_time: bool,
+    /// The runs without a verdict, by the kind of their reason.
+    pub(super) unknown: BTreeMap<String, Unknown>,
+    /// The parts of a search that the store did not get, by the reason.
+    pub(super) left_out: BTreeMap<String, Vec<String>>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Unknown {
+    pub(super) runs: u64,
+    /// Those of them that were the last run of their round.
+    pub(super) rounds: u64,
+    /// Of an example.
+    pub(super) sentence: String,
+    pub(super) folder: PathBuf,
+}
+
+impl Outcome {
+    pub fn new(command: String, seed: u64) -> Outcome {
+        Outcome { v: VERSION, command, seed, ..Outcome::default() }
+    }
+
+    pub fn read(folder: &Path) -> io::Result<Outcome> {
+        let outcome: Outcome = serde_json::from_slice(&fs::read(folder.join(report::RESULTS))?)?;
+        match outcome.v {
+            VERSION => Ok(outcome),
+            other => {
+                Err(io::Error::other(format!("version {other} of the format, this program knows {VERSION}")))
+            }
+        }
+    }
+
+    /// For each finding, the run that repeats exactly, or else the smallest one.
+    pub fn clearest_runs(&self, folder: &Path) -> Vec<PathBuf> {
+        self.findings
+            .iter()
+            .map(|finding| folder.join(finding.exact.as_ref().unwrap_or(&finding.smallest)))
+            .collect()
+    }
+
+    /// Records that the search proves less than it should.
+    pub fn doubt(&mut self, reason: impl Into<String>) {
+        let reason = reason.into();
+        self.doubts.get_or_insert_default().push(reason.clone());
+        self.reasons.push(reason);
+    }
+
+    pub fn doubt_promise(&mut self, reason: String) {
+        self.doubt(&reason);
+        self.unmet_promise = Some(reason);
+    }
+
+    /// Adds a round with a verdict that has just ended. Returns whether it has the first anomaly of its kind.
+    pub(super) fn add_round(&mut self, results: &Results, run: &Path, kind: &str) -> bool {
+        self.coverage.add_round(results, self.duration_s);
+        if !self.lacks_leader {
+            let leaders: Vec<&str> =
+                results.faults.iter().filter_map(|fault| fault.value["leader"].as_str()).collect();
+            self.coverage.leader_changes +=
+                leaders.windows(2).filter(|pair| pair[0] != pair[1]).count() as u64;
+        }
+        add(&mut self.coverage.kinds, [(kind.to_owned(), 1)]);
+        let found_s = Some(self.duration_s);
+        self.name_store(&results.run.system, &results.run.started);
+        Finding::of(results, name(run)).is_some_and(|finding| self.group(Finding { found_s, ..finding }))
+    }
+
+    /// The same for a round that the time limit has ended. Its last faults may have had no time to reach the store, so their misses do
+    /// not count. The first line lists their family as not tested, unless another round has tested it.
+    pub(super) fn add_wound_up_round(&mut self, results: &Results, run: &Path, kind: &str) -> bool {
+        let misses = self.coverage.misses.clone();
+        let is_first = self.add_round(results, run, kind);
+        self.coverage.misses = misses;
+        is_first
+    }
+
+    /// Adds the anomaly of a calm run, if it has one. Returns whether it is the first of its kind.
+    pub(super) fn add_finding(&mut self, results: &Results, run: &Path) -> bool {
+        self.name_store(&results.run.system, &results.run.started);
+        Finding::of(results, name(run)).is_some_and(|finding| self.group(finding))
+    }
+
+    fn name_store(&mut self, system: &str, started: &str) {
+        if self.system.is_empty() {
+            system.clone_into(&mut self.system);
+            started.clone_into(&mut self.started);
+        }
+    }
+
+    fn group(&mut self, finding: Finding) -> bool {
+        let is_alike = |earlier: &&mut Finding| {
+            earlier.known == finding.known
+                && earlier.similar == finding.similar
+                && (earlier.kind == finding.kind || !finding.is_new())
+        };
+        if let Some(earlier) = self.findings.iter_mut().find(is_alike) {
+            earlier.rounds += finding.rounds;
+            return false;
+        }
+        // The new ones come first.
+        let at = if finding.is_new() { self.new_findings() } else { self.findings.len() };
+        self.findings.insert(at, finding);
+        true
+    }
+
+    /// The families of the promise that neither a round nor the tour has tested.
+    pub(super) fn untested_families(&self) -> Vec<&str> {
+        let mut families = self.named.missing_families(&self.coverage.faults);
+        families.retain(|family| self.named.families[*family].is_disjoint(&self.coverage.toured));
+        families
+    }
+
+    pub(super) fn new_findings(&self) -> usize {
+        self.findings.iter().filter(|finding| finding.is_new()).count()
+    }
+
+    /// Counts a run without a verdict. Returns whether it is the example of its reason.
+    pub(super) fn add_unknown(&mut self, kind: &str, sentence: String, run: &Path, is_last: bool) -> bool {
+        self.count(kind.to_owned(), Unknown { runs: 1, rounds: is_last.into(), sentence, folder: name(run) })
+    }
+
+    fn count(&mut self, kind: String, new: Unknown) -> bool {
+        let known = match self.unknown.entry(kind) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => {
+                place.insert(new);
+                return true;
+            }
+        };
+        let is_example = known.rounds == 0 && new.rounds > 0;
+        known.runs += new.runs;
+        known.rounds += new.rounds;
+        if is_example {
+            known.sentence = new.sentence;
+            known.folder = new.folder;
+        }
+        is_example
+    }
+
+    /// Adds the search of a worker, whose folder is `below` this one's.
+    pub fn adopt(&mut self, other: Outcome, below: &Path) {
+        self.name_store(&other.system, &other.started);
+        for finding in other.findings {
+            self.group(Finding {
+                first: below.join(&finding.first),
+                smallest: below.join(&finding.smallest),
+                exact: finding.exact.as_ref().map(|run| below.join(run)),
+                ..finding
+            });
+        }
+        for (kind, unknown) in other.unknown {
+            self.count(kind, Unknown { folder: below.join(&unknown.folder), ..unknown });
+        }
+        // The other reasons follow from the sums: another worker may have given a fault its turn.
+        let doubts = other.doubts.unwrap_or(other.reasons);
+        if other.verdict == Conclusion::Unknown && !doubts.is_empty() {
+            self.doubt(format!("{}: {}", below.display(), doubts.join("; ")));
+        }
+        self.unmet_promise = self.unmet_promise.take().or(other.unmet_promise);
+        self.coverage.add(other.coverage);
+        self.named.add(other.named);
+        self.tour.add(other.tour);
+        if self.learnt.is_empty() {
+            self.learnt = other.learnt;
+        }
+        self.time.adopt(other.time, below);
+        self.left_out.extend(other.left_out);
+        self.left_out.retain(|_, parts| {
+            parts.retain(|name| !self.coverage.has(name));
+            !parts.is_empty()
+        });
+    }
+
+    /// Decides the verdict: `valid` needs a round, that every round was, a turn for each named fault and workload, and no
+    /// family of faults that always missed.
+    pub fn conclude(&mut self) {
+        self.doubts.get_or_insert_default();
+        for (family, seen) in &self.coverage.misses {
+            if !self.coverage.faults.keys().any(|fault| fault.starts_with(family)) {
+                self.reasons.push(format!("every fault of the kind {family} missed the store: {seen}"));
+            }
+        }
+        for (kind, Unknown { rounds, sentence, .. }) in
+            self.unknown.iter().filter(|(_, unknown)| unknown.rounds > 0)
+        {
+            self.reasons.push(format!("{rounds} of the rounds got no verdict ({kind}): {sentence}"));
+        }
+        if self.coverage.rounds > 0 {
+            self.reasons.extend(self.named.doubts(&self.coverage.faults, &self.coverage.workloads));
+        } else if self.reasons.is_empty() {
+            self.doubt("no round came to its end; raise --time-limit");
+        }
+        self.verdict = self.as_checks().verdict;
+        if !self.findings.is_empty() {
+            self.reasons = self.findings.iter().map(Finding::headline).collect();
+        }
+    }
+}
+
+fn name(run: &Path) -> PathBuf {
+    run.file_name().unwrap_or_default().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use judge::{Anomaly, Check, Fact, FaultResult, Results};
+    use serde_json::json;
+
+    #[test]
+    fn valid_needs_rounds_and_a_verdict_for_each() {
+        for (rounds, is_last, verdict) in
+            [(0, false, Conclusion::Unknown), (9, false, Conclusion::Valid), (9, true, Conclusion::Unknown)]
+        {
+            let mut outcome = Outcome::default();
+            outcome.coverage.rounds = rounds;
+            outcome.add_unknown("hardly-served", String::new(), Path::new("round-1"), is_last);
+            outcome.conclude();
+            assert_eq!(outcome.verdict, verdict, "{outcome:?}");
+        }
+    }
+
+    #[test]
+    fn miss_in_a_wound_up_round_is_no_doubt() {
+        let mut results = Results::default();
+        results.faults.push(FaultResult {
+            value: json!({"fault": "cpu-one"}),
+            proof: json!({"missed": "the node was idle"}),
+            ..FaultResult::default()
+        });
+        let verdicts = [Outcome::add_round, Outcome::add_wound_up_round].map(|add| {
+            let mut outcome = Outcome::default();
+            add(&mut outcome, &results, Path::new("round"), "mixed");
+            outcome.conclude();
+            outcome.verdict
+        });
+        assert_eq!(verdicts, [Conclusion::Unknown, Conclusion::Valid]);
+    }
+
+    #[test]
+    fn findings_of_one_kind_are_grouped() {
+        let mut outcome = Outcome::default();
+        let are_new = ["crash", "stale-read", "crash"].map(|kind| {
+            let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
+            let results =
+                Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
+            outcome.add_finding(&results.into(), Path::new("round"))
+        });
+        assert_eq!(are_new, [true, true, false]);
+        assert_eq!(outcome.findings[0].rounds, 2);
+    }
+
+    #[test]
+    fn finding_is_not_hidden_by_one_that_resembles_a_catalogued_bug() {
+        let mut outcome = Outcome::default();
+        let are_kept = [Some("store/a"), None, Some("store/b"), Some("store/a")].map(|similar| {
+            let anomalies = vec![Anomaly { kind: "stale-read".into(), ..Anomaly::default() }];
+            let results =
+                Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
+            let facts = similar.map(|name| Fact::Similar { name: name.into() }).into_iter().collect();
+            outcome.add_finding(&Results { facts, ..results }, Path::new("round"))
+        });
+        assert_eq!(are_kept, [true, true, true, false]);
+    }
+
+    #[test]
+    fn named_faults_and_workloads_need_a_turn_on_some_worker() {
+        let worker = |fault: &str, workload: &str| {
+            let mut outcome = Outcome::default();
+            for family in ["kill", "pause"] {
+                outcome
+                    .named
+                    .faults
+                    .insert(family.into(), [format!("{family}-one"), format!("{family}-all")].into());
+            }
+            outcome.named.workloads = ["bank".into(), "lock".into()].into();
+            outcome.coverage.rounds = 1;
+            outcome.coverage.faults.insert(fault.into(), 1);
+            outcome.coverage.workloads.insert(workload.into(), 1);
+            outcome.conclude();
+            assert_eq!(outcome.verdict, Conclusion::Unknown);
+            outcome
+        };
+        for (fault, workload, reason) in [
+            ("pause-all", "lock", ""),
+            ("kill-all", "lock", "the fault pause"),
+            ("pause-one", "bank", "the workload lock"),
+        ] {
+            let mut all = Outcome::default();
+            all.adopt(worker("kill-one", "bank"), Path::new("worker-1"));
+            all.adopt(worker(fault, workload), Path::new("worker-2"));
+            all.conclude();
+            assert_eq!(all.verdict == Conclusion::Valid, reason.is_empty(), "{all:?}");
+            assert!(all.reasons.concat().starts_with(reason), "{all:?}");
+        }
+    }
+}

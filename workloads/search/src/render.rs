@@ -1,0 +1,326 @@
+//! The results of a search for a terminal and for CI.
+
+use super::coverage::add;
+use super::finding::Finding;
+use super::outcome::Outcome;
+use super::required::Counts;
+use super::untested::{self, Untested};
+use checker::render::visible;
+use harness::duration;
+use judge::words::counted;
+use judge::words::cut;
+use judge::{Anomaly, Check, Conclusion, Results, UNTESTED};
+use report::shell::quote;
+use report::{Priority, Screen};
+use run::folder::RunFolder;
+use run::runner::SCENARIO;
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+/// `results.json` has the rest.
+const LINE_CHARS_MAX: usize = 600;
+const NAMES_MAX: usize = 8;
+/// Further lines of `not tested` are left to the report, unless they name a basic family of faults or come from the rounds.
+const UNTESTED_LINES: usize = 3;
+const NOT_TESTED: &str = "not tested";
+/// The rows of a finding that name neither a file nor a command nor a condition.
+const DETAILS: [&str; 3] = ["came again", "shrunk to", "faults"];
+
+type Row = (&'static str, String);
+
+impl Outcome {
+    pub fn write(&self, out: &Path, program: &str) -> io::Result<()> {
+        let junit = report::junit(&self.as_checks()).map_err(io::Error::other)?;
+        let json = serde_json::to_string_pretty(self)? + "\n";
+        for (name, text) in [
+            (report::RESULTS, json),
+            (report::JUNIT, junit),
+            (report::SUMMARY, self.summary(out, program)),
+            (report::PAGE, self.page(out, program)),
+        ] {
+            let path = out.join(name);
+            secrets::write(&path, text)
+                .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        }
+        Ok(())
+    }
+
+    pub fn screen(&self, out: &Path, program: &str, colour: bool) -> Screen {
+        let row = |(label, text): Row| format!("{label:<12}{}", visible(&text));
+        let mut screen = Screen::default();
+        screen.always("");
+        screen.always(format!("{}  {}", report::paint(self.verdict, colour), self.headline()));
+        let page = row(("search", out.join(report::PAGE).display().to_string()));
+        let Some((finding, others)) = self.findings.split_first() else {
+            let is_new = |reason: &&String| self.unmet_promise.as_ref() != Some(*reason);
+            let reasons = self.reasons.iter().filter(is_new).flat_map(|reason| reason.lines());
+            let mut reasons = reasons.map(|line| format!("  {}", visible(line)));
+            screen.add(Priority::Always, reasons.next());
+            screen.add(Priority::High, reasons);
+            let (untested, covered): (Vec<Row>, _) =
+                self.rows(out).into_iter().partition(|(label, _)| *label == NOT_TESTED);
+            self.add_untested(&mut screen, &untested);
+            screen.always("");
+            screen.add(Priority::High, covered.into_iter().map(row));
+            screen.always(row(("report", out.join(report::PAGE).display().to_string())));
+            screen.always(row(("repeat", self.command.clone())));
+            return screen;
+        };
+        screen.always("");
+        screen.always(visible(&finding.headline()));
+        screen.add_witness(&finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n"));
+        let run = out.join(&finding.smallest);
+        let story = RunFolder::at(&run).results().map(|results| report::story(&results, &run));
+        screen.add_story(&story.unwrap_or_default());
+        screen.always("");
+        screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));
+        screen.always(page);
+        screen.add(Priority::Detail, [row(("time", self.time.sum.shares()))]);
+        for (label, text) in finding.rows(out, program) {
+            let priority = if DETAILS.contains(&label) { Priority::Detail } else { Priority::Always };
+            screen.add(priority, [row((label, text))]);
+        }
+        screen
+    }
+
+    fn add_untested(&self, screen: &mut Screen, rows: &[Row]) {
+        let basic = untested::in_order(&self.left_out).iter().filter(|gap| gap.has_basic_family()).count();
+        let shown = UNTESTED_LINES.max(basic + self.coverage.left_out.len());
+        let mut lines = rows.iter().map(|(_, what)| format!("  {UNTESTED}{}", visible(what)));
+        screen.add(Priority::Low, lines.by_ref().take(shown));
+        let more = lines.len();
+        screen.add(Priority::Ellipsis, (more > 0).then(|| format!("  ... and {more} more in the report")));
+        screen.add(Priority::Verbose, lines);
+    }
+
+    pub fn summary(&self, out: &Path, program: &str) -> String {
+        let escape = |text: &str| report::escape_markdown(&visible(text));
+        let mut page = format!("## Assay, search: {}\n\n{}\n\n", self.verdict, self.headline());
+        page.extend(self.reasons.iter().map(|reason| format!("- {}\n", escape(reason))));
+        page += "\n| | |\n|---|---|\n";
+        let of_findings = self.findings.iter().flat_map(|finding| finding.rows(out, program));
+        page.extend(
+            of_findings
+                .chain(self.rows(out))
+                .chain([
+                    ("results", out.join(report::RESULTS).display().to_string()),
+                    ("repeat", self.command.clone()),
+                ])
+                .map(|(label, text)| format!("| {label} | {} |\n", escape(&text))),
+        );
+        page
+    }
+
+    /// The first line of the result, after the verdict.
+    pub(super) fn headline(&self) -> String {
+        match self.findings.first() {
+            Some(Finding { found_s: None, faults_at_first: 0, .. }) => {
+                format!("{}; a calm run has found it", self.totals())
+            }
+            Some(Finding { found_s: None, .. }) => {
+                format!("{}; it was found before the first round", self.totals())
+            }
+            Some(_) => self.totals() + &self.tour.shortcomings(),
+            None => {
+                let unmet = self.unmet_promise.as_ref().map(|reason| format!("; {}", visible(reason)));
+                self.totals() + &self.tour.shortcomings() + &unmet.unwrap_or_else(|| self.missing_families())
+            }
+        }
+    }
+
+    /// Ends a sentence with the families of the promise that had no turn, or that the hosts do not allow.
+    pub(super) fn missing_families(&self) -> String {
+        let mut missing = Vec::from_iter(self.coverage.impossible_faults.iter().map(String::as_str));
+        missing.extend(self.untested_families());
+        let missing: Vec<_> = BTreeSet::from_iter(missing).into_iter().collect();
+        if missing.is_empty() || self.coverage.rounds == 0 {
+            String::new()
+        } else {
+            format!("; not tested: {}", missing.join(", "))
+        }
+    }
+
+    pub(super) fn totals(&self) -> String {
+        let covered = &self.coverage;
+        let faults: u64 = covered.faults.values().sum();
+        let took = duration::format(Duration::from_secs(self.duration_s as u64));
+        format!(
+            "{}, {} operations, {}, {took}",
+            counted(covered.rounds, "round"),
+            covered.operations,
+            counted(faults, "proved fault")
+        )
+    }
+
+    fn rows(&self, out: &Path) -> Vec<Row> {
+        let covered = &self.coverage;
+        let mut families = Counts::new();
+        add(
+            &mut families,
+            covered
+                .faults
+                .iter()
+                .map(|(name, count)| (name.split('-').next().unwrap_or(name).to_owned(), *count)),
+        );
+        let mut rows = vec![
+            ("rounds", list(&covered.kinds)),
+            ("tour", self.tour.summary()),
+            ("time", self.time.sum.shares()),
+            ("workloads", list(&covered.workloads)),
+            ("faults", list(&families)),
+            ("messages", list(&covered.message_types)),
+            ("learnt", cut(&self.learnt, LINE_CHARS_MAX)),
+        ];
+        if covered.situations > 0 {
+            let text =
+                format!("{}, of which {} reached every step", covered.situations, covered.reached_situations);
+            rows.insert(1, ("situations", text));
+        }
+        if covered.leader_changes > 0 {
+            rows.push(("leaders", format!("at least {} changes", covered.leader_changes)));
+        }
+        let gaps: Vec<&str> =
+            covered.assertions.iter().filter(|(_, held)| **held == 0).map(|(name, _)| &**name).collect();
+        rows.push(match covered.assertions.len() {
+            0 => ("assertions", "none; with them a search finds more, see docs/assertions.md".to_owned()),
+            all => ("assertions", format!("{} of {all} held at least once", all - gaps.len())),
+        });
+        rows.push(("never held", cut(&gaps.join("; "), LINE_CHARS_MAX)));
+        for (kind, unknown) in &self.unknown {
+            let repeated = unknown.runs.saturating_sub(unknown.rounds);
+            rows.push((
+                "unknown",
+                format!(
+                    "{kind}: {} runs, {repeated} of them repeated; see {}",
+                    unknown.runs,
+                    out.join(&unknown.folder).display()
+                ),
+            ));
+        }
+        let gaps = untested::in_order(&self.left_out);
+        let (basic, others) = gaps.split_at(gaps.partition_point(Untested::has_basic_family));
+        let row =
+            |Untested { parts, why }: &Untested<'_>| (NOT_TESTED, format!("{}: {why}", first_of(parts)));
+        rows.extend(basic.iter().map(row));
+        rows.extend(covered.left_out.keys().map(|part| (NOT_TESTED, part.clone())));
+        rows.extend(others.iter().map(row));
+        rows.retain(|(label, text)| !text.is_empty() && (covered.rounds > 0 || *label == "unknown"));
+        rows
+    }
+
+    /// A check for each finding, or else one for the search.
+    pub(super) fn as_checks(&self) -> Results {
+        let check = |Finding { kind, sentence, witness, .. }: &Finding| Check {
+            name: kind.clone(),
+            verdict: Conclusion::Anomaly,
+            anomalies: vec![Anomaly {
+                kind: kind.clone(),
+                sentence: sentence.clone(),
+                text: witness.clone(),
+                ..Anomaly::default()
+            }],
+            ..Check::default()
+        };
+        let mut results = Results { checks: self.findings.iter().map(check).collect(), ..Results::default() };
+        if results.checks.is_empty() {
+            results.checks.push(Check {
+                name: "search".into(),
+                verdict: if self.reasons.is_empty() { Conclusion::Valid } else { Conclusion::Unknown },
+                reasons: self.reasons.clone(),
+                ..Check::default()
+            });
+        }
+        results.left_out.extend(self.tour.left_out().chain(self.coverage.left_out.keys().cloned()));
+        if self.findings.is_empty() && self.coverage.rounds > 0 {
+            let explain = |family| format!("{family}: no such fault took effect; raise --time-limit");
+            results.left_out.extend(self.untested_families().into_iter().map(explain));
+        }
+        results.run.duration_s = self.duration_s;
+        results.weigh();
+        results
+    }
+}
+
+impl Finding {
+    fn rows(&self, out: &Path, program: &str) -> Vec<Row> {
+        let run = out.join(&self.smallest);
+        let replay =
+            |run: &Path| format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()));
+        let mut faults = Counts::new();
+        add(&mut faults, self.faults.iter().map(|name| (name.clone(), 1)));
+        let faults = if faults.is_empty() { "none".to_owned() } else { list(&faults) };
+        let later =
+            if self.rounds > 1 { format!(" and {} later rounds", self.rounds - 1) } else { String::new() };
+        let mut rows = vec![("found in", format!("{}{later}", out.join(&self.first).display()))];
+        if self.replays > 0 {
+            rows.push(("came again", format!("in {} of {} replays", self.came_again, self.replays)));
+        }
+        if self.smallest != self.first {
+            rows.push((
+                "shrunk to",
+                format!(
+                    "{} of {} faults, {} operations",
+                    self.faults.len(),
+                    self.faults_at_first,
+                    self.operations
+                ),
+            ));
+        }
+        rows.push(("faults", faults));
+        rows.extend(self.assumptions().into_iter().map(|assumption| ("assumes", assumption)));
+        rows.extend([("report", run.join(report::PAGE).display().to_string()), ("repeat", replay(&run))]);
+        rows.extend(self.exactness.clone().map(|note| ("replay", note)));
+        rows.extend(
+            self.exact
+                .iter()
+                .filter(|run| **run != self.smallest)
+                .map(|run| ("exactly", replay(&out.join(run)))),
+        );
+        let scenario = out.join(&self.first).join(SCENARIO);
+        rows.extend(
+            self.scenario
+                .map(|tried| ("scenario", format!("{}, which {}", scenario.display(), tried.sentence()))),
+        );
+        let unshrunk = if scenario.is_file() {
+            format!("; the whole round is {}", scenario.display())
+        } else {
+            String::new()
+        };
+        rows.extend(self.no_scenario.iter().map(|why| ("scenario", format!("none: {why}{unshrunk}"))));
+        rows
+    }
+}
+
+fn first_of(names: &[&str]) -> String {
+    let shown = &names[..names.len().min(NAMES_MAX)];
+    match names.len() - shown.len() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
+fn list(counts: &Counts) -> String {
+    cut(
+        &counts.iter().map(|(name, count)| format!("{count} {name}")).collect::<Vec<_>>().join(", "),
+        LINE_CHARS_MAX,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_line_and_junit_name_impossible_and_missing_families() {
+        let mut outcome = Outcome::new(String::new(), 1);
+        outcome.coverage.rounds = 1;
+        outcome.coverage.left_out.insert("packet, partition left out: the cause".into(), 1);
+        outcome.coverage.impossible_faults = ["packet", "partition"].map(String::from).into();
+        outcome.named.families.insert("kill".into(), ["kill-one".to_owned()].into());
+        assert!(outcome.headline().ends_with("; not tested: kill, packet, partition"));
+        let junit = report::junit(&outcome.as_checks()).unwrap();
+        assert!(junit.contains("partition left out: the cause") && junit.contains("kill: no such fault"));
+    }
+}

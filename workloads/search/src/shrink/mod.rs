@@ -1,0 +1,16 @@
+//! Reduces a failure to the parts that it needs. [`shrink`] is the entry.
+
+mod draft;
+mod exact;
+mod exact_replay;
+mod failing;
+mod methods;
+mod real_time;
+pub mod replays;
+mod scenario;
+mod starts;
+mod steps;
+
+pub(crate) use methods::FromSearch;
+pub use methods::{Effort, Shrunk, shrink};
+pub(crate) use scenario::Reliability;

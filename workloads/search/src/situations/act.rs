@@ -1,0 +1,221 @@
+//! The parts of a situation.
+//!
+//! A cluster is divided into two minorities, the sides, and the shared nodes between them. Each side has a majority together with the
+//! shared nodes. A situation is a few acts, in each of which one node of a side gets requests.
+
+use crate::calibration::Cause;
+use crate::point::Point;
+use cluster::faults::Fault;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Side {
+    #[default]
+    First,
+    Second,
+}
+
+impl Side {
+    pub(super) fn other(self) -> Side {
+        match self {
+            Side::First => Side::Second,
+            Side::Second => Side::First,
+        }
+    }
+}
+
+/// The nodes that the actor reaches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Company {
+    #[default]
+    All,
+    /// Its side and the shared nodes.
+    Majority,
+    /// Both sides.
+    OtherMajority,
+    /// Its side.
+    Minority,
+    /// A shared node, if two nodes are a minority.
+    OtherMinority,
+}
+
+/// A fault at the start of an act, and so at the event that has stopped the act before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mishap {
+    #[default]
+    None,
+    Restart(Victim),
+    PowerLoss(Victim),
+    /// The shared node restarts on damaged files.
+    Damage(Fault),
+    /// The other side's actor is frozen until it has its next requests.
+    Pause,
+    /// Nothing happens for longer than the store's usual timeouts.
+    Silence,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Victim {
+    Shared,
+    Actor,
+    Rival,
+    /// The node of the event that has stopped the act before; without one, any node.
+    Stopped,
+    All,
+}
+
+/// How the actor becomes the leader, in a store that has one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Takeover {
+    /// It acts as it is: as the leader, as a deposed one, or as a follower.
+    #[default]
+    None,
+    /// The next leader of its majority becomes the actor.
+    Elected,
+    /// No other node may campaign. The actor should lose if it is behind.
+    Forced,
+    /// The same after it has caught up. The wrong state of a follower shows only when it leads.
+    CaughtUp,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Work {
+    #[default]
+    None,
+    Read,
+    Write,
+    /// A write through another node, which may forward it.
+    Relayed,
+    FewWrites,
+    /// More concurrent writes than one message usually carries.
+    Burst,
+    /// Enough writes for a snapshot.
+    ManyWrites,
+    /// Concurrent requests of all kinds. Unlike writes, they have answers that tell them apart.
+    Assorted,
+    /// The same, to all nodes.
+    Mixed,
+}
+
+/// Some messages of the actor.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Messages {
+    /// Their type; `None` for all bytes of one link of a server.
+    pub(super) name: Option<String>,
+    pub(super) direction: Direction,
+    /// `None` if no calibration has shown them.
+    pub(super) cause: Option<Cause>,
+}
+
+impl Messages {
+    pub(super) fn is_electoral(&self) -> bool {
+        self.cause == Some(Cause::Election)
+    }
+
+    /// Whether a node that has fallen behind may provoke them.
+    pub(super) fn is_of_catch_up(&self) -> bool {
+        matches!(self.cause, Some(Cause::Lag | Cause::Restart))
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Direction {
+    FromActor,
+    ToActor,
+    Both,
+}
+
+/// Where an act ends.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stop {
+    /// When its requests have their answers, if they can get any.
+    #[default]
+    AtEnd,
+    /// When the actor has received this number of messages.
+    AfterAnswers(u64),
+    Before(Point),
+    After(Point),
+    /// At these messages, which stay in the network.
+    Hold(Messages),
+    /// The same for copies of the first ones.
+    Copy(Messages),
+    /// At its end; but up to these messages, the actor has the other majority.
+    Switch(Messages),
+}
+
+/// When the oldest held messages or copies arrive.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Late {
+    #[default]
+    NotYet,
+    BeforeWork,
+    AfterWork,
+}
+
+/// The fields are in the order of their steps.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Act {
+    pub(super) side: Side,
+    pub(super) company: Company,
+    pub(super) mishap: Mishap,
+    pub(super) takeover: Takeover,
+    pub(super) work: Work,
+    pub(super) stop: Stop,
+    pub(super) late: Late,
+}
+
+pub(super) type Situation = Vec<Act>;
+
+/// A field of an act.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
+    Company(Company),
+    Mishap(Mishap),
+    Takeover(Takeover),
+    Work(Work),
+    Stop(Stop),
+    Late(Late),
+}
+
+impl Act {
+    pub(super) fn new(side: Side, company: Company, work: Work) -> Act {
+        Act { side, company, work, ..Act::default() }
+    }
+
+    pub(super) fn after(self, mishap: Mishap) -> Act {
+        Act { mishap, ..self }
+    }
+
+    pub(super) fn leading(self, takeover: Takeover) -> Act {
+        Act { takeover, ..self }
+    }
+
+    pub(super) fn until(self, stop: Stop) -> Act {
+        Act { stop, ..self }
+    }
+
+    pub(super) fn releasing(self, late: Late) -> Act {
+        Act { late, ..self }
+    }
+
+    pub(super) fn set(&mut self, part: Part) {
+        match part {
+            Part::Company(company) => self.company = company,
+            Part::Mishap(mishap) => self.mishap = mishap,
+            Part::Takeover(takeover) => self.takeover = takeover,
+            Part::Work(work) => self.work = work,
+            Part::Stop(stop) => self.stop = stop,
+            Part::Late(late) => self.late = late,
+        }
+    }
+
+    pub(super) fn parts(&self) -> [Part; 6] {
+        [
+            Part::Company(self.company),
+            Part::Mishap(self.mishap),
+            Part::Takeover(self.takeover),
+            Part::Work(self.work),
+            Part::Stop(self.stop.clone()),
+            Part::Late(self.late),
+        ]
+    }
+}

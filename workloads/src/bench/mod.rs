@@ -1,0 +1,18 @@
+//! Carries out a benchmark: starts its store, generates its load, and judges the figures.
+
+mod job;
+mod measure;
+mod objective;
+pub(crate) mod report;
+pub(crate) mod request;
+mod session;
+mod setup;
+pub(crate) mod suites;
+mod workers;
+
+pub(crate) use report::{BenchMetrics, Dashboard, Search};
+pub(crate) use report::{
+    JudgedBench, judged_curve_html, judged_html, judged_screen, judged_summary, judged_text,
+};
+pub(crate) use session::{Session, stop_on_signals};
+pub(crate) use setup::Setup;

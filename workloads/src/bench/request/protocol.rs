@@ -1,0 +1,130 @@
+//! Programs, system files and compose files as targets.
+
+use super::args::BenchArgs;
+use external::{Chosen, SystemFile, WorkloadName};
+use load::{Adapters, Size, Workload};
+use run::failure::Failure;
+use run::ready_stores::Entry;
+use run::request;
+use run::request::{Request, StoreName};
+use std::path::PathBuf;
+
+impl BenchArgs {
+    /// The flags that mean the same in `assay run`.
+    pub(crate) fn request(&self) -> Request {
+        Request::default().with(|request| {
+            request.series.is_of_bench = true;
+            request.store.clone_from(&self.store);
+            request.network.clone_from(&self.network);
+            request.guarantee.clone_from(&self.guarantee);
+            request.load = request::Load { workload: None, ..self.run.load.clone() };
+            request.faults.clone_from(&self.run.faults);
+            request.faults.names.get_or_insert_with(|| "none".to_owned());
+        })
+    }
+
+    /// The second store, if `--vs` names a program or a file.
+    pub(crate) fn second_store(&self) -> Result<Option<request::Store>, Failure> {
+        let Some((kind, rest)) = self.vs.as_deref().and_then(|text| text.split_once(':')) else {
+            return Ok(None);
+        };
+        let mut store = self.store.clone();
+        let file = PathBuf::from(rest);
+        let needs =
+            |flag| Err(Failure::Usage(format!("--vs {kind}:{rest} needs {flag} for the first system")));
+        match kind {
+            "env" if !store.has_system_file() => return needs("--system-file"),
+            "env" => store.env.extend(variables(rest)?),
+            "compose-file" if store.compose_file.is_empty() => return needs("--compose-file"),
+            "compose-file" => store.compose_file = vec![file],
+            "store" | "system-file" | "program" => {
+                store = request::Store::default();
+                match kind {
+                    "store" => store.name = Some(StoreName::named(ready_store(rest)?.name.to_owned())),
+                    "program" => store.program = Some(file),
+                    _ => store.system_file = Some(file),
+                }
+            }
+            _ => return Ok(None),
+        }
+        Ok(Some(store))
+    }
+
+    /// Whether a system of this command speaks the protocol.
+    pub(crate) fn has_adapters(&self) -> bool {
+        self.store.speaks_protocol() || matches!(self.second_store(), Ok(Some(_)))
+    }
+
+    /// The workload of the protocol that `--workload` names, if it applies.
+    pub(crate) fn own_workload(&self) -> Option<Chosen> {
+        // A mistake in a file is reported when the store is set up.
+        let request = self.request();
+        let tables = system_file(&self.store).and_then(|file| request.tables(file.as_ref()));
+        request.choose(&tables.unwrap_or_default(), self.workload_name()).filter(|_| self.has_adapters())
+    }
+
+    /// Without `--workload`, chooses the first workload of a file that has none for `lin-kv`.
+    pub(crate) fn with_workload_of_file(&self) -> Result<BenchArgs, Failure> {
+        let mut args = self.clone();
+        if args.run.load.workload.is_none() && args.store.speaks_protocol() {
+            let file = system_file(&args.store)?;
+            let mut names = self.request().tables(file.as_ref())?.names();
+            names.extend(file.iter().flat_map(|file| file.promises.keys()).map(|name| name.name()));
+            let of_file = names.first().copied().filter(|_| !names.contains(&WorkloadName::LinKv.name()));
+            args.run.load.workload = self.request().workload_of_model()?.or(of_file).map(str::to_owned);
+        }
+        Ok(args)
+    }
+
+    /// Adapts a named workload to adapters: its values are integers unless it has a size of its own.
+    pub(crate) fn with_integers(&self, workload: Workload) -> Workload {
+        let is_usual = Workload::named("put").is_ok_and(|usual| usual.values == workload.values);
+        let values = if is_usual && self.has_adapters() {
+            Size::Constant(Adapters::INTEGER_BYTES)
+        } else {
+            workload.values
+        };
+        Workload { values, ..workload }
+    }
+
+    /// Whether this process must stay in the machine's network, which its own namespaces would hide.
+    pub(crate) fn needs_own_network(&self) -> Result<bool, Failure> {
+        let is_running = |system: &str| system.starts_with("endpoints:");
+        let mut needs = self.metrics.is_some() || is_running(&self.first_system());
+        needs |= self.vs.as_deref().is_some_and(is_running);
+        for store in std::iter::once(self.store.clone()).chain(self.second_store()?) {
+            needs |= has_containers(&store)?;
+        }
+        Ok(needs)
+    }
+}
+
+fn ready_store(name: &str) -> Result<&'static Entry, Failure> {
+    Entry::named(name).ok_or_else(|| {
+        Failure::Usage(format!("--vs store:{name}: there is no such store; `assay list` shows them"))
+    })
+}
+
+/// Reads the system file, before the kind of its hosts is known.
+fn system_file(store: &request::Store) -> Result<Option<SystemFile>, Failure> {
+    Ok(store.read_system_file()?.map(|(file, _)| file))
+}
+
+pub(crate) fn has_containers(store: &request::Store) -> Result<bool, Failure> {
+    Ok(!store.compose_file.is_empty() || system_file(store)?.is_some_and(|file| file.image.is_some()))
+}
+
+/// Parses `NAME=VALUE,NAME=VALUE`. A value may contain commas.
+fn variables(text: &str) -> Result<Vec<(String, String)>, Failure> {
+    let mut all: Vec<(String, String)> = Vec::new();
+    for part in text.split(',') {
+        let is_name =
+            |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+        match (part.split_once('=').filter(|(name, _)| is_name(name)), all.last_mut()) {
+            (Some((name, value)), _) => all.push((name.to_owned(), value.to_owned())),
+            (None, Some((_, value))) => value.extend([",", part]),
+            (None, None) => return Err(Failure::Usage(format!("--vs env:{text}: write env:NAME=VALUE"))),
+        }
+    }
+    Ok(all)
+}
