@@ -10,13 +10,13 @@ const ABILITY: &str = "ask the store for an ability, not for its kind";
 const HABITS: [(&[&str], usize, &str); 10] = [
     (&["Result<", ", String>"], 261, "give the error a type"),
     (&["let (", ") = ("], 731, "write one `let` for each variable"),
-    (&["PoisonError::into_inner"], 68, "use the locks of `parking_lot`"),
+    (&["PoisonError::into_inner"], 2, "use the locks of `parking_lot`"),
     (&["  true =>"], 11, "write `if`"),
     (&[".filter(|_|"], 247, "write `if`"),
     (&["Vec::from_iter"], 127, "call `collect`"),
-    (&["use ", "::{", "::"], 13, "write one `use` for each module"),
+    (&["use ", "::{", "::"], 9, "write one `use` for each module"),
     (&["is_program"], 4, ABILITY),
-    (&["speaks_protocol"], 19, ABILITY),
+    (&["speaks_protocol"], 18, ABILITY),
     (&["\"SKIPPED"], 0, "call `skip` of tests/skip.rs"),
 ];
 

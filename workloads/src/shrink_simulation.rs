@@ -87,7 +87,7 @@ impl fmt::Display for Change {
 impl FromStr for Change {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Change, String> {
+    fn from_str(text: &str) -> Result<Change, Self::Err> {
         let (name, value) = text.split_once('=').ok_or_else(|| format!("`{text}`: write NAME=NUMBER"))?;
         let key = Key::ALL.into_iter().find(|key| key.name() == name).ok_or_else(|| {
             format!("a plan has no option `{name}`; there are {}", Key::ALL.map(Key::name).join(", "))

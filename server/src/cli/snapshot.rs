@@ -7,12 +7,16 @@ use crate::proto::etcdserverpb::auth_client::AuthClient;
 use crate::proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use crate::proto::etcdserverpb::{AuthenticateRequest, SnapshotRequest};
 use clap::{Parser, Subcommand};
+use std::env;
 use std::error::Error;
 use std::ffi::OsString;
 use std::io::{self, Write as _};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{self, ExitCode};
 use tonic::transport::Endpoint;
+
+const USER_VARIABLE: &str = "ETCDCTL_USER";
 
 /// Saves, checks and restores snapshots.
 #[derive(Debug, Parser)]
@@ -34,7 +38,7 @@ enum Command {
         #[arg(long, env = "ETCDCTL_ENDPOINTS", default_value = "http://127.0.0.1:2379")]
         endpoints: String,
         /// NAME:PASSWORD of a user with the role root.
-        #[arg(long, env = "ETCDCTL_USER")]
+        #[arg(long, env = USER_VARIABLE, hide_env_values = true)]
         user: Option<String>,
     },
     /// Check a snapshot of this server or of etcd, and print its hash, revision, number of rows and size in bytes, like
@@ -109,6 +113,13 @@ pub(super) fn main(args: &[OsString]) -> ExitCode {
 fn run(command: Command) -> Result<String, Box<dyn Error>> {
     match command {
         Command::Save { file, endpoints, user } => {
+            if let Some(user) = user.as_deref().filter(|user| is_argument(user)) {
+                // Every user of the machine can read the arguments of a process, but not its environment.
+                let mut again = process::Command::new(env::current_exe()?);
+                again.arg0(env::args_os().next().unwrap_or_default()).env(USER_VARIABLE, user);
+                again.args(["snapshot", "save", "--endpoints", &endpoints, "--"]).arg(&file);
+                return Err(again.exec().into());
+            }
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(save(&file, &endpoints, user.as_deref()))?;
             Ok(format!("Snapshot saved at {}", file.display()))
@@ -138,6 +149,12 @@ fn run(command: Command) -> Result<String, Box<dyn Error>> {
             restore::restore(&file, check, revisions, flags)
         }
     }
+}
+
+/// Whether the arguments of this process have the flag `--user` with this value.
+fn is_argument(user: &str) -> bool {
+    let flags: Vec<_> = env::args_os().take_while(|word| word != "--").collect();
+    flags.windows(2).any(|pair| pair == ["--user", user] || pair[1] == *format!("--user={user}"))
 }
 
 async fn save(file: &Path, endpoint: &str, user: Option<&str>) -> Result<(), Box<dyn Error>> {

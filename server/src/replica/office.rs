@@ -107,7 +107,9 @@ impl Expired {
 /// Writes the checkpoints that are due, if this member leads. Must be called again only after it has returned.
 pub(crate) async fn write_checkpoints<O: Office>(office: &O) {
     while let Some(term) = office.leading() {
-        let (applied, now, max) = (office.applied().0, office.now(), office.expire_max());
+        let applied = office.applied().0;
+        let now = office.now();
+        let max = office.expire_max();
         let checkpoints = office.in_office(term, |lessor| lessor.begin_batch(term.0, now, max));
         let count = checkpoints.len();
         if count == 0 {
@@ -207,7 +209,8 @@ async fn times_here<O: Office>(
         }
         let now = office.now();
         // The positions of the leases whose checkpoints must be withdrawn, and those checkpoints.
-        let (mut checkpointed, mut outdated) = (Vec::new(), Vec::new());
+        let mut checkpointed = Vec::new();
+        let mut outdated = Vec::new();
         let leads = office.in_office(term, |lessor| {
             for at in std::mem::take(&mut open) {
                 let id = ids[at];

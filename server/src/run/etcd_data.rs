@@ -38,14 +38,8 @@ fn program() -> String {
     )
 }
 
-/// Quotes a word for a shell's command line if necessary.
-fn quote(word: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:@%,=".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        word.into()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
+fn quote(path: &str) -> String {
+    shlex::try_quote(path).expect("a path has no NUL").into_owned()
 }
 
 #[cfg(test)]
@@ -60,7 +54,7 @@ mod tests {
         std::fs::create_dir_all(data.join("member")).expect("a directory");
         let message = check_converted(&data).expect_err("etcd's data").to_string();
         assert!(
-            message.contains("assay-server snapshot restore '/") && message.contains(r"etcd'\''s data'"),
+            message.contains(&format!("assay-server snapshot restore \"{}\"", data.display())),
             "{message}"
         );
         std::fs::write(data.join(IDENTITY), "").expect("a file");

@@ -36,7 +36,8 @@ async fn health(socket: &mut TcpStream, headers: &str) -> Option<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn floods_on_all_ports_leave_files_for_the_log() {
     const HARD_LIMIT: usize = 150;
-    let (mut fleet, metrics) = (Fleet::of(1), HeldPort::any().unwrap());
+    let mut fleet = Fleet::of(1);
+    let metrics = HeldPort::any().unwrap();
     let metrics_url = format!("http://{}", metrics.address());
     let flags = [&format!("--listen-metrics-urls={metrics_url}")[..], "--snapshot-count=5"];
     fleet.spawn_by(after(&format!("ulimit -Sn 30 && ulimit -Hn {HARD_LIMIT}")), 0, &flags);
@@ -58,7 +59,8 @@ async fn floods_on_all_ports_leave_files_for_the_log() {
     }
     let images =
         || fs::read_dir(fleet.data_dir(0).join("images")).unwrap().map(|file| file.unwrap().path()).max();
-    let (before, begun) = (images(), Instant::now());
+    let before = images();
+    let begun = Instant::now();
     while images() == before {
         assert!(begun.elapsed() < PATIENCE, "no image is written");
         KvClient::new(first.clone())

@@ -103,7 +103,8 @@ async fn assert_has_expected_data(fleet: &Fleet, release: &str) {
 }
 
 async fn log_in(channel: Channel) -> String {
-    let (mut auth, begun) = (AuthClient::new(channel), Instant::now());
+    let mut auth = AuthClient::new(channel);
+    let begun = Instant::now();
     loop {
         match auth.authenticate(AuthenticateRequest { name: "root".into(), password: "rootpw".into() }).await
         {

@@ -66,7 +66,7 @@ pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut F
     tried.retain(|one| one.takeover.is_leader_known == is_leader_known);
     let unknown_leaders = tried.iter().filter(|one| !is_leader_known && one.is_vain());
     let stalled = BTreeSet::from_iter(unknown_leaders.flat_map(|one| one.takeover.nodes.clone()));
-    let stalled = Vec::from_iter(stalled);
+    let stalled: Vec<_> = stalled.into_iter().collect();
     let failovers = failovers(&tried, &stalled);
     if !tried.is_empty() {
         let faults = if is_leader_known || failovers.is_empty() {

@@ -88,7 +88,8 @@ mod tests {
     /// Each read has the times of its invocation and of its end in ms, and whether it succeeded.
     fn history(reads: &[(u64, u64, bool)]) -> History {
         let events = reads.iter().flat_map(|&(invoked, ended, is_ok)| {
-            let (p, f) = (0, || "read".to_owned());
+            let p = 0;
+            let f = || "read".to_owned();
             let end = if is_ok {
                 What::Ok { p, f: f(), key: None, value: Value::Null.into(), rev: None }
             } else {

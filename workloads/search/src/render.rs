@@ -132,7 +132,7 @@ impl Outcome {
 
     /// Ends a sentence with the families of the promise that had no turn, or that the hosts do not allow.
     pub(super) fn missing_families(&self) -> String {
-        let mut missing = Vec::from_iter(self.coverage.impossible_faults.iter().map(String::as_str));
+        let mut missing: Vec<_> = self.coverage.impossible_faults.iter().map(String::as_str).collect();
         missing.extend(self.untested_families());
         let missing: Vec<_> = BTreeSet::from_iter(missing).into_iter().collect();
         if missing.is_empty() || self.coverage.rounds == 0 {

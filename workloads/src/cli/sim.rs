@@ -104,7 +104,7 @@ impl std::fmt::Display for Shard {
 impl FromStr for Shard {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Shard, String> {
+    fn from_str(text: &str) -> Result<Shard, Self::Err> {
         let wrong = || format!("`{text}` is no shard: write I/N, with I from 1 to N");
         let (this, of) = text.split_once('/').ok_or_else(wrong)?;
         let shard = Shard { this: this.parse().map_err(|_| wrong())?, of: of.parse().map_err(|_| wrong())? };

@@ -151,8 +151,8 @@ async fn reach(store: &StoreAccess, folder: &Path) -> Result<Vec<Endpoint>, Fail
         },
         accept_any_certificate: store.accept_any_certificate,
     };
-    let endpoints: Result<Vec<Endpoint>, String> =
-        store.urls.iter().map(|url| Endpoint::secure(url, &security)).collect();
+    let endpoints =
+        store.urls.iter().map(|url| Endpoint::secure(url, &security)).collect::<Result<Vec<_>, _>>();
     drop(pems);
     let endpoints = endpoints.map_err(|error| Failure::Usage(format!("--endpoints: {error}")))?;
     load::check_reachable(&endpoints)

@@ -29,7 +29,8 @@ fn seen(store: &Store) -> (Vec<String>, i64) {
 
 #[test]
 fn a_bench_removes_its_keys_and_compacts_nothing() {
-    let (store, dir) = (store(), Folder::new());
+    let store = store();
+    let dir = Folder::new();
     let theirs = "/registry/pods/default/theirs";
     write(&store, theirs);
     let before = seen(&store);
@@ -53,7 +54,8 @@ fn no_load_fills_a_running_store() {
         "bench --workload range --keys 100000",
         "run --workload register --value-padding 10000",
     ] {
-        let (store, dir) = (store_with_quota(1_000_000), Folder::new());
+        let store = store_with_quota(1_000_000);
+        let dir = Folder::new();
         dir.run(&format!("{command} --endpoints {}", store.address))
             .exits(3)
             .says("75 % of its quota of 1.0 MB");
@@ -86,7 +88,8 @@ fn run_with_tls_and_user_leaves_the_store_unchanged() {
 
 #[test]
 fn a_run_as_a_user_is_let_in() {
-    let (store, dir) = (store(), Folder::new());
+    let store = store();
+    let dir = Folder::new();
     store.require_root("secret");
     let endpoint = store.address.to_string();
     let run = format!("run --endpoints {endpoint} --workload set --time-limit 2s");

@@ -50,7 +50,7 @@ impl WrittenKeys {
     /// The suspect keys, and some others.
     pub(crate) fn choose(&self, overwrites: bool, rng: &mut ChaCha8Rng) -> BTreeSet<u64> {
         let suspects = self.failures.iter().rev().filter(|(_, count)| **count >= FAILURES_MIN);
-        let all = Vec::from_iter(self.acknowledged.iter().copied());
+        let all: Vec<_> = self.acknowledged.iter().copied().collect();
         let count = SAMPLE_MAX.min(if overwrites { all.len() / OVERWRITTEN_ONE_IN } else { all.len() });
         // The first key is older than every fault.
         let (first, others) = all.split_at(all.len().min(1));
@@ -64,9 +64,8 @@ fn written_keys(request: &Request) -> Vec<u64> {
         Some(steps) => {
             steps.iter().filter(|step| step[0] != "r").filter_map(|step| step[1].as_u64()).collect()
         }
-        None => {
-            request.key.iter().filter(|_| !request.read_only).filter_map(|key| key.parse().ok()).collect()
-        }
+        None if request.read_only => Default::default(),
+        None => request.key.iter().filter_map(|key| key.parse().ok()).collect(),
     }
 }
 
@@ -105,7 +104,8 @@ async fn rewrite_key(
     let mut process = clients.late_process(turn % nodes);
     // The limit begins with the first round of failures, since one lost answer can take all of it.
     let mut wait = None;
-    let (mut served, mut failures) = (0, 0);
+    let mut served = 0;
+    let mut failures = 0;
     // No value may be sent twice, so each try draws the requests again.
     while let Some(request) = load.rewrites(key).into_iter().nth(served) {
         let completion = clients.call(&mut process, &request).await?;

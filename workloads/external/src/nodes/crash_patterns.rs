@@ -53,7 +53,7 @@ fn matching<'a>(patterns: &'a [Pattern], line: &str) -> Option<&'a Pattern> {
 
 /// Each line with its offset in bytes. Without patterns, the log is not read.
 fn lines(patterns: &[Pattern], log: &Path) -> impl Iterator<Item = (u64, String)> {
-    let file = File::open(log).ok().filter(|_| !patterns.is_empty());
+    let file = if patterns.is_empty() { None } else { File::open(log).ok() };
     let lines = file.into_iter().flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));
     lines.scan(0, |offset, line| {
         let at = std::mem::replace(offset, *offset + line.len() as u64 + 1);

@@ -121,7 +121,8 @@ mod tests {
 
     #[test]
     fn stalled_store_gets_equal_amounts_but_not_a_slow_one() {
-        let (mut amounts, mut rng) = (Amounts::new(false, false), rng());
+        let mut amounts = Amounts::new(false, false);
+        let mut rng = rng();
         let mut waiting: Vec<i64> = (0..9).filter_map(|_| amounts.draw(None, &mut rng)).collect();
         assert_eq!(waiting[2..], [1; 7]);
         for at in (0..9).cycle().take(200) {
@@ -141,7 +142,8 @@ mod tests {
 
     #[test]
     fn failing_node_gets_equal_amounts() {
-        let (mut amounts, mut rng) = (Amounts::new(false, false), rng());
+        let mut amounts = Amounts::new(false, false);
+        let mut rng = rng();
         amounts.set_failing(1, true);
         assert_eq!(amounts.draw(Some(1), &mut rng), Some(1));
         assert!(amounts.draw(Some(0), &mut rng) > Some(SMALL_MAX));
@@ -151,7 +153,8 @@ mod tests {
 
     #[test]
     fn linearizable_counter_has_few_open_large_additions() {
-        let (mut amounts, mut rng) = (Amounts::new(false, true), rng());
+        let mut amounts = Amounts::new(false, true);
+        let mut rng = rng();
         let open: Vec<i64> = unanswered(&mut amounts).collect();
         assert_eq!(open.len(), LINEARIZABLE_OPEN_MAX);
         amounts.settle(open[0], true);

@@ -94,7 +94,7 @@ impl Sender for Kafka {
         let mut logs = positions.keys().filter_map(|name| self.logs.get(name));
         let must_list = self.has_listings && logs.any(|log| log.commits.needs_listing(node));
         match kind {
-            "commit_offsets" if must_list => return list(json!(Vec::from_iter(positions.keys()))),
+            "commit_offsets" if must_list => return list(json!(positions.keys().collect::<Vec<_>>())),
             "commit_offsets" if positions.values().any(|position| *position > 0) => {
                 return commit(&positions);
             }

@@ -85,7 +85,8 @@ impl Run {
             return Ok(None);
         }
         let ids = self.subject.nodes().to_vec();
-        let (node, value) = (ids[0].clone(), json!({ "alone": true }));
+        let node = ids[0].clone();
+        let value = json!({ "alone": true });
         recorder.append(What::Observe { node, f: "base".to_owned(), value })?;
         let on_answer = if self.is_cut_short { interrupt.clone() } else { Flag::new() };
         let show: Show = Arc::new(move |what| {
@@ -96,7 +97,8 @@ impl Run {
         let stop = &interrupt.child_token();
         let mut settings = Settings::new(ids, recorder, Arc::clone(&show), stop.clone());
         (settings.rate_per_s, settings.processes, settings.deadline) = (100, 6, DEADLINE);
-        let (jobs, duration) = (vec![store.job(settings)], self.time_limit);
+        let jobs = vec![store.job(settings)];
+        let duration = self.time_limit;
         Ok(Some(Phase { driver: store, jobs, plan, duration, show, interrupt, stop }.run().await.gaps))
     }
 }

@@ -37,7 +37,8 @@ fn template_is_valid_under_kills_and_pauses() {
     let run = Run { faults: "kill,pause", ..template(folder.path(), "", "") };
     let outcome = execute(&run).unwrap();
     assert_eq!((outcome.complaints, outcome.gaps), (vec![], vec![]));
-    let (history, verdict) = (run.history(), run.verdict());
+    let history = run.history();
+    let verdict = run.verdict();
     assert!(verdict.is_valid(), "{verdict:?}");
     assert_eq!(history.faults().len(), 2);
     assert!(history.faults().iter().all(|fault| fault.end.is_some() && !fault.proof.is_null()));

@@ -167,7 +167,7 @@ mod tests {
         let mut results = Results { notes, left_out, ..Results::default() };
         add_facts_of_gaps(&mut results);
         add_facts_of_gaps(&mut results);
-        assert_eq!(Vec::from_iter(results.untested()), ["kills"]);
+        assert_eq!(results.untested().collect::<Vec<_>>(), ["kills"]);
         assert_eq!(results.impossible_faults(), ["packet", "partition"].into());
         assert!(results.lacks_failover());
     }

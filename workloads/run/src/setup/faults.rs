@@ -44,7 +44,7 @@ pub(crate) fn names_faults(request: &Request, tested: &dyn StoreKind) -> bool {
 /// numbers of nodes, so its names count only if they are possible here.
 pub fn named_faults_of(request: &Request, tested: &dyn StoreKind) -> BTreeMap<String, FaultSet> {
     let is_assumed = tested.properties().origin_of_faults == Origin::Assumed;
-    let of_file = || defaults_in_force(tested).filter(|_| !is_assumed);
+    let of_file = || if is_assumed { None } else { defaults_in_force(tested) };
     let names = request.faults.names.clone().or_else(of_file).unwrap_or_default();
     split(&names)
         .filter(|name| !matches!(*name, "all" | "*" | "none"))

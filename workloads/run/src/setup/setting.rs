@@ -80,8 +80,10 @@ impl Setting {
         let store = tested.prepare(&mut draft, seed)?;
         let Draft { ref request, mut notes, mut remarks, left_out, baseline, model } = draft;
         let (mut faults, mut required) = faults_of(request, tested, &mut remarks)?;
-        let mut facts =
-            Vec::from_iter((!gaps.names.is_empty()).then_some(Fact::ImpossibleFaults { names: gaps.names }));
+        let mut facts = Vec::new();
+        if !gaps.names.is_empty() {
+            facts.push(Fact::ImpossibleFaults { names: gaps.names });
+        }
         for remark in remarks {
             match remark {
                 Remark::Note(note) => notes.push(note),

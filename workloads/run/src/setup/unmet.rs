@@ -26,7 +26,7 @@ pub fn unmet_in_search(request: &Request, tested: &dyn StoreKind, without: Optio
         .collect();
     let names = names_in_force(request, tested);
     let unmet: Vec<&str> = split(&names).filter(|name| overlaps(tested, name, &wanted)).collect();
-    let all = Vec::from_iter(split(without).chain(unmet.iter().copied())).join(",");
+    let all = split(without).chain(unmet.iter().copied()).collect::<Vec<_>>().join(",");
     let flag = format!("--without {}", report::shell::quote(&all));
     sentence(request, tested, &Gaps::of(request, tested, &unmet.join(",")), &flag)
 }

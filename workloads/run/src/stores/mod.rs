@@ -1,4 +1,4 @@
-//! The kinds of stores. Each folder has all that a run does differently for its kind.
+//! The kinds of stores. [`etcd`] and [`external`] each have all that a run does differently for its kind.
 
 pub mod access;
 pub mod bench;

@@ -66,7 +66,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, value_enum, default_value = "uniform")]
     pub(crate) arrivals: ArrivalsArg,
     /// Closed loop instead, with this number of clients. Each sends its next request after the last response.
-    #[arg(long, alias = "concurrency", value_name = "N", conflicts_with = "rate")]
+    #[arg(long, value_name = "N", conflicts_with = "rate")]
     pub(crate) clients: Option<usize>,
     /// Warm-up before the measurement, in whole seconds. Operations that end within it are ignored.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration::parse)]

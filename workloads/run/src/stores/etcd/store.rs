@@ -165,7 +165,8 @@ impl EtcdStore {
                 return None;
             }
         };
-        let (collected, stop) = (Arc::clone(collected), stop.clone());
+        let collected = Arc::clone(collected);
+        let stop = stop.clone();
         let gate = Arc::new(move |method: &str, message: &[u8]| {
             budget.admit(method, message).map_err(|reason| {
                 let incidents = &mut collected.lock().observed.incidents;

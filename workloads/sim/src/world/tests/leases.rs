@@ -73,8 +73,10 @@ fn with_aged_lease(plan: &Plan) -> World {
 
 /// Asks a member for the remaining time of the lease, in whole seconds.
 fn remaining_s(world: &mut World, at: usize, renew: bool) -> u64 {
-    let (member, answer) = (world.members[at].node().expect("the member is up"), Arc::new(Mutex::new(None)));
-    let (node, slot) = (member.node(), Arc::clone(&answer));
+    let member = world.members[at].node().expect("the member is up");
+    let answer = Arc::new(Mutex::new(None));
+    let node = member.node();
+    let slot = Arc::clone(&answer);
     member.spawn(async move {
         let times = node.lease_times(vec![LEASE.id], renew).await;
         *slot.lock() = Some(times);
