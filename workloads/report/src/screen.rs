@@ -100,7 +100,7 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     let results = &inert(results);
     let mut screen = Screen::default();
     screen.always("");
-    let impossible = results.impossible_faults().collect::<Vec<_>>().join(", ");
+    let impossible = results.impossible_faults().into_iter().collect::<Vec<_>>().join(", ");
     let unmet = results.doubts.iter().find(|doubt| doubt.kind == judge::DoubtKind::FaultUnavailable);
     let unmet = unmet.map(|doubt| doubt.sentence.as_str()).filter(|_| results.verdict == Conclusion::Unknown);
     let gap = match unmet {
