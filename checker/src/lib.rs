@@ -66,6 +66,7 @@ pub mod revision;
 pub mod session;
 pub mod sort;
 pub mod spec;
+mod terminal;
 pub mod text_file;
 pub mod user_model;
 pub mod verdict;

@@ -185,6 +185,11 @@ def once(count: int) -> bool:
     return count == 8
 
 
+def once_later(count: int) -> bool:
+    """After the element that the load adds twice: its second addition would undo the loss of the first."""
+    return count == 20
+
+
 CHANGES = {
     "sound": Change(f"echo unique-ids {SETS} {COUNTERS} lin-kv {TXNS} kafka {QUEUES} bank lock", "valid", "", always, ignore),
     "crash-after-write": Change("g-set lin-kv txn-list-append kafka queue bank", "valid", WRITES, often, refuse(13, True)),
@@ -195,7 +200,7 @@ CHANGES = {
     "id-wraps": Change("unique-ids", "duplicate-id", "generate", always, change_answer(lambda id: [2**64, id % 16])),
     "id-beyond-64-bits": Change("unique-ids", "valid", "generate", always, change_answer(lambda id: 2**64 + id)),
 
-    "element-lost": Change(SETS, "lost-element", "broadcast add", once, ignore),
+    "element-lost": Change(SETS, "lost-element", "broadcast add", once_later, ignore),
     "element-forgotten": Change("broadcast", "lost-element", "read", once, forget_elements),
     "element-invented": Change(SETS, "phantom-element", "read", once, change_answer(lambda found: found + [INVENTED])),
     "element-early": Change("g-set", "phantom-element", "read", once, change_answer(lambda found: found + [len(found) + 5])),

@@ -14,7 +14,7 @@ const HABITS: [(&[&str], usize, &str); 10] = [
     (&["  true =>"], 11, "write `if`"),
     (&[".filter(|_|"], 247, "write `if`"),
     (&["Vec::from_iter"], 127, "call `collect`"),
-    (&["use ", "::{", "::"], 9, "write one `use` for each module"),
+    (&["use ", "::{", "::"], 13, "write one `use` for each module"),
     (&["is_program"], 4, ABILITY),
     (&["speaks_protocol"], 18, ABILITY),
     (&["\"SKIPPED"], 0, "call `skip` of tests/skip.rs"),

@@ -5,16 +5,15 @@ mod cycle;
 mod describe;
 mod edge;
 mod lanes;
-mod shell;
 mod svg;
 mod text;
 mod visible;
 
+pub use crate::terminal::{shell_word, without_colours};
 pub(crate) use abridge::excerpt;
 pub(crate) use describe::{LISTED_MAX, listed, listed_briefly, plain};
 pub use describe::{answer, invocation, line, moment, request, response, who};
 pub(crate) use edge::{Dependency, Edge};
-pub use shell::{shell_word, without_colours};
 pub(crate) use svg::is_cycle;
 pub use svg::svg;
 pub use text::{anomaly, report};

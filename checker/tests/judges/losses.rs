@@ -77,7 +77,7 @@ fn recent_writes_that_no_fault_has_met_may_only_be_late() {
 
 #[test]
 fn write_is_not_lost_while_a_node_has_it_or_was_not_asked() {
-    let all = json!(Vec::from_iter(1..=10));
+    let all = json!((1..=10).collect::<Vec<_>>());
     for (scenario, f, whole, part, lacking) in [
         ("register", "write", json!(10), json!(7), 3),
         ("set", "add", all.clone(), json!([1, 2, 3, 5]), 6),

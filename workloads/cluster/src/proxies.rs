@@ -18,7 +18,7 @@ fn exempt(hosts: &[String], variable: impl Fn(&str) -> Option<String>) -> Vec<(S
     if PROXIES.into_iter().all(|name| get(name).is_none()) || own.as_deref() == Some("*") {
         return Vec::new();
     }
-    let all = Vec::from_iter(own.into_iter().chain(hosts.iter().cloned())).join(",");
+    let all = own.into_iter().chain(hosts.iter().cloned()).collect::<Vec<_>>().join(",");
     ["no_proxy", "NO_PROXY"].map(|name| (name.to_owned(), all.clone())).into()
 }
 

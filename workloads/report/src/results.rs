@@ -51,7 +51,7 @@ mod tests {
         write(dir.path(), &results).unwrap();
         assert_eq!(read(dir.path()).unwrap(), results);
         let text = fs::read_to_string(dir.path().join(FILE)).unwrap();
-        let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes);
+        let utf16 = "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes);
         fs::write(dir.path().join(FILE), utf16.collect::<Vec<u8>>()).unwrap();
         assert_eq!(read(dir.path()).unwrap(), results, "a Windows shell may have copied it");
         results.v = RESULTS_VERSION + 1;

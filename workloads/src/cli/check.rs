@@ -6,7 +6,7 @@ mod maelstrom;
 mod map;
 mod runs;
 
-use super::{Failure, colour, interrupt, levels, print, print_json};
+use super::{interrupt, levels};
 use checker::budget::Budget;
 use checker::history::file::{ReadError, ReadErrorKind};
 use checker::history::import::Mapping;
@@ -17,7 +17,9 @@ use harness::duration;
 use judge::{Check, RESULTS_VERSION};
 use judge::{Conclusion, Results, WorkloadResult};
 use judge::{Part, Terms};
+use run::failure::Failure;
 use run::folder::RunFolder;
+use run::output::{colour, print, print_json};
 use run::request::model;
 use run::runner;
 use std::fmt::Write as _;

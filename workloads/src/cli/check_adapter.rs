@@ -1,12 +1,13 @@
 //! `assay check-adapter`: checks how an adapter handles the failures of its server.
 
-use super::{ANOMALY, Failure, UNKNOWN, log, print};
 use checker::render::visible;
 use cluster::task::WaitFor;
 use cluster::{Kind, netns};
 use external::adapter_check::{self, Line, Outcome};
 use external::{Mix, Store, Subject, WorkloadName};
+use run::failure::{ANOMALY, Failure, UNKNOWN};
 use run::out;
+use run::output::{log, print};
 use run::ready_stores::Entry;
 use run::request;
 use run::request::{Cluster, stores};

@@ -1,11 +1,12 @@
 //! `assay clean`: removes what killed runs have left.
 
-use super::{Failure, UNKNOWN, print};
 use checker::render::visible;
 use cluster::task::WaitFor;
 use remote::kubernetes::Kubectl;
 use remote::{Leftover, SshHosts};
 use remote::{compose, sweep_this_machine};
+use run::failure::{Failure, UNKNOWN};
+use run::output::print;
 use std::fmt::Display;
 use std::path::PathBuf;
 

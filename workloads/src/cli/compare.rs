@@ -1,10 +1,12 @@
 //! `assay compare`: finds statistically significant differences between benchmarks.
 
-use super::{Failure, Format, print};
 use crate::bench::request::{flag_of, share};
 use judge::{Anomaly, Check, Conclusion};
 use load::statistics::{Comparison, ErrorComparison, Metric, Rules, Run, Verdict, compare, compare_errors};
 use report::inert_line;
+use run::failure::Failure;
+use run::output::print;
+use run::request::Format;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

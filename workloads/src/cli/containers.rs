@@ -1,9 +1,9 @@
 //! Runs in containers: the host's part, and the hidden subcommands.
 
-use super::Failure;
 use cluster::System;
 use cluster::task::WaitFor;
 use remote::compose;
+use run::failure::Failure;
 use run::request::Request;
 use std::fs;
 use std::io::{self, Write};
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 /// Runs the same command in a container on the nodes' network, and returns its exit status.
 pub(super) fn front(request: &Request, system: System, nodes: usize, program: &str) -> Result<u8, Failure> {
-    super::log();
+    run::output::log();
     let store = request.output.out.as_deref().unwrap_or(Path::new(run::out::STORE));
     let built = std::env::current_exe().and_then(|program| program.metadata()?.modified());
     let front = compose::Front {

@@ -1,10 +1,12 @@
 //! `assay events`: lists the events of a store, for the steps of a scenario.
 
-use super::{Failure, Format, interrupt, print, print_json};
+use super::interrupt;
 use clap::Arg;
+use run::failure::Failure;
 use run::folder::RunFolder;
 use run::out;
-use run::request::RunArgs;
+use run::output::{print, print_json};
+use run::request::{Format, RunArgs};
 use run::trial::{Order, Pool};
 use search::events::{Events, request_of_tour};
 use std::path::PathBuf;

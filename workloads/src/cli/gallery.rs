@@ -1,15 +1,17 @@
 //! `assay gallery`: finds published bugs of etcd and of the ready stores again.
 
-use super::{Failure, Format, interrupt, print, print_json};
+use super::interrupt;
 use crate::gallery;
 use crate::gallery::{Case, Effort, Row};
+use run::failure::Failure;
+use run::output::{print, print_json};
+use run::request::{Format, stores};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use report::file_stamp;
 use run::out;
-use run::request::stores;
 
 /// Arguments of `assay gallery`.
 #[derive(Debug, clap::Args)]

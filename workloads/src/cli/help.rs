@@ -1,9 +1,10 @@
 //! The layout of `--help`, shell completions, and the manual page.
 
-use super::{Failure, print};
 use clap::{Arg, Command};
 use clap_complete::Shell;
 use clap_mangen::Man;
+use run::failure::Failure;
+use run::output::print;
 use std::io;
 
 const EXAMPLES: &str = "\

@@ -2,9 +2,10 @@
 
 mod promise;
 
-use super::{Failure, print};
 use clap::ValueEnum as _;
 use report::shell::quote;
+use run::failure::Failure;
+use run::output::print;
 use run::ready_stores::{Entry, STORES};
 use run::request::stores;
 use std::fmt::Display;

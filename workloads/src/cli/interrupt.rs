@@ -1,8 +1,8 @@
 //! Ctrl-C for the long commands that have nothing to undo.
 
-use super::UNKNOWN;
 use cluster::task::WaitFor;
 use parking_lot::Mutex;
+use run::failure::UNKNOWN;
 use run::runner::Stop;
 use std::io::{self, Write};
 use std::sync::Arc;

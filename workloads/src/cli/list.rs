@@ -1,11 +1,12 @@
 //! `assay list`: shows the available stores, workloads, faults and clusters.
 
-use super::{Failure, Format, print};
 use cluster::faults::{Family, Fault, FaultSet};
 use cluster::{Kind, netns};
 use etcd::scenario::{Scenario, WorkloadName};
+use run::failure::Failure;
+use run::output::print;
 use run::ready_stores::{Entry, STORES};
-use run::request::{Cluster, Profile, stores};
+use run::request::{Cluster, Format, Profile, stores};
 use run::setup::StoreKind;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;

@@ -1,8 +1,9 @@
 //! `assay merge`: combines the results of a simulation's shards.
 
 use super::rare::RareCounts;
-use super::{Failure, UNKNOWN, print};
 use checker::text_file;
+use run::failure::{Failure, UNKNOWN};
+use run::output::print;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

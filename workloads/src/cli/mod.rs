@@ -32,10 +32,10 @@ mod validate;
 
 use crate::bench::request::BenchArgs;
 use crate::workers;
-use ::run::failure::{ANOMALY, Failure, UNKNOWN, USAGE};
+use ::run::failure::{Failure, UNKNOWN, USAGE};
 use ::run::folder::RunFolder;
-use ::run::output::{colour, log, print, print_json};
-use ::run::request::{Format, RunArgs};
+use ::run::output::print;
+use ::run::request::RunArgs;
 use ::run::{trial, virtual_time};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};

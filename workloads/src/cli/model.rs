@@ -1,13 +1,15 @@
 //! `assay model`: model-checks the Raft core.
 
+use super::interrupt;
 use super::validate::validate;
-use super::{ANOMALY, Failure, UNKNOWN, interrupt, print};
 use crate::usage::{cpu_s, memory_mib};
 use harness::duration;
 use model::raft::{
     Bounds, Counterexample, End, Explored, Named, Progress, RaftModel, Replayed, Report, Script, Search,
     Walks, shrink,
 };
+use run::failure::{ANOMALY, Failure, UNKNOWN};
+use run::output::print;
 use stateright::Model as _;
 use std::fmt::Write as _;
 use std::fs;

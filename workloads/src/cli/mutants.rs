@@ -1,9 +1,10 @@
 //! `assay mutants`: searches for every planted bug. Only in builds with the feature `plant`.
 
-use super::{ANOMALY, Failure, print};
 use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
 use checker::sort::SharedSort;
 use harness::duration;
+use run::failure::{ANOMALY, Failure};
+use run::output::print;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -1,6 +1,8 @@
 //! `assay report`: rebuilds the report of a stored run or search.
 
-use super::{Failure, Format, colour, print, print_json};
+use run::failure::Failure;
+use run::output::{colour, print, print_json};
+use run::request::Format;
 use std::path::PathBuf;
 
 use report as reports;

@@ -3,8 +3,9 @@
 use run::request;
 use run::request::stores;
 
-use super::{Failure, print};
 use crate::gallery;
+use run::failure::Failure;
+use run::output::print;
 
 /// Arguments of `assay requirements`.
 #[derive(Debug, clap::Args)]

@@ -7,12 +7,13 @@ mod test;
 mod tests;
 mod typed;
 
-use super::{Failure, containers, print};
+use super::containers;
 use crate::series::plain::{repeated, supervised};
 use crate::workers::Site;
 use cluster::netns::Forwarding;
 use remote::compose;
-use run::output::print_notes;
+use run::failure::Failure;
+use run::output::{print, print_notes};
 use run::request::{Given, Profile, Request};
 use run::setup;
 use run::setup::{

@@ -1,8 +1,8 @@
 //! `assay serve`: shows the stored runs in a web page.
 
-use super::Failure;
 use crate::viewer;
 use cluster::task::WaitFor;
+use run::failure::Failure;
 use run::out::STORE;
 use run::runner::Stop;
 use std::io::Write;
@@ -21,13 +21,13 @@ pub(super) struct ServeArgs {
 }
 
 pub(super) fn serve(args: &ServeArgs) -> Result<u8, Failure> {
-    super::log();
+    run::output::log();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.wait_for(async {
         let served = viewer::serve(&args.store, args.listen).await.map_err(Failure::Usage)?;
         let stop = Stop::default();
         stop.on_signals(|_| {})?;
-        super::print(&format!("runs in {}: http://{}/\n", args.store.display(), served.address))?;
+        run::output::print(&format!("runs in {}: http://{}/\n", args.store.display(), served.address))?;
         if !served.address.ip().is_loopback() {
             let _ = writeln!(
                 secrets::stderr(),

@@ -1,13 +1,15 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
-use super::{Failure, interrupt, print};
+use super::interrupt;
 use crate::share::{Finding, HIDDEN, Lack};
 use checker::render::visible;
 use cluster::faults::PlanFile;
 use judge::Results;
 use judge::words::counted;
 use report::shell::quote;
+use run::failure::Failure;
 use run::folder::{RecordedPlan, RunFolder};
+use run::output::print;
 use run::request::Request;
 use run::runner::Stop;
 use run::trial::Width;

@@ -1,11 +1,13 @@
 //! `assay shrink`: reduces a failing run to the parts that are needed for the failure.
 
-use super::{Failure, interrupt, print};
+use super::interrupt;
 use harness::duration;
 use judge::{Conclusion, Results};
 use report::shell::quote;
 use report::{Priority, Screen};
+use run::failure::Failure;
 use run::folder::RunFolder;
+use run::output::print;
 use run::runner::{SCENARIO, Stop};
 use run::trial::Width;
 use search::shrink;

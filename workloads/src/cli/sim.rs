@@ -1,7 +1,7 @@
 //! `assay sim`: simulates clusters, one per seed.
 
 use super::rare::RareCounts;
-use super::{ANOMALY, Failure, UNKNOWN, interrupt, merge, print};
+use super::{interrupt, merge};
 use crate::shrink_simulation::{Change, Less, shrink};
 use crate::usage::cpu_s;
 use crate::workers;
@@ -11,6 +11,8 @@ use judge::Conclusion;
 use parking_lot::Mutex;
 use raft::rare::reached_by;
 use report::Progress;
+use run::failure::{ANOMALY, Failure, UNKNOWN};
+use run::output::print;
 use run::request::{On, Remote};
 use sim::{EVENTS_SHOWN, Outcome, Plan, WORKLOADS, run, run_showing};
 use std::collections::BTreeMap;

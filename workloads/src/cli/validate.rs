@@ -1,9 +1,10 @@
 //! `assay model --validate`: checks the traces of real members.
 
-use super::{ANOMALY, Failure, UNKNOWN, print};
 use crate::traces::{Judged, judge};
 use crate::usage::cpu_s;
 use bytes::Bytes;
+use run::failure::{ANOMALY, Failure, UNKNOWN};
+use run::output::print;
 use std::fs;
 use std::path::PathBuf;
 

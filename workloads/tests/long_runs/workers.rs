@@ -95,7 +95,10 @@ fn merged_percentiles_are_those_of_all_raw_samples() {
     let is_close = |_attempt| {
         let load =
             "--on local:4 --rate 250 --time-limit 4s --deadline 60s --key-distribution sequential --prefix k";
-        let results = bench(tempfile::tempdir().unwrap().path(), &format!("--endpoints {address} {load}"));
+        let results = bench(
+            tempfile::tempdir().unwrap().path(),
+            &format!("--endpoints {address} --quota 1000000000 {load}"),
+        );
         let mut raw = std::mem::take(&mut *samples.lock().unwrap());
         assert_eq!((raw.len(), &results["all"]["ok"]), (1000, &1000.into()), "{}", results["invalid"]);
         raw.sort_unstable();

@@ -6,7 +6,7 @@ use super::duration::unit_ns;
 use super::field_names::{Field, field};
 use super::guards::leaf;
 use super::timeline::TimeFormat;
-use crate::render::shell_word;
+use crate::terminal::shell_word;
 
 const DAY_NS: f64 = 86_400e9;
 pub(super) const ROLES: [(&str, Field); 14] = [

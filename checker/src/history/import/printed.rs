@@ -3,7 +3,7 @@
 //! the process. Some editors replace the tabs by spaces.
 
 use super::bad_line::BadLine;
-use crate::render::without_colours;
+use crate::terminal::without_colours;
 use std::io::BufRead;
 use std::path::Path;
 

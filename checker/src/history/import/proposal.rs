@@ -1,6 +1,6 @@
 //! Proposes a mapping for a file that was refused. The user decides whether it is right; nothing here is applied.
 
-use crate::render::shell_word;
+use crate::terminal::shell_word;
 use std::collections::BTreeSet;
 use std::io::Read;
 

@@ -198,7 +198,11 @@ fn state_survives_backup_and_restore() {
         let restored = read(&file, HashCheck::Needed, Revisions::default()).expect("a backup");
         assert_eq!(restored.kv().hash(), state.kv().hash());
         assert_eq!(restored.kv().compact_revision(), state.kv().compact_revision());
-        assert_eq!(restored.leases(), state.leases());
+        // A restored cluster has a new log, so a backup has no positions in the old one.
+        let leases = |state: &StateMachine| -> Vec<_> {
+            state.leases().iter().map(|(id, lease)| (id, lease.ttl_s, lease.keys.clone())).collect()
+        };
+        assert_eq!(leases(&restored), leases(&state));
         let (mut old, new) = (state.auth().record(), restored.auth().record());
         old.secret = Bytes::new();
         old.users.iter_mut().for_each(|user| user.since = 0);

@@ -11,3 +11,4 @@ mod old_keys;
 pub(crate) mod requests;
 mod shared;
 pub(crate) mod support;
+mod written_keys;

@@ -5,9 +5,10 @@ use super::converge::{SETTLE_LIMIT, converge};
 use super::deliveries;
 use super::drain::{close, drain};
 use super::late::{LateAnswers, Overdue};
-use super::old_keys::{self, WrittenKeys};
+use super::old_keys;
 use super::shared::{Shared, State};
 use super::support::Support;
+use super::written_keys::WrittenKeys;
 use crate::protocol::calls::{HARNESS, Response};
 use crate::protocol::complaint::ComplaintKind;
 use crate::protocol::error_code::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, name};
@@ -102,20 +103,6 @@ impl Requests {
     /// See [`State::consumers`].
     pub(crate) fn consumers(&self) -> BTreeSet<(usize, ProcessId)> {
         self.lock().consumers.clone()
-    }
-
-    /// The keys of the load that get another write after healing.
-    pub(super) fn old_keys(&self) -> BTreeSet<u64> {
-        let State { workload, written, rng, .. } = &mut *self.lock();
-        written.choose(workload.overwrites(), rng)
-    }
-
-    pub(super) fn rewrites(&self, key: u64) -> Vec<Request> {
-        self.lock().workload.rewrites(key)
-    }
-
-    pub(super) fn round_trip(&self) -> Option<[Request; 2]> {
-        self.lock().workload.round_trip()
     }
 
     fn draw(&self, node: Option<usize>) -> Request {
@@ -254,7 +241,9 @@ impl Load for Requests {
     }
 
     async fn audit_data(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {
-        Ok(old_keys::rewrite(clients, limit).await?.or(deliveries::audit(clients, limit).await?))
+        let state = &clients.load.shared.state;
+        let refused = old_keys::rewrite(clients, state, limit).await?;
+        Ok(refused.or(deliveries::audit(clients, state, limit.max(SETTLE_LIMIT)).await?))
     }
 
     async fn conclude(clients: &Clients<Requests>, limit: Duration) -> io::Result<Option<String>> {

@@ -1,7 +1,7 @@
 //! The state of a load, which its requests and their late answers share.
 
-use super::old_keys::WrittenKeys;
 use super::support::Support;
+use super::written_keys::WrittenKeys;
 use crate::transport::connections::Connections;
 use crate::workload::Sender;
 use checker::history::event::ProcessId;

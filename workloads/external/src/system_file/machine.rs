@@ -78,10 +78,12 @@ impl SystemFile {
 
     /// The output of a check that fails.
     fn failure(&self, check: &str) -> Option<String> {
-        let mut script = Script::default();
-        script.text = self.with_path(check);
-        script.folder = self.folder().to_owned();
-        script.variables = self.common_variables();
+        let script = Script {
+            text: self.with_path(check),
+            folder: self.folder().to_owned(),
+            variables: self.common_variables(),
+            ..Script::default()
+        };
         let mut command = script.command();
         let output = tempfile::NamedTempFile::new().ok();
         let stdout = output.as_ref().and_then(|file| file.reopen().ok()).map_or(Stdio::null(), Stdio::from);

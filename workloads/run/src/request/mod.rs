@@ -23,6 +23,7 @@ mod counts;
 mod flags;
 mod given;
 mod hosts;
+pub(crate) mod implementation;
 mod latency;
 mod load;
 mod maelstrom;

@@ -1,6 +1,5 @@
 //! The values of `--store`.
 
-use super::Request;
 use crate::failure::Failure;
 use crate::ready_stores::{Entry, STORES};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -82,19 +81,4 @@ pub fn system_file<'a>(
         )),
         (None, None) => None,
     })
-}
-
-/// The server of a store with etcd's API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Implementation {
-    Assay,
-    Etcd,
-}
-
-pub(crate) fn implementation_of(request: &Request) -> Implementation {
-    if request.store.store_with_etcd_api() == Some("etcd") {
-        Implementation::Etcd
-    } else {
-        Implementation::Assay
-    }
 }

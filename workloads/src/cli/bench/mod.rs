@@ -5,13 +5,14 @@ mod suite;
 mod tests;
 mod versus;
 
-use super::{Failure, Format, colour, log, print, print_json};
 use crate::bench;
 use crate::bench::Session;
 use crate::bench::request::BenchArgs;
 use external::WorkloadName;
 use load::Workload;
-use run::output::print_notes;
+use run::failure::Failure;
+use run::output::{colour, log, print, print_json, print_notes};
+use run::request::Format;
 use std::io::Write;
 
 const NOT_OPTIMISED: &str = "this build is not optimised, so the generator and Assay's server are several times slower \

@@ -3,11 +3,13 @@
 use crate::bench::request::{BenchArgs, Suite};
 use crate::bench::stop_on_signals;
 use crate::bench::suites::{etcd, large};
-use crate::cli::{Failure, Format, UNKNOWN, print};
 use cluster::task::WaitFor;
 use cluster::{Kind, System};
 use external::Placement;
+use run::failure::{Failure, UNKNOWN};
 use run::out;
+use run::output::print;
+use run::request::Format;
 use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;

@@ -2,11 +2,12 @@
 
 use crate::bench::{Session, Setup};
 use crate::cli::compare::{self, Compared, Gate, System};
-use crate::cli::{Failure, Format, print};
 use judge::{Anomaly, Check, Conclusion, Results};
 use load::statistics::Run;
 use report::inert_line;
-use run::output::tell_ci;
+use run::failure::Failure;
+use run::output::{print, tell_ci};
+use run::request::Format;
 use std::{fs, io};
 
 impl Session<'_> {

@@ -1,14 +1,15 @@
 //! `assay search`: many short and rough runs of one store.
 
 use super::typed;
-use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
+use crate::cli::interrupt;
 use crate::workers;
 use crate::workers::{Crew, Site, request_of_worker};
 use clap::Arg;
 use harness::duration;
+use run::failure::Failure;
 use run::out;
-use run::output::{print_notes, tell_ci};
-use run::request::{Given, Request, RunArgs};
+use run::output::{colour, log, print, print_json, print_notes, tell_ci};
+use run::request::{Format, Given, Request, RunArgs};
 use run::setup;
 use run::setup::{Resolved, check_bounds, choose_rights_of_pods, resolve, steps_of};
 use run::stores;

@@ -1,15 +1,16 @@
 //! The profiles `regression` and `soak`, and folders of scenarios: several consecutive runs.
 
 use super::typed;
-use crate::cli::{Failure, Format, colour, interrupt, log, print, print_json};
+use crate::cli::interrupt;
 use crate::series::{Profiled, Series, Suite};
 use crate::workers;
 use crate::workers::{Crew, Site, request_of_worker};
+use run::failure::Failure;
+use run::output::{colour, log, print, print_json, tell_ci};
+use run::request::{Format, Profile, Request};
 use std::path::Path;
 
 use run::out;
-use run::output::tell_ci;
-use run::request::{Profile, Request};
 use run::setup;
 use run::setup::Setting;
 use run::stores::fresh_seed;

@@ -1,9 +1,9 @@
 //! `assay test`: a run with the command line and the defaults of `maelstrom test`.
 
-use crate::cli::Failure;
 use clap::Arg;
 use external::Latency;
 use generator::Rate;
+use run::failure::Failure;
 use run::request::{Concurrency, Given, Nodes, Request, RunArgs};
 use run::setup::resolve;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! The command line as the user typed it.
 
-use crate::cli::Failure;
+use run::failure::Failure;
 
 /// The words that repeat this command with a seed, and into a new folder.
 pub(super) fn with_seed(subcommand: &str, seed: u64) -> Result<Vec<String>, Failure> {

@@ -6,7 +6,7 @@ use super::super::normalize::ONLY_REGISTER;
 use super::super::objects;
 use super::reading::Reading;
 use crate::history::History;
-use crate::render::shell_word;
+use crate::terminal::shell_word;
 use crate::workloads::Spec;
 
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {

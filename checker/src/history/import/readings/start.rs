@@ -1,6 +1,6 @@
 //! Readings in which the store did not begin empty. The checks of registers infer their initial values themselves.
 
-use crate::render::shell_word;
+use crate::terminal::shell_word;
 use std::cmp::Reverse;
 
 use rustc_hash::{FxHashMap, FxHashSet};

@@ -306,7 +306,7 @@ mod tests {
         let subnet = Subnet::parse("10.213.9.0/24").unwrap();
         let variables = front.variables(&owner, subnet, "/run/docker.sock").unwrap();
         let value = |name: &str| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| value.as_str());
-        assert_eq!(value("ASSAY_COMMAND"), Some("'run'"));
+        assert_eq!(value("ASSAY_COMMAND"), Some("run"));
         assert_eq!(value("ASSAY_ARGS"), Some("--cluster compose --out \"it's here\""));
         assert_eq!(value("ASSAY_SUBNET"), Some("10.213.9"));
         assert_eq!(value("ASSAY_STORE"), Some("/var/tmp/it's here"));

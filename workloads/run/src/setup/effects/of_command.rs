@@ -2,7 +2,7 @@
 
 use super::rule::check;
 use crate::failure::Failure;
-use crate::request::stores::{Implementation, implementation_of};
+use crate::request::implementation::{Implementation, implementation_of};
 use crate::request::{Cluster, Format, Given, On, Profile, Request, Settings};
 use checker::isolation::levels::STRONGEST;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! The programs of a cluster with etcd's API.
 
 use crate::failure::Failure;
-use crate::request::stores::{Implementation, implementation_of};
+use crate::request::implementation::{Implementation, implementation_of};
 use crate::request::{Cluster, Request, Transactions};
 use crate::stores::Deployment;
 use cluster::{SERVER_ARGV0, System, etcd_dir};

@@ -1,7 +1,7 @@
 //! Resolves command lines to the behaviour of their runs, and starts nothing.
 
 use crate::cli::run::SearchArgs;
-use crate::cli::{Cli, Command, Failure, definition};
+use crate::cli::{Cli, Command, definition};
 use crate::series::request_of_preset;
 use crate::workers;
 use async_trait::async_trait;
@@ -13,6 +13,7 @@ use external::{Generator, Placement, Subject, SystemFile, WorkloadName};
 use judge::RESULTS_VERSION;
 use judge::Results;
 use remote::{Powers, Seat, Site};
+use run::failure::Failure;
 use run::request::{Cluster, Given, Profile, Request};
 use run::runner;
 use run::runner::RunSpec;

@@ -1,5 +1,5 @@
 use super::bed::{Bed, LEAST};
-use crate::cli::Failure;
+use run::failure::Failure;
 
 /// A `netns` cluster resolves like a `local` one, and the threads of tests cannot enter its namespaces.
 const SCENES: [&str; 21] = [
