@@ -34,7 +34,6 @@ use crate::bench::request::BenchArgs;
 use crate::workers;
 use ::run::failure::{Failure, UNKNOWN, USAGE};
 use ::run::folder::RunFolder;
-use ::run::output::print;
 use ::run::request::RunArgs;
 use ::run::{trial, virtual_time};
 use clap::error::ErrorKind;

@@ -293,9 +293,7 @@ impl Shrinker {
             let results = match trial {
                 Ok(trial) => trial.results,
                 Err(usage @ Failure::Usage(_)) => return Err(usage),
-                Err(Failure::Unknown(_)) => {
-                    Results { verdict: Conclusion::Unknown, ..Results::default() }.into()
-                }
+                Err(Failure::Unknown(_)) => Results { verdict: Conclusion::Unknown, ..Results::default() },
             };
             let failed = !kinds(&results).is_disjoint(&self.kinds);
             if self.on_smaller.is_some() {
