@@ -298,7 +298,7 @@ mod tests {
             let anomalies = vec![Anomaly { kind: kind.into(), ..Anomaly::default() }];
             let results =
                 Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
-            outcome.add_finding(&results.into(), Path::new("round"))
+            outcome.add_finding(&results, Path::new("round"))
         });
         assert_eq!(are_new, [true, true, false]);
         assert_eq!(outcome.findings[0].rounds, 2);

@@ -346,7 +346,7 @@ mod tests {
         results.left_out.push(NASTY.into());
         let mut worker = Outcome::default();
         worker.duration_s = 7.0;
-        worker.add_round(&results.into(), Path::new("round-2"), "mixed");
+        worker.add_round(&results, Path::new("round-2"), "mixed");
         worker.add_unknown(NASTY, NASTY.into(), Path::new("round-3"), true);
         worker.left_out.insert(NASTY.into(), vec!["disk-full".into()]);
         let mut outcome = Outcome::new(NASTY.into(), 1);

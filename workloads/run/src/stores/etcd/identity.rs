@@ -20,8 +20,7 @@ pub(super) async fn state(
     model: Option<&Model>,
     collected: &SharedCollected,
 ) {
-    let mut found = Identity::default();
-    found.files = model.map(Model::files).unwrap_or_default();
+    let mut found = Identity { files: model.map(Model::files).unwrap_or_default(), ..Identity::default() };
     let Some(cluster) = cluster else {
         found.versions = join_all(members.iter().map(version)).await.into_iter().flatten().collect();
         return identity::state(found, None, collected).await;

@@ -87,11 +87,12 @@ impl RunningEtcd {
         let changes_members = |fault: &Fault| {
             matches!(fault.family(), Family::Member | Family::Upgrade | Family::Disk | Family::File)
         };
-        let mut scope = Scope::default();
-        scope.alone = self.store.workloads.len() == 1;
-        scope.fixed_members = !self.spec.faults_to_prepare().iter().any(changes_members);
-        scope.has_auth = self.users.is_some();
-        scope
+        Scope {
+            alone: self.store.workloads.len() == 1,
+            fixed_members: !self.spec.faults_to_prepare().iter().any(changes_members),
+            has_auth: self.users.is_some(),
+            ..Scope::default()
+        }
     }
 }
 
