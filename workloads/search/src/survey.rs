@@ -168,7 +168,7 @@ impl Survey<'_> {
         let limit =
             if self.space.guesses_workloads { length * GUESS_TIMES } else { length + trial::OVERHEAD };
         let request = calm_run(self.request, self.space, workload, length, self.outcome.seed);
-        Order { request, out: self.out.join(format!("calm-{name}")), limit, tag }
+        Order { request, out: self.out.join(format!("calm-{name}")), limit, is_alone: false, tag }
     }
 
     /// Runs the first workload, or each if they are guessed. Returns the time of load that the store needed, and the real

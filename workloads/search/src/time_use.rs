@@ -46,7 +46,7 @@ pub(super) struct RunRow {
 }
 
 impl TimeUse {
-    fn of(Trial { results, took, start_up }: &Trial, episodes: &[EpisodeRun]) -> TimeUse {
+    fn of(Trial { results, took, start_up, .. }: &Trial, episodes: &[EpisodeRun]) -> TimeUse {
         let starts_s = start_up.as_secs_f64();
         let served_s = took.as_secs_f64() - starts_s;
         let checks = results.workloads.iter().flat_map(|workload| &workload.checks).chain(&results.checks);
@@ -150,7 +150,12 @@ mod tests {
             });
         }
         results.checks.push(Check { elapsed_ms: 1000, ..Check::default() });
-        let trial = Trial { results, took: Duration::from_secs(20), start_up: Duration::from_secs(4) };
+        let trial = Trial {
+            results,
+            took: Duration::from_secs(20),
+            start_up: Duration::from_secs(4),
+            cpu: Duration::ZERO,
+        };
         assert_eq!(
             TimeUse::of(&trial, &[]).shares(),
             "20 % starts, 25 % faults, 50 % waits, 5 % checks, of 20 s in all runs"

@@ -44,7 +44,8 @@ pub(super) fn events(args: &EventsArgs) -> Result<u8, Failure> {
         None => request_of_tour(&typed),
     };
     let out = out::make(typed.output.out.as_deref(), "events")?;
-    let mut order = Some(Order { request: tour, out: out.clone(), limit: Duration::MAX, tag: () });
+    let mut order =
+        Some(Order { request: tour, out: out.clone(), limit: Duration::MAX, is_alone: false, tag: () });
     let stop = interrupt::catch(|_| {})?;
     let (_, trial) = Pool::in_foreground(&stop)
         .next(|| order.take())

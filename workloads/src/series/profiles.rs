@@ -125,7 +125,8 @@ impl Profiled<'_> {
         let run = self.setting.run(request, self.seed.wrapping_add(number), series.begin_run(name)?)?;
         // A pinned request has no password.
         let request = run.pinned.with(|pinned| pinned.running.clone_from(&request.running));
-        let mut order = Some(Order { request, out: run.spec.out, limit: Duration::MAX, tag: () });
+        let mut order =
+            Some(Order { request, out: run.spec.out, limit: Duration::MAX, is_alone: false, tag: () });
         let Some((_, trial)) = Pool::in_foreground(stop).next(|| order.take()) else {
             return Ok(Conclusion::Unknown);
         };

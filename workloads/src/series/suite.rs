@@ -70,8 +70,13 @@ impl Suite {
                 }
             };
             // Each step has its own limit.
-            let mut order =
-                Some(Order { request, out: series.begin_run(&name)?, limit: Duration::MAX, tag: () });
+            let mut order = Some(Order {
+                request,
+                out: series.begin_run(&name)?,
+                limit: Duration::MAX,
+                is_alone: false,
+                tag: (),
+            });
             match Pool::in_foreground(stop).next(|| order.take()) {
                 Some((_, Ok(trial))) => series.end_run(&name, &trial.results, None)?,
                 // The run has printed its own message.

@@ -1,5 +1,6 @@
 //! A run as a child process, which reads its request from standard input.
 
+use super::cpu::Processes;
 use super::interruption::Interruption;
 use crate::failure::{Failure, USAGE};
 use crate::folder::RunFolder;
@@ -10,6 +11,8 @@ use cluster::netns;
 use judge::Results;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
+use nix::unistd::Pid;
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::os::unix::process::CommandExt;
@@ -28,6 +31,9 @@ pub(super) struct Child {
     started: Instant,
     /// The time until its cluster was up; `None` while it starts.
     start_up: Option<Duration>,
+    cpu: Duration,
+    /// The CPU time of its family at the last reading. It falls if a process ends and no parent waits for it.
+    family_cpu: Duration,
     is_wound_up: bool,
     interruption: Interruption,
 }
@@ -65,6 +71,8 @@ impl Child {
             out: out.to_owned(),
             started: Instant::now(),
             start_up: None,
+            cpu: Duration::ZERO,
+            family_cpu: Duration::ZERO,
             is_wound_up: false,
             interruption: Interruption::default(),
         })
@@ -74,12 +82,31 @@ impl Child {
         self.started.elapsed()
     }
 
-    /// See [`Trial::start_up`](super::Trial::start_up); `None` while the cluster starts. Must be called often, since it also measures.
-    pub(super) fn start_up(&mut self) -> Option<Duration> {
-        if self.start_up.is_none() && has_started(&self.out) {
+    /// See [`Trial::start_up`](super::Trial::start_up); `None` while the cluster starts.
+    pub(super) fn start_up(&self) -> Option<Duration> {
+        self.start_up
+    }
+
+    /// Whether the cluster has come up since the last call.
+    pub(super) fn notice_start(&mut self) -> bool {
+        let is_new = self.start_up.is_none() && has_started(&self.out);
+        if is_new {
             self.start_up = Some(self.age());
         }
-        self.start_up
+        is_new
+    }
+
+    /// See [`Trial::cpu`](super::Trial::cpu).
+    pub(super) fn cpu(&self) -> Duration {
+        self.cpu
+    }
+
+    /// Returns the CPU time since the last call.
+    pub(super) fn measure(&mut self, processes: &Processes) -> Duration {
+        let before = std::mem::replace(&mut self.family_cpu, processes.time_of_family(self.process.id()));
+        let spent = self.family_cpu.saturating_sub(before);
+        self.cpu += spent;
+        spent
     }
 
     /// Asks a run of a search to end its faults and its load, and to give its verdict.
@@ -93,8 +120,11 @@ impl Child {
         self.interruption.signal(self.process.id());
     }
 
-    pub(super) fn has_ended(&mut self) -> bool {
-        !matches!(self.process.try_wait(), Ok(None))
+    /// Leaves the process a zombie, whose CPU time can still be read.
+    pub(super) fn has_ended(&self) -> bool {
+        let process = Id::Pid(Pid::from_raw(self.process.id().cast_signed()));
+        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+        waitid(process, flags) != Ok(WaitStatus::StillAlive)
     }
 
     /// The error is the run's own message, if it has one.
@@ -119,7 +149,9 @@ impl Child {
         })
     }
 
-    pub(super) fn remove_files(&self) {
+    /// Removes the files of a run that has ended.
+    pub(super) fn discard(mut self) {
+        let _ = self.process.wait();
         remove(&self.out);
     }
 }

@@ -1,25 +1,26 @@
 //! Decides whether the machine has room for another run. Runs mostly wait, so a core carries several of them.
 
-use crate::machine_load::{self, cpu_time_of_descendants, runnable_threads};
+use super::cpu::{Cores, Waits};
+use crate::machine_load::{self, runnable_threads};
 use harness::memory;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Upper limit of runs for each core that this process may use.
-const RUNS_PER_CORE: usize = 10;
-/// Runnable threads for each core of the machine: up to which a run starts, and from which deadlines mean nothing.
-const RUNNABLE_MAX: f64 = 4.0;
+/// Upper limit of runs for each core that this process may use. An idle cluster takes 3 to 6 % of a core.
+const RUNS_PER_CORE: f64 = 24.0;
+/// Servers miss their timeouts on a full core, so their runs get only this share of the available CPU time.
+const SERVERS_SHARE: f64 = 0.9;
+/// The share of its cores that the pool claims beside other programs that leave nothing idle.
+const FAIR_SHARE: f64 = 0.5;
+/// No run starts while a thread waits longer for a core, on average. The timeouts of servers are ten times as long or more.
+const WAIT_MAX: Duration = Duration::from_millis(10);
+/// Runnable threads for each core of the machine from which deadlines mean nothing, and the time constant of their average.
 const RUNNABLE_OVERLOAD: f64 = 10.0;
-/// Time constants of the averages that are compared with these two.
-const AVERAGED_OVER: [Duration; 2] = [Duration::from_millis(700), Duration::from_secs(10)];
-/// Time between two starts on one core, in which the load of the first one shows.
-const SPACING: Duration = Duration::from_millis(500);
-/// Servers miss their timeouts on a full core, so their runs start only below this share of the CPU time. Below the second share, the
-/// runs only wait, and the work of other programs does not hold back another one.
-const SERVERS_SHARE_MAX: f64 = 0.7;
-const WAITING_SHARE_MAX: f64 = 0.25;
-/// Time between two readings of that share, and between two starts of servers.
-const SHARE_WINDOW: Duration = Duration::from_secs(1);
+const RUNNABLE_OVER: Duration = Duration::from_secs(10);
+/// The time constant of the other averages. Faults make the load come in bursts, so one quiet second says little.
+const USAGE_OVER: Duration = Duration::from_secs(3);
+/// Time between two readings. Each reads a file of every process.
+const READING_EVERY: Duration = Duration::from_millis(500);
 /// A younger run may not have taken its memory yet.
 const GROWN_UP: Duration = Duration::from_secs(10);
 
@@ -47,106 +48,197 @@ impl Width {
     }
 }
 
+/// Moving averages.
+#[derive(Clone, Copy, Default)]
+struct Usage {
+    runs: f64,
+    /// The cores that the runs take.
+    taken: f64,
+    /// The own cores that no program takes.
+    idle: f64,
+    /// The wait of a thread for a core, in seconds.
+    wait: f64,
+}
+
+/// The counters of the kernel at one moment.
+struct Reading {
+    at: Instant,
+    idle: Duration,
+    waits: Waits,
+}
+
+impl Reading {
+    fn of(cores: &Cores) -> Reading {
+        Reading { at: Instant::now(), idle: cores.idle_time(), waits: Waits::read() }
+    }
+}
+
 pub(super) struct Machine {
     width: Width,
-    own_cores: usize,
+    cores: Cores,
     all_cores: usize,
-    /// Averages of the runnable threads per core.
-    runnable: [f64; 2],
-    sampled: Instant,
-    /// The latest reading of the runs' CPU time, and its moment.
-    used: (Duration, Instant),
-    /// Their share of the own cores. It rises at once, and falls slowly.
-    share: f64,
+    /// The average of the runnable threads per core of the machine.
+    runnable: f64,
+    usage: Usage,
+    reading: Reading,
+    /// The CPU time that the runs have taken since the reading.
+    spent: Duration,
+    /// The usual CPU time of a run until its cluster is up; `None` before the first one is.
+    start_cost: Option<Duration>,
 }
 
 impl Machine {
     pub(super) fn new(width: Width) -> Machine {
-        let own_cores = thread::available_parallelism().map_or(1, usize::from);
-        let all_cores = machine_load::cores();
-        let sampled = Instant::now();
-        let used = (if width.has_servers { cpu_time_of_descendants() } else { Duration::ZERO }, sampled);
-        Machine { width, own_cores, all_cores, runnable: [0.0; 2], sampled, used, share: 0.0 }
+        let cores = Cores::own();
+        Machine {
+            width,
+            all_cores: machine_load::cores(),
+            runnable: 0.0,
+            usage: Usage { idle: cores.worth, ..Usage::default() },
+            reading: Reading::of(&cores),
+            cores,
+            spent: Duration::ZERO,
+            start_cost: None,
+        }
     }
 
-    /// Takes the ages of the runs in progress, and the number of those that are still starting. There is always room for one run. Must be
-    /// called often, since it also measures.
-    pub(super) fn has_room(
-        &mut self,
-        ages: impl ExactSizeIterator<Item = Duration> + Clone,
-        starting: usize,
-    ) -> bool {
-        let elapsed = std::mem::replace(&mut self.sampled, Instant::now()).elapsed();
-        self.add_sample(runnable_threads().unwrap_or(0), elapsed);
-        self.measure_share();
+    pub(super) fn is_reading_due(&self) -> bool {
+        self.reading.at.elapsed() >= READING_EVERY
+    }
+
+    /// Takes the CPU time that the runs have used since the last call, and their number.
+    pub(super) fn measure(&mut self, spent: Duration, runs: usize) {
+        self.spent += spent;
+        if !self.is_reading_due() {
+            return;
+        }
+        let before = std::mem::replace(&mut self.reading, Reading::of(&self.cores));
+        let elapsed = self.reading.at - before.at;
+        let latest = Usage {
+            runs: runs as f64,
+            taken: std::mem::take(&mut self.spent).div_duration_f64(elapsed),
+            idle: self.reading.idle.saturating_sub(before.idle).div_duration_f64(elapsed),
+            wait: self.reading.waits.mean_since(before.waits).as_secs_f64(),
+        };
+        self.add_usage(latest, elapsed);
+        self.add_runnable(runnable_threads().unwrap_or(0), elapsed);
+    }
+
+    fn add_usage(&mut self, latest: Usage, elapsed: Duration) {
+        let weight = weight(elapsed, USAGE_OVER);
+        self.usage.runs += (latest.runs - self.usage.runs) * weight;
+        self.usage.taken += (latest.taken - self.usage.taken) * weight;
+        self.usage.idle += (latest.idle - self.usage.idle) * weight;
+        self.usage.wait += (latest.wait - self.usage.wait) * weight;
+    }
+
+    fn add_runnable(&mut self, threads: usize, elapsed: Duration) {
+        let latest = threads as f64 / self.all_cores as f64;
+        self.runnable += (latest - self.runnable) * weight(elapsed, RUNNABLE_OVER);
+    }
+
+    /// Takes the CPU time of a run until its cluster was up.
+    pub(super) fn add_start(&mut self, cost: Duration) {
+        self.start_cost = Some(self.start_cost.map_or(cost, |usual| (usual * 3 + cost) / 4));
+    }
+
+    /// Takes the ages of the runs in progress. There is always room for one run.
+    pub(super) fn has_room(&self, ages: impl ExactSizeIterator<Item = Duration> + Clone) -> bool {
         let Some(youngest) = ages.clone().min() else { return true };
         let growing = ages.clone().filter(|age| *age < GROWN_UP).count() as u64;
-        ages.len() < self.width.runs.unwrap_or(self.own_cores * RUNS_PER_CORE)
-            && youngest >= SPACING / self.own_cores as u32
-            && self.has_cpu_time(youngest, starting)
+        ages.len() < self.width.runs.unwrap_or((self.cores.worth * RUNS_PER_CORE) as usize)
+            && self.has_cpu_time(ages.len(), youngest)
             && memory::available().is_none_or(|bytes| bytes >= (growing + 2) * self.width.bytes_each)
     }
 
-    fn has_cpu_time(&self, youngest: Duration, starting: usize) -> bool {
-        let is_calm = self.runnable[0] <= RUNNABLE_MAX;
-        if !self.width.has_servers {
-            return is_calm;
-        }
-        // A server may wait for a while before the busy part of its start.
-        starting < self.own_cores
-            && youngest >= SHARE_WINDOW
-            && (is_calm && self.share <= SERVERS_SHARE_MAX
-                || self.share <= WAITING_SHARE_MAX && !self.is_overloaded())
+    fn has_cpu_time(&self, runs: usize, youngest: Duration) -> bool {
+        // A server may wait for a while before the busy part of its start, so a reading says nothing of the first runs.
+        let Some(start_cost) = self.start_cost else { return (runs as f64) < self.cores.worth.floor() };
+        let budget = self.budget();
+        // Young runs do not show in the averages yet, so each run counts as a usual one. The next one counts half, which leaves
+        // the load below the budget as often as above it.
+        let expected = self.usage.taken / self.usage.runs.max(f64::EPSILON) * (runs as f64 + 0.5);
+        expected <= budget
+            && youngest >= start_cost.div_f64(budget)
+            && self.usage.wait <= WAIT_MAX.as_secs_f64()
     }
 
-    fn measure_share(&mut self) {
-        let (before, since) = self.used;
-        if self.width.has_servers && since.elapsed() >= SHARE_WINDOW {
-            self.used = (cpu_time_of_descendants(), Instant::now());
-            let latest =
-                self.used.0.saturating_sub(before).div_duration_f64(since.elapsed()) / self.own_cores as f64;
-            // Faults make the load come in bursts, so one quiet second says little.
-            self.share = latest.max(self.share + (latest - self.share) / 4.0);
-        }
-    }
-
-    fn add_sample(&mut self, threads: usize, elapsed: Duration) {
-        for (average, over) in self.runnable.iter_mut().zip(AVERAGED_OVER) {
-            let weight = 1.0 - (-elapsed.div_duration_f64(over)).exp();
-            *average += (threads as f64 / self.all_cores as f64 - *average) * weight;
-        }
+    /// The cores that the runs may take.
+    fn budget(&self) -> f64 {
+        let worth = self.cores.worth;
+        let available = (self.usage.taken + self.usage.idle).clamp(worth * FAIR_SHARE, worth);
+        if self.width.has_servers { available * SERVERS_SHARE } else { available }
     }
 
     pub(super) fn is_overloaded(&self) -> bool {
-        self.runnable[1] > RUNNABLE_OVERLOAD
+        self.runnable > RUNNABLE_OVERLOAD
     }
+}
+
+/// The weight of a new value in a moving average with the time constant `over`.
+fn weight(elapsed: Duration, over: Duration) -> f64 {
+    1.0 - (-elapsed.div_duration_f64(over)).exp()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn overloaded_machine_gets_one_run_at_a_time() {
-        let mut machine = Machine::new(Width { runs: None, ..Width::ONE });
-        machine.add_sample(usize::MAX, Duration::from_secs(60));
-        assert!(machine.is_overloaded());
-        assert!(machine.has_room([].into_iter(), 0));
-        assert!(!machine.has_room([GROWN_UP].into_iter(), 0));
+    const LIGHT_START: Duration = Duration::from_millis(180);
+
+    fn one_core() -> Machine {
+        let mut machine = Machine::new(Width { runs: None, has_servers: true, ..Width::ONE });
+        machine.cores.worth = 1.0;
+        machine.usage.idle = 1.0;
+        machine
+    }
+
+    /// The runs after a minute, if each takes `each` of the core, and other programs take `others`.
+    fn settled_runs(each: f64, others: f64) -> usize {
+        let mut machine = one_core();
+        machine.add_start(LIGHT_START);
+        let mut runs = 1;
+        for _ in 0..120 {
+            let taken = runs as f64 * each;
+            let idle = (1.0 - taken - others).max(0.0);
+            machine.add_usage(Usage { runs: runs as f64, taken, idle, wait: 0.0 }, READING_EVERY);
+            runs += usize::from(machine.has_cpu_time(runs, READING_EVERY));
+        }
+        runs
     }
 
     #[test]
-    fn servers_start_one_for_each_core_and_beside_runs_that_wait() {
-        for (starting, share, runnable, has_time) in [
-            (1, 0.5, 1.0, true),
-            (2, 0.0, 0.0, false),
-            (0, 0.8, 1.0, false),
-            (0, 0.1, 6.0, true),
-            (0, 0.5, 6.0, false),
-        ] {
-            let width = Width { has_servers: true, ..Width::ONE };
-            let machine = Machine { own_cores: 2, share, runnable: [runnable; 2], ..Machine::new(width) };
-            assert_eq!(machine.has_cpu_time(GROWN_UP, starting), has_time, "{starting} {share} {runnable}");
-        }
+    fn servers_take_nine_tenths_of_the_available_time() {
+        assert_eq!(settled_runs(0.05, 0.0), 18);
+        assert_eq!(settled_runs(0.05, 0.5), 9);
+        assert_eq!(settled_runs(0.05, 1.0), 9);
+        assert_eq!(settled_runs(0.7, 0.0), 1);
+    }
+
+    #[test]
+    fn starts_are_as_far_apart_as_they_cost() {
+        let mut machine = one_core();
+        assert!(!machine.has_cpu_time(1, GROWN_UP));
+        machine.add_start(LIGHT_START);
+        assert!(!machine.has_cpu_time(1, Duration::from_millis(190)));
+        assert!(machine.has_cpu_time(1, Duration::from_millis(210)));
+    }
+
+    #[test]
+    fn machine_with_long_waits_gets_one_run_at_a_time() {
+        let mut machine = one_core();
+        machine.add_start(LIGHT_START);
+        machine.usage.wait = 2.0 * WAIT_MAX.as_secs_f64();
+        assert!(machine.has_room([].into_iter()));
+        assert!(!machine.has_room([GROWN_UP].into_iter()));
+    }
+
+    #[test]
+    fn short_burst_is_no_overload() {
+        let mut machine = Machine { all_cores: 1, ..one_core() };
+        machine.add_runnable(30, READING_EVERY);
+        assert!(!machine.is_overloaded());
+        machine.add_runnable(30, RUNNABLE_OVER);
+        assert!(machine.is_overloaded());
     }
 }

@@ -2,6 +2,7 @@
 //! all use this loop.
 
 mod child;
+mod cpu;
 mod interruption;
 mod machine;
 
@@ -10,10 +11,12 @@ use crate::request::Request;
 use crate::runner::Stop;
 use child::{Child, THIS_PROGRAM};
 pub use child::{SUBCOMMAND, end_with_this_thread, has_started, remove};
+use cpu::Processes;
 pub use interruption::{GRACE, Interruption};
 use machine::Machine;
 pub use machine::Width;
 use std::path::{Path, PathBuf};
+use std::task::Poll;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -32,6 +35,8 @@ pub struct Order<T> {
     pub out: PathBuf,
     /// The run is interrupted after this time, or [wound up](Pool::wind_up_late).
     pub limit: Duration,
+    /// The run waits until all others of the pool have ended, and no other starts before its end.
+    pub is_alone: bool,
     /// The caller's own description of the run.
     pub tag: T,
 }
@@ -44,12 +49,21 @@ pub struct Trial {
     pub took: Duration,
     /// The part of it until the cluster was up.
     pub start_up: Duration,
+    /// The CPU time of the run and all its descendants, in steps of 10 ms. Nodes in containers or on other hosts are not among them.
+    pub cpu: Duration,
 }
+
+/// A run that has ended.
+pub type Ended<T> = (Order<T>, Result<Trial, Failure>);
 
 /// The runs in progress. When it is dropped, they are interrupted and their folders removed.
 pub struct Pool<T> {
     /// A run without an order was cancelled.
     running: Vec<(Child, Option<Order<T>>)>,
+    /// An order that has not started yet. Only one that [runs alone](Order::is_alone) stays here for long.
+    waiting: Option<Order<T>>,
+    /// Whether the latest run to start was such an order.
+    is_reserved: bool,
     machine: Machine,
     stop: Stop,
     shows_progress: bool,
@@ -63,6 +77,8 @@ impl<T> Pool<T> {
     pub fn new(width: Width, stop: &Stop) -> Pool<T> {
         Pool {
             running: Vec::new(),
+            waiting: None,
+            is_reserved: false,
             machine: Machine::new(width),
             stop: stop.clone(),
             shows_progress: false,
@@ -105,38 +121,81 @@ impl<T> Pool<T> {
 
     /// Starts runs of `source` whenever there is room, until one ends. Returns `None` if none is left. After a stop, the runs
     /// in progress are interrupted, and no others start.
-    pub fn next(
+    pub fn next(&mut self, mut source: impl FnMut() -> Option<Order<T>>) -> Option<Ended<T>> {
+        loop {
+            if let Poll::Ready(ended) = self.next_within(Duration::MAX, &mut source) {
+                return ended;
+            }
+        }
+    }
+
+    /// Like [`Pool::next`], but returns `Pending` if no run ends within `patience`, so that the caller can show its progress.
+    pub fn next_within(
         &mut self,
+        patience: Duration,
         mut source: impl FnMut() -> Option<Order<T>>,
-    ) -> Option<(Order<T>, Result<Trial, Failure>)> {
+    ) -> Poll<Option<Ended<T>>> {
+        let begun = Instant::now();
         loop {
             let is_stopped = self.is_stopped();
-            if let Some(ended) = self.reap(is_stopped) {
-                return Some(ended);
+            let ended = self.running.iter().position(|(child, _)| child.has_ended());
+            self.measure(ended.is_some());
+            self.enforce_limits(is_stopped);
+            if let Some(at) = ended {
+                match self.reap(at) {
+                    Some(ended) => return Poll::Ready(Some(ended)),
+                    None => continue,
+                }
             }
-            let starting =
-                self.running.iter_mut().map(|(child, _)| child.start_up()).filter(Option::is_none).count();
-            let has_room = self.machine.has_room(self.running.iter().map(|(child, _)| child.age()), starting);
-            match (has_room && !is_stopped).then(&mut source).flatten() {
-                Some(order) => match Child::start(
-                    Path::new(THIS_PROGRAM),
-                    &order.request,
-                    &order.out,
-                    self.shows_progress,
-                ) {
+            if !is_stopped && self.has_room() {
+                self.waiting = source();
+            }
+            let is_empty = self.running.is_empty();
+            match self.waiting.take_if(|order| is_empty || !order.is_alone) {
+                Some(order) => match self.start(&order, is_stopped) {
                     Ok(child) => self.running.push((child, Some(order))),
-                    Err(error) => {
-                        let text = format!("a run into {} cannot begin: {error}", order.out.display());
-                        return Some((order, Err(Failure::Unknown(text))));
-                    }
+                    Err(failure) => return Poll::Ready(Some((order, Err(failure)))),
                 },
-                None if self.running.is_empty() => return None,
+                None if is_empty => return Poll::Ready(None),
+                None if begun.elapsed() >= patience => return Poll::Pending,
                 None => thread::sleep(POLL),
             }
         }
     }
 
-    fn reap(&mut self, is_stopped: bool) -> Option<(Order<T>, Result<Trial, Failure>)> {
+    fn has_room(&self) -> bool {
+        self.waiting.is_none()
+            && (self.running.is_empty() || !self.is_reserved)
+            && self.machine.has_room(self.running.iter().map(|(child, _)| child.age()))
+    }
+
+    fn start(&mut self, order: &Order<T>, is_stopped: bool) -> Result<Child, Failure> {
+        let cannot_begin =
+            |why: String| Failure::Unknown(format!("a run into {} cannot begin: {why}", order.out.display()));
+        if is_stopped {
+            return Err(cannot_begin("it was stopped while it waited for the other runs".to_owned()));
+        }
+        self.is_reserved = order.is_alone;
+        Child::start(Path::new(THIS_PROGRAM), &order.request, &order.out, self.shows_progress)
+            .map_err(|error| cannot_begin(error.to_string()))
+    }
+
+    /// Reads the CPU time of the runs at intervals, and whenever one has come up or ended.
+    fn measure(&mut self, has_one_ended: bool) {
+        let risen: Vec<usize> =
+            (0..self.running.len()).filter(|at| self.running[*at].0.notice_start()).collect();
+        if !has_one_ended && risen.is_empty() && !self.machine.is_reading_due() {
+            return;
+        }
+        let processes = Processes::read();
+        let spent = self.running.iter_mut().map(|(child, _)| child.measure(&processes)).sum();
+        self.machine.measure(spent, self.running.len());
+        for at in risen {
+            self.machine.add_start(self.running[at].0.cpu());
+        }
+    }
+
+    fn enforce_limits(&mut self, is_stopped: bool) {
         let must_interrupt = self.must_interrupt();
         for (child, order) in &mut self.running {
             let Some(Order { request, limit, tag, .. }) =
@@ -160,19 +219,24 @@ impl<T> Pool<T> {
                 Some(_) | None => child.interrupt(),
             }
         }
-        let at = self.running.iter_mut().position(|(child, _)| child.has_ended())?;
+    }
+
+    /// `None` for a run that was cancelled.
+    fn reap(&mut self, at: usize) -> Option<Ended<T>> {
         let (mut child, order) = self.running.remove(at);
-        if order.is_none() {
-            child.remove_files();
-        }
+        let Some(order) = order else {
+            child.discard();
+            return None;
+        };
         let took = child.age();
         let start_up = child.start_up().unwrap_or(took);
-        Some((order?, child.results().map(|results| Trial { results, took, start_up })))
+        Some((order, child.results().map(|results| Trial { results, took, start_up, cpu: child.cpu() })))
     }
 
     /// Discards the runs in progress, without waiting for them.
     pub fn cancel(&mut self) {
         self.running.iter_mut().for_each(|(_, order)| *order = None);
+        self.waiting = None;
     }
 
     /// Whether the machine was so busy lately that a missed deadline says nothing about the store.
@@ -193,7 +257,7 @@ impl<T> Drop for Pool<T> {
 /// # Errors
 /// If the run leaves no results.
 pub fn run(request: Request, out: &Path, limit: Duration) -> Result<Trial, Failure> {
-    let mut order = Some(Order { request, out: out.to_owned(), limit, tag: () });
+    let mut order = Some(Order { request, out: out.to_owned(), limit, is_alone: false, tag: () });
     let (_, trial) =
         Pool::new(Width::ONE, &Stop::default()).next(|| order.take()).expect("nothing stops this pool");
     trial

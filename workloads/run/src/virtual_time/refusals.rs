@@ -67,7 +67,8 @@ async fn confirm(spec: &RunSpec, results: &Results, stop: &Stop) -> Result<Optio
     let out = plan.join("on-real-time");
     for _ in 0..TRIES {
         let limit = spec.time_limit + trial::OVERHEAD;
-        let mut order = Some(Order { request: request.clone(), out: out.clone(), limit, tag: () });
+        let mut order =
+            Some(Order { request: request.clone(), out: out.clone(), limit, is_alone: false, tag: () });
         let mut pool = Pool::new(Width::ONE, stop);
         let ended = tokio::task::spawn_blocking(move || pool.next(|| order.take())).await;
         let Ok(Some((_, trial))) = ended else {

@@ -413,7 +413,13 @@ impl<'a> Schedule<'a> {
     fn order(&self, round: Round, request: Request) -> Order<Job> {
         let attempt = if round.ease > 0 { format!("-{}", round.ease + 1) } else { String::new() };
         let out = self.setting.out.join(format!("round-{:04}{attempt}", round.number));
-        Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: Job::Round(round) }
+        Order {
+            limit: request.time_limit() + trial::OVERHEAD,
+            request,
+            out,
+            is_alone: false,
+            tag: Job::Round(round),
+        }
     }
 
     /// Returns whether the folder of the run is needed.

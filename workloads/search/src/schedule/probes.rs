@@ -40,6 +40,7 @@ impl Schedule<'_> {
             request,
             out: self.setting.out.join(format!("calm-{name}")),
             limit,
+            is_alone: false,
             tag: Job::Probe(variant),
         })
     }

@@ -32,6 +32,7 @@ pub(super) fn find(
         }),
         out: original.join(format!("schedule-{schedule}")),
         limit: trial::OVERHEAD,
+        is_alone: false,
         tag: (),
     };
     let mut orders = (1..).zip(replays.iter().cycle()).map(order);

@@ -168,6 +168,7 @@ impl Shrinker<'_> {
                 request,
                 out: self.task.failing.folder.join(format!("shrink/batch-{}", self.runs)),
                 limit,
+                is_alone: false,
                 tag: drafts,
             })
         };

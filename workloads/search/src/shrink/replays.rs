@@ -350,6 +350,7 @@ impl Shrinker {
             request,
             out: folder.join(format!("{earlier}-{number}")),
             limit,
+            is_alone: false,
             tag,
         }))
     }

@@ -130,7 +130,7 @@ pub(super) fn try_out(
     let order = |seed: u32| {
         let mut out = stem.as_os_str().to_owned();
         out.push(format!("-{seed}"));
-        Order { request: draft.run("", seed.into()), out: out.into(), limit, tag: () }
+        Order { request: draft.run("", seed.into()), out: out.into(), limit, is_alone: false, tag: () }
     };
     let mut orders = (1..=SEEDS).map(order);
     let mut reliability = Reliability::default();

@@ -108,7 +108,7 @@ impl<'a> Trials<'a> {
         }
         self.count += 1;
         let out = self.folder.join(self.count.to_string());
-        let mut order = Some(Order { request, out, limit: trial::OVERHEAD, tag: () });
+        let mut order = Some(Order { request, out, limit: trial::OVERHEAD, is_alone: false, tag: () });
         let (Order { out, .. }, trial) = self.pool.next(|| order.take())?;
         match trial {
             Ok(trial) => {
