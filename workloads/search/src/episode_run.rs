@@ -1,7 +1,7 @@
 //! How far a run has played each episode of its drawn steps.
 
 use super::episodes::episodes_of_lines;
-use harness::scenario::{Executed, Reach};
+use harness::scenario::{Executed, Reach, SeenEvent};
 use judge::Results;
 use run::folder::RunFolder;
 use run::request::Request;
@@ -14,8 +14,10 @@ pub(crate) struct EpisodeRun {
     pub(crate) played: Vec<(f64, Reach)>,
     /// By the clock of the history.
     pub end_s: f64,
-    /// Whether one of its faults has not touched the store.
-    has_missed: bool,
+    /// The positions of its faults that have not touched the store.
+    missed: Vec<usize>,
+    /// The events that its steps have watched.
+    pub(crate) events: Vec<SeenEvent>,
 }
 
 impl EpisodeRun {
@@ -33,15 +35,15 @@ impl EpisodeRun {
         }
         let mut now_s = None;
         for step in trail {
-            let Some(episode_run) = episodes.get(&step.line).map(|episode| &mut all[*episode]) else {
-                continue;
-            };
+            let Some(episode) = episodes.get(&step.line) else { continue };
+            let episode_run = &mut all[*episode];
             let Some(end_s) = step.ended_s else {
-                episode_run.has_missed = true;
+                episode_run.missed.push(episodes.range(..step.line).filter(|(_, other)| *other == episode).count());
                 continue;
             };
             episode_run.played.push((end_s - now_s.replace(end_s).unwrap_or(end_s), step.result));
             episode_run.end_s = end_s;
+            episode_run.events.extend_from_slice(&step.events);
         }
         all
     }
@@ -56,10 +58,14 @@ impl EpisodeRun {
             && self.played.iter().all(|(_, result)| matches!(result, Reach::Reached | Reach::Skipped))
     }
 
-    pub(crate) fn has_reached_all(&self) -> bool {
-        self.is_complete()
-            && !self.has_missed
-            && self.played.iter().all(|(_, result)| *result == Reach::Reached)
+    /// Whether the step at this position was executed in full.
+    pub(crate) fn has_played(&self, at: usize) -> bool {
+        self.played.get(at).is_some_and(|(_, result)| *result == Reach::Reached)
+    }
+
+    /// The same, and a fault must have touched the store.
+    pub(crate) fn has_reached(&self, at: usize) -> bool {
+        self.has_played(at) && !self.missed.contains(&at)
     }
 
     pub(crate) fn took_s(&self) -> f64 {
@@ -95,7 +101,7 @@ mod tests {
             |((line, result), end_s): (_, u8)| Executed { line, ended_s: Some(end_s.into()), result };
         let all = EpisodeRun::of_trail(&request, &lines.map(executed).collect::<Vec<_>>());
         let states: Vec<_> =
-            all.iter().map(|one| [one.has_begun(), one.is_complete(), one.has_reached_all()]).collect();
+            all.iter().map(|one| [one.has_begun(), one.is_complete(), one.has_reached(0) && one.has_reached(1)]).collect();
         assert_eq!(states, [[true; 3], [true, true, false], [true, false, false], [false; 3]]);
         for (span_s, episode) in
             [(Some([1.5, 3.5]), 1), (Some([1.5, 9.0]), 0), (Some([8.0, 9.0]), 2), (None, 2)]

@@ -1,14 +1,14 @@
-//! The events at which a round can stop a node.
+//! The events at which a situation can stop a node.
 
 use cluster::events::DiskCall;
 use cluster::testbed::gate;
 use harness::scenario::Await;
-use run::runner::DISK_CALLS;
-use std::path::Path;
-use std::{fmt, fs};
+use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// A moment between two steps of a node.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Point {
     /// A call and the pattern of its file, such as `sync` and `wal.*`.
     Disk { call: DiskCall, file: String },
@@ -20,37 +20,64 @@ impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Point::Disk { call, file } => write!(f, "{} {file}", call.name),
-            Point::Send(name) => write!(f, "send {}", name.as_deref().unwrap_or("*")),
+            Point::Send(Some(name)) => write!(f, "send {name}"),
+            Point::Send(None) => f.write_str("send"),
         }
     }
 }
 
 impl Point {
-    /// The calls to the disk that the steps of a run have watched.
-    pub(super) fn of_calls(run: &Path) -> Vec<Point> {
-        let point = |line: &str| {
-            let (call, file) = line.split_once(' ')?;
-            let call = DiskCall::ALL.into_iter().find(|known| known.name == call)?;
-            let is_pattern = !file.starts_with('(') && !file.contains(['[', ']']) && !file.contains("**");
-            is_pattern.then(|| Point::Disk { call, file: file.to_owned() })
-        };
-        fs::read_to_string(run.join(DISK_CALLS)).unwrap_or_default().lines().filter_map(point).collect()
-    }
-
-    pub(super) fn is_call(&self, name: &str) -> bool {
-        matches!(self, Point::Disk { call, .. } if call.name == name)
+    pub(super) fn is_call(&self, names: &[&str]) -> bool {
+        matches!(self, Point::Disk { call, .. } if names.contains(&call.name))
     }
 
     pub(super) fn is_of_disk(&self) -> bool {
         matches!(self, Point::Disk { .. })
     }
 
-    pub(super) fn event(&self, is_after: bool) -> Await {
+    pub(super) fn step(&self, is_after: bool) -> Await {
         let send = if is_after { gate::Point::AfterSend } else { gate::Point::BeforeSend };
         match self {
             Point::Disk { call, file } => Await::disk(is_after, *call, file),
             Point::Send(Some(name)) => Await::message(send, Some(name)).nth(1..=2),
-            Point::Send(None) => Await::message(send, None).nth(1..=12),
+            // Heartbeats look like all other sends.
+            Point::Send(None) => Await::message(send, None).nth(1..=4),
         }
+    }
+}
+
+/// The part that a node has in an act.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Role {
+    Actor,
+    Shared,
+    Any,
+}
+
+/// A point of one node.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Event {
+    pub(super) point: Point,
+    pub(super) at: Role,
+    /// Whether it comes in an election. The actor is then the first candidate.
+    pub(super) is_electoral: bool,
+}
+
+impl Event {
+    pub(super) fn anywhere(point: Point) -> Event {
+        Event { point, at: Role::Any, is_electoral: false }
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = match self.at {
+            Role::Actor if self.is_electoral => " of the candidate",
+            Role::Actor => " of the leader",
+            Role::Shared => " of the witness",
+            Role::Any => "",
+        };
+        write!(f, "`{}`{node}", self.point)
     }
 }

@@ -1,24 +1,18 @@
 //! The kinds of rounds. Each begins as the mixed round of its seed, and changes what it is about.
 
-mod crash_points;
 mod dice;
 mod rude;
 
 use super::message_profile::MessageProfile;
-use super::point::Point;
-use super::situations::{self, Situations, Stage};
-use crate::episode_run::EpisodeRun;
-use crate::episodes::{Episode, set_episodes};
+use crate::episodes::set_episodes;
 use cluster::faults::{Family, Fault, FaultSet};
-use crash_points::CrashPoints;
 use dice::Dice;
 use generator::Rate;
-use harness::scenario::Step;
 use judge::Results;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use run::request::{Nodes, Request};
+use run::request::Request;
 use run::setup::rounds::{Choice, Space, set_load};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -29,13 +23,8 @@ const STREAM: u64 = 0x6b69_6e64;
 const STEPS_TIME: Duration = Duration::from_secs(20);
 /// Number of mixed or rapid rounds that come early, since most bugs need no special order of events.
 const EARLY_ROUNDS: u64 = 3;
-/// One round of crash points in so many looks for further calls, under other settings.
-const WATCH_EVERY: u64 = 3;
-/// Most workloads of servers need a light load beside the steps for their verdict.
-const RATE_OF_SITUATIONS: u64 = 5;
 /// A shorter round may lose all its situations by chance.
 const SITUATIONS_TO_JUDGE: u64 = 8;
-const RATE_OF_CRASH_POINTS: u64 = 50;
 const RATE_OF_RUDE: u64 = 40;
 /// The moment at which a power loss is most likely to lose a write.
 const RAPID_POWER_LOSS: &str = "disk-power-loss-at-sync";
@@ -46,14 +35,10 @@ const RATE_OF_LONG: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
-    /// Some stops of the tour.
-    Tour,
+    /// Many short situations, one after the other.
+    Cells,
     /// A few families of faults at random times.
     Mixed,
-    /// Many short situations, one after the other.
-    Situations,
-    /// Crashes and cuts at one kind of send, or of call to the disk.
-    CrashPoints,
     /// One fault, very short and very often.
     Rapid,
     /// One fault that outlasts the store's leases and timeouts.
@@ -65,10 +50,8 @@ pub(super) enum Kind {
 impl Kind {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Kind::Tour => "tour",
+            Kind::Cells => "cell",
             Kind::Mixed => "mixed",
-            Kind::Situations => "situation",
-            Kind::CrashPoints => "crash-point",
             Kind::Rapid => "rapid",
             Kind::Long => "long",
             Kind::Rude => "rude",
@@ -79,14 +62,10 @@ impl Kind {
 /// Chooses the kind of each round, and remembers what the rounds have tried.
 pub(super) struct Planner<'a> {
     user: &'a Request,
-    profile: MessageProfile,
-    runs_on_virtual_time: bool,
-    has_virtual_situations: bool,
-    /// `None` if the store gets none.
-    situations: Option<Situations>,
-    /// The seeds of the rounds of situations that were written for the present election; `None` once one has shown that it fits.
+    pub(super) profile: MessageProfile,
+    pub(super) runs_on_virtual_time: bool,
+    /// The seeds of the rounds of cells that were written for the present election; `None` once one has shown that it fits.
     unconfirmed: Option<BTreeSet<u64>>,
-    crash_points: CrashPoints,
     rounds: BTreeMap<Kind, u64>,
     /// Rounds that had only this fault.
     alone: BTreeMap<Fault, u64>,
@@ -97,6 +76,11 @@ pub(super) fn has_own_pace(user: &Request) -> bool {
     faults.rough.is_some() || faults.fault_time.is_some() || faults.fault_at.is_some() || user.has_steps()
 }
 
+/// Takes the numbers of played situations, and of those that arose. About half of them arise if they fit the store.
+pub(super) fn were_futile([played, arose]: [u64; 2]) -> bool {
+    arose * 8 < played
+}
+
 fn dice<'a>(space: &'a Space, round: &Request) -> Dice<'a> {
     let mut rng = ChaCha8Rng::seed_from_u64(round.seed.unwrap_or_default());
     rng.set_stream(STREAM);
@@ -105,50 +89,28 @@ fn dice<'a>(space: &'a Space, round: &Request) -> Dice<'a> {
 
 impl<'a> Planner<'a> {
     pub(super) fn new(user: &'a Request, profile: MessageProfile) -> Planner<'a> {
-        let (crash_points, rounds, alone) = Default::default();
         Planner {
             user,
             profile,
             runs_on_virtual_time: user.clock.virtual_time,
-            has_virtual_situations: user.clock.virtual_time,
-            situations: (!has_own_pace(user)).then(Situations::default),
             unconfirmed: Some(BTreeSet::new()),
-            crash_points,
-            rounds,
-            alone,
+            rounds: BTreeMap::new(),
+            alone: BTreeMap::new(),
         }
     }
 
-    pub(super) fn allow_virtual_time(&mut self, also_for_situations: bool) {
-        self.runs_on_virtual_time = true;
-        self.has_virtual_situations = also_for_situations;
+    pub(super) fn note_round_of_cells(&mut self, seed: u64) {
+        self.unconfirmed.iter_mut().for_each(|seeds| _ = seeds.insert(seed));
     }
 
-    pub(super) fn has_virtual_situations(&self) -> bool {
-        self.has_virtual_situations
-    }
-
-    pub(super) fn learn(&mut self, round: &Request, results: &Results, folder: &Path) {
-        self.profile.add_types(results);
-        self.crash_points.learn_calls(round, folder);
-        self.crash_points.learn_sends(round, results);
-        if let Some((situations, seed)) = self.situations.as_mut().zip(round.seed) {
-            // The first episode only waits for the store.
-            situations.learn(seed, EpisodeRun::all(round, folder).get(1..).unwrap_or_default());
-        }
-    }
-
-    /// Situations find their leader by the messages that it sent under load. If hardly any got through, the textbook begins anew: with the
-    /// messages of an idle leader, or else without a leader.
-    pub(super) fn revise_election(&mut self, seed: u64, results: &Results, folder: &Path) {
-        let [played, reached] = situations::counts(results);
-        if played < SITUATIONS_TO_JUDGE
-            || !self.unconfirmed.as_ref().is_some_and(|seeds| seeds.contains(&seed))
-        {
+    /// Situations find their leader by the messages that it sent under load. If hardly any arose, the next ones use the messages of an
+    /// idle leader, or else no leader.
+    pub(super) fn revise_election(&mut self, seed: u64, counts: [u64; 2], results: &Results, folder: &Path) {
+        if counts[0] < SITUATIONS_TO_JUDGE || !self.unconfirmed.as_ref().is_some_and(|seeds| seeds.contains(&seed)) {
             return;
         }
         self.unconfirmed = None;
-        if situations::were_futile([played, reached])
+        if were_futile(counts)
             && let Some(election) = self.profile.election.take()
         {
             if election.keep_alive.is_none() {
@@ -156,89 +118,21 @@ impl<'a> Planner<'a> {
                 self.profile.election = election.with_keep_alive(&journal, &nodes);
             }
             tracing::debug!(?self.profile.election, "after a round of situations in vain");
-            self.situations = Some(Situations::default());
             self.unconfirmed = Some(BTreeSet::new());
         }
-    }
-
-    pub(super) fn into_profile(self) -> MessageProfile {
-        self.profile
-    }
-
-    /// The number of nodes whose textbook has made the least progress, if one has situations left.
-    fn open_textbook(&self, space: &Space) -> Option<usize> {
-        let situations = self.situations.as_ref()?;
-        let sizes = [space.members.len()].into_iter().chain(space.sizes.contains(&5).then_some(5));
-        sizes.filter_map(|nodes| Some((situations.progress(nodes)?, nodes))).min().map(|(_, nodes)| nodes)
-    }
-
-    pub(super) fn is_textbook_open(&self, space: &Space) -> bool {
-        !space.faults.is_empty() && self.open_textbook(space).is_some()
-    }
-
-    /// Turns a mixed round into one of at most so many situations, and returns their number; `None` if the store gets none.
-    pub(super) fn set_situations(
-        &mut self,
-        space: &Space,
-        round: &mut Request,
-        most: usize,
-    ) -> Option<usize> {
-        if !space.sizes.is_empty() {
-            let drawn = round.given_nodes().filter(|nodes| *nodes == 5).unwrap_or(space.members.len());
-            round.hosts.nodes = Some(Nodes::Count(self.open_textbook(space).unwrap_or(drawn)));
-        }
-        let dice = &mut dice(space, round);
-        one_workload(round, dice);
-        let mut points: BTreeSet<Point> =
-            self.profile.message_types.iter().map(|name| Point::Send(Some(name.clone()))).collect();
-        if space.shows_calls {
-            points.extend(self.crash_points.points().filter(|point| point.is_of_disk()).cloned());
-            points.extend((!space.shows_messages).then_some(Point::Send(None)));
-        }
-        let stage = Stage {
-            space,
-            election: self.profile.election.as_ref(),
-            causes: &self.profile.causes,
-            points: points.into_iter().collect(),
-            members: space.members_of(round),
-            workload: round.workload().to_owned(),
-        };
-        // Any other write changes a situation: a node that has missed it is no longer up to date.
-        let needs_load = stage.workload != "lin-kv" && !stage.workload.starts_with("txn-");
-        let has_load =
-            !space.shows_messages && (needs_load || !self.is_textbook_open(space) && dice.chance(0.5));
-        let situations =
-            self.situations.as_mut()?.next_round(&stage, round.seed.unwrap_or_default(), most, &mut dice.rng);
-        if situations.is_empty() {
-            self.situations = None;
-            return None;
-        }
-        round.clock.virtual_time |= self.has_virtual_situations;
-        // The steps decide the order of the messages.
-        round.network.latency.clone_from(&self.user.network.latency);
-        round.load.rate = self.user.load.rate.or(Rate::new(if has_load { RATE_OF_SITUATIONS } else { 0 }));
-        set_episodes(
-            round,
-            &[&[Episode::of(Step::recovery())], &situations[..], &[Episode::of(Step::abort("all"))]].concat(),
-        );
-        if let Some(seeds) = &mut self.unconfirmed {
-            seeds.extend(round.seed);
-        }
-        Some(situations.len())
     }
 
     /// Turns a mixed round into one of a drawn kind with a load, which must end within `left`.
     pub(super) fn specialise(&mut self, space: &Space, round: &mut Request, left: Duration) -> Kind {
         let mut dice = dice(space, round);
-        let kinds = [Kind::Mixed, Kind::CrashPoints, Kind::Rapid, Kind::Long, Kind::Rude];
+        let kinds = [Kind::Mixed, Kind::Rapid, Kind::Long, Kind::Rude];
         let possible: Vec<Kind> =
             kinds.into_iter().filter(|kind| self.is_possible(*kind, &dice, left)).collect();
         let kind = *possible
             .choose_weighted(&mut dice.rng, |kind| self.weight(*kind, space))
             .expect("a round can be mixed");
         match kind {
-            Kind::Tour | Kind::Mixed | Kind::Situations => {}
-            Kind::CrashPoints => self.crash_points(round, &mut dice),
+            Kind::Cells | Kind::Mixed => {}
             Kind::Rapid => self.rapid(round, &mut dice),
             Kind::Long => self.long(round, &mut dice, left),
             Kind::Rude => self.rude(round, &mut dice),
@@ -254,15 +148,13 @@ impl<'a> Planner<'a> {
         let needs_many_faults = !space.has_failover || !knows_leader;
         let is_early = self.rounds.get(&kind).is_none_or(|rounds| *rounds < EARLY_ROUNDS);
         match kind {
-            Kind::Tour | Kind::Situations => 0,
+            Kind::Cells => 0,
             Kind::Rapid if needs_many_faults && is_early => 50,
             Kind::Rapid if needs_many_faults => 24,
             Kind::Mixed if !needs_many_faults && is_early => 50,
-            Kind::CrashPoints if !self.rounds.contains_key(&kind) => 50,
             Kind::Rude if !space.faults.families().contains(&Family::Client) => 1,
             _ if !self.rounds.contains_key(&kind) => 8,
             Kind::Mixed => 12,
-            Kind::CrashPoints => 10,
             Kind::Rapid | Kind::Rude => 4,
             Kind::Long => 1,
         }
@@ -270,33 +162,12 @@ impl<'a> Planner<'a> {
 
     fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
         match kind {
-            Kind::Tour | Kind::Mixed | Kind::Situations => true,
+            Kind::Cells | Kind::Mixed => true,
             _ if has_own_pace(self.user) => false,
-            Kind::CrashPoints => {
-                left >= STEPS_TIME && dice.space.shows_calls && crash_points::are_possible(dice)
-            }
             Kind::Rude => left >= STEPS_TIME && rude::faults(dice).next().is_some(),
             Kind::Rapid => Self::simple_faults(dice).next().is_some(),
             Kind::Long => Self::simple_faults(dice).next().is_some() && !self.long_times(left).is_empty(),
         }
-    }
-
-    fn crash_points(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
-        let only_watches = self.rounds.get(&Kind::CrashPoints).unwrap_or(&0).is_multiple_of(WATCH_EVERY);
-        let point = if only_watches { None } else { self.crash_points.next() };
-        if let Some((_, earlier)) = &point {
-            *round = earlier.with(|again| again.seed = round.seed);
-            dice.nodes = dice.space.members_of(round).len();
-        }
-        round.load.rate = round.load.rate.or(Rate::new(dice.space.fitting(RATE_OF_CRASH_POINTS)));
-        one_workload(round, dice);
-        set_episodes(
-            round,
-            &match point {
-                Some((point, _)) => crash_points::episodes(dice, &point),
-                None => crash_points::tour(dice),
-            },
-        );
     }
 
     fn rude(&self, round: &mut Request, dice: &mut Dice<'_>) {
@@ -394,8 +265,6 @@ fn one_workload(round: &mut Request, dice: &mut Dice<'_>) {
 mod tests {
     use super::*;
     use crate::election::Election;
-    use crate::episodes::episodes_of;
-    use cluster::events::DiskCall;
     use harness::scenario::{Check, Vocabulary};
     use run::setup::rounds::{Draw, Workload};
     use run::setup::scenario_file::ScenarioFile;
@@ -428,16 +297,9 @@ mod tests {
                 ..MessageProfile::default()
             },
         );
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("disk-calls.txt"), "sync wal.*\nsync (the data folder)\n").unwrap();
         let draw = |seed| {
             let mut round = space.draw(user, Draw::of(seed));
-            let has_situations = seed % 4 == 0 && planner.set_situations(&space, &mut round, 5).is_some();
-            let kind = if has_situations {
-                Kind::Situations
-            } else {
-                planner.specialise(&space, &mut round, Duration::MAX)
-            };
+            let kind = planner.specialise(&space, &mut round, Duration::MAX);
             if let Some(text) = &round.load.scenario_text {
                 let members = round.nodes();
                 let nodes = (1..=members).map(|number| format!("n{number}")).collect();
@@ -448,7 +310,6 @@ mod tests {
                     check.step(&line.step).expect(text);
                 }
                 assert!(check.faults.iter().all(|fault| space.faults.contains(fault)), "seed {seed}: {text}");
-                planner.learn(&round, &Results::default(), folder.path());
             }
             kind
         };
@@ -456,33 +317,10 @@ mod tests {
     }
 
     #[test]
-    fn drawn_steps_are_read_back_as_they_were_printed() {
-        let faults = FaultSet::parse("kill-*,partition-*,message,disk-*,client-*", &[], |_| None).unwrap();
-        let space = Space { faults, overlap_max: 3, ..Space::default() };
-        let points = [
-            Point::Send(None),
-            Point::Send(Some("\\".to_owned())),
-            Point::Disk { call: DiskCall::ALL[1], file: "wal.*".to_owned() },
-        ];
-        for seed in 0..48 {
-            let dice = &mut Dice { rng: ChaCha8Rng::seed_from_u64(seed), space: &space, nodes: 5 };
-            let mut episodes = crash_points::episodes(dice, &points[seed as usize % points.len()]);
-            episodes.extend(crash_points::tour(dice));
-            episodes.extend(rude::episodes(dice));
-            assert_eq!(
-                episodes_of(&Request::default().with(|round| set_episodes(round, &episodes))),
-                episodes,
-                "seed {seed}"
-            );
-        }
-    }
-
-    #[test]
     fn rounds_keep_to_the_promise_and_to_the_pace_of_the_user() {
         let user = Request::default();
-        assert_eq!(kinds("kill-*,partition-*,message,disk-power-loss,client-*", &user).len(), 6);
-        assert!(!kinds("partition-one", &user).contains(&Kind::CrashPoints));
-        assert!(!kinds("cpu-one", &user).contains(&Kind::Situations));
+        assert_eq!(kinds("kill-*,partition-*,message,disk-power-loss,client-*", &user).len(), 4);
+        assert!(!kinds("cpu-one", &user).contains(&Kind::Rapid));
         let paced = user.with(|user| user.faults.rough = Some(Duration::from_secs(5)));
         assert_eq!(kinds("kill-*,partition-*", &paced), [Kind::Mixed].into());
     }

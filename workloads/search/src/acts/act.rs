@@ -4,18 +4,18 @@
 //! shared nodes. A situation is a few acts, in each of which one node of a side gets requests.
 
 use crate::calibration::Cause;
-use crate::point::Point;
+use crate::point::Event;
 use cluster::faults::Fault;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Side {
+pub(crate) enum Side {
     #[default]
     First,
     Second,
 }
 
 impl Side {
-    pub(super) fn other(self) -> Side {
+    pub(crate) fn other(self) -> Side {
         match self {
             Side::First => Side::Second,
             Side::Second => Side::First,
@@ -25,7 +25,7 @@ impl Side {
 
 /// The nodes that the actor reaches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Company {
+pub(crate) enum Company {
     #[default]
     All,
     /// Its side and the shared nodes.
@@ -36,25 +36,27 @@ pub(super) enum Company {
     Minority,
     /// A shared node, if two nodes are a minority.
     OtherMinority,
+    /// Both sides, while the shared node is down. After a cut, TCP would still deliver the writes that it has missed.
+    Survivors,
 }
 
 /// A fault at the start of an act, and so at the event that has stopped the act before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Mishap {
+pub(crate) enum Mishap {
     #[default]
     None,
     Restart(Victim),
     PowerLoss(Victim),
     /// The shared node restarts on damaged files.
     Damage(Fault),
-    /// The other side's actor is frozen until it has its next requests.
+    /// The other side's actor is frozen until its next act.
     Pause,
     /// Nothing happens for longer than the store's usual timeouts.
     Silence,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Victim {
+pub(crate) enum Victim {
     Shared,
     Actor,
     Rival,
@@ -65,7 +67,7 @@ pub(super) enum Victim {
 
 /// How the actor becomes the leader, in a store that has one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Takeover {
+pub(crate) enum Takeover {
     /// It acts as it is: as the leader, as a deposed one, or as a follower.
     #[default]
     None,
@@ -78,13 +80,17 @@ pub(super) enum Takeover {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Work {
+pub(crate) enum Work {
     #[default]
     None,
     Read,
     Write,
     /// A write through another node, which may forward it.
     Relayed,
+    /// The same with a condition, so that a second execution has another answer.
+    Conditional,
+    /// Pairs of writes to one key through two nodes, a few ms apart.
+    Race,
     FewWrites,
     /// More concurrent writes than one message usually carries.
     Burst,
@@ -94,31 +100,33 @@ pub(super) enum Work {
     Assorted,
     /// The same, to all nodes.
     Mixed,
+    /// A wait until each node serves again.
+    Recovery,
 }
 
 /// Some messages of the actor.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Messages {
+pub(crate) struct Messages {
     /// Their type; `None` for all bytes of one link of a server.
-    pub(super) name: Option<String>,
-    pub(super) direction: Direction,
+    pub(crate) name: Option<String>,
+    pub(crate) direction: Direction,
     /// `None` if no calibration has shown them.
-    pub(super) cause: Option<Cause>,
+    pub(crate) cause: Option<Cause>,
 }
 
 impl Messages {
-    pub(super) fn is_electoral(&self) -> bool {
+    pub(crate) fn is_electoral(&self) -> bool {
         self.cause == Some(Cause::Election)
     }
 
     /// Whether a node that has fallen behind may provoke them.
-    pub(super) fn is_of_catch_up(&self) -> bool {
+    pub(crate) fn is_of_catch_up(&self) -> bool {
         matches!(self.cause, Some(Cause::Lag | Cause::Restart))
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Direction {
+pub(crate) enum Direction {
     FromActor,
     ToActor,
     Both,
@@ -126,14 +134,20 @@ pub(super) enum Direction {
 
 /// Where an act ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stop {
+pub(crate) enum Stop {
     /// When its requests have their answers, if they can get any.
     #[default]
     AtEnd,
     /// When the actor has received this number of messages.
     AfterAnswers(u64),
-    Before(Point),
-    After(Point),
+    Before(Event),
+    After(Event),
+    /// Before the event, and only after the node's other threads have gone on for a moment.
+    Stall(Event),
+    /// Before the event. The actor is then frozen until its next act.
+    Freeze(Event),
+    /// After a time in which the events are recorded.
+    Watch,
     /// At these messages, which stay in the network.
     Hold(Messages),
     /// The same for copies of the first ones.
@@ -142,9 +156,19 @@ pub(super) enum Stop {
     Switch(Messages),
 }
 
+impl Stop {
+    pub(crate) fn event(&self) -> Option<&Event> {
+        match self {
+            Stop::Before(event) | Stop::After(event) | Stop::Stall(event) | Stop::Freeze(event) => Some(event),
+            Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Watch => None,
+            Stop::Hold(_) | Stop::Copy(_) | Stop::Switch(_) => None,
+        }
+    }
+}
+
 /// When the oldest held messages or copies arrive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Late {
+pub(crate) enum Late {
     #[default]
     NotYet,
     BeforeWork,
@@ -153,21 +177,19 @@ pub(super) enum Late {
 
 /// The fields are in the order of their steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Act {
-    pub(super) side: Side,
-    pub(super) company: Company,
-    pub(super) mishap: Mishap,
-    pub(super) takeover: Takeover,
-    pub(super) work: Work,
-    pub(super) stop: Stop,
-    pub(super) late: Late,
+pub(crate) struct Act {
+    pub(crate) side: Side,
+    pub(crate) company: Company,
+    pub(crate) mishap: Mishap,
+    pub(crate) takeover: Takeover,
+    pub(crate) work: Work,
+    pub(crate) stop: Stop,
+    pub(crate) late: Late,
 }
-
-pub(super) type Situation = Vec<Act>;
 
 /// A field of an act.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(crate) enum Part {
     Company(Company),
     Mishap(Mishap),
     Takeover(Takeover),
@@ -177,27 +199,27 @@ pub(super) enum Part {
 }
 
 impl Act {
-    pub(super) fn new(side: Side, company: Company, work: Work) -> Act {
+    pub(crate) fn new(side: Side, company: Company, work: Work) -> Act {
         Act { side, company, work, ..Act::default() }
     }
 
-    pub(super) fn after(self, mishap: Mishap) -> Act {
+    pub(crate) fn after(self, mishap: Mishap) -> Act {
         Act { mishap, ..self }
     }
 
-    pub(super) fn leading(self, takeover: Takeover) -> Act {
+    pub(crate) fn leading(self, takeover: Takeover) -> Act {
         Act { takeover, ..self }
     }
 
-    pub(super) fn until(self, stop: Stop) -> Act {
+    pub(crate) fn until(self, stop: Stop) -> Act {
         Act { stop, ..self }
     }
 
-    pub(super) fn releasing(self, late: Late) -> Act {
+    pub(crate) fn releasing(self, late: Late) -> Act {
         Act { late, ..self }
     }
 
-    pub(super) fn set(&mut self, part: Part) {
+    pub(crate) fn set(&mut self, part: Part) {
         match part {
             Part::Company(company) => self.company = company,
             Part::Mishap(mishap) => self.mishap = mishap,
@@ -208,7 +230,7 @@ impl Act {
         }
     }
 
-    pub(super) fn parts(&self) -> [Part; 6] {
+    pub(crate) fn parts(&self) -> [Part; 6] {
         [
             Part::Company(self.company),
             Part::Mishap(self.mishap),

@@ -5,7 +5,9 @@ use crate::calibration::{Cause, Causes};
 use crate::election::Election;
 use crate::point::Point;
 use cluster::faults::{Family, Fault};
+use harness::scenario::{Nodes, Request};
 use run::setup::rounds::Space;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -14,52 +16,63 @@ const ELECTIONS: u32 = 3;
 const PATIENCE: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(20)];
 /// A server that names no leader may still elect one.
 const PATIENCE_OF_SERVERS: Duration = Duration::from_secs(6);
+const CATCH_UP_MOMENTS: u64 = 16;
+const RECOVERY_MIN: Duration = Duration::from_secs(30);
+const ELECTION_GUESS: Duration = Duration::from_secs(4);
 
 pub(crate) struct Stage<'a> {
     pub(crate) space: &'a Space,
     pub(crate) election: Option<&'a Election>,
     pub(crate) causes: &'a Causes,
-    /// The sends and the calls to the disk that runs have shown.
-    pub(crate) points: Vec<Point>,
+    /// The types of a program's messages.
+    pub(crate) message_types: &'a BTreeSet<String>,
+    /// The first call to the disk of a node that stands for election.
+    pub(crate) candidacy: Option<Point>,
+    /// False if the store has no failover, or has let a wait for one pass.
+    pub(crate) has_failover: bool,
     pub(crate) members: Vec<String>,
     pub(crate) workload: String,
 }
 
 impl Stage<'_> {
-    pub(super) fn allows(&self, fault: &str) -> bool {
+    pub(crate) fn allows(&self, fault: &str) -> bool {
         self.space.allows(fault)
     }
 
-    pub(super) fn has_leader(&self) -> bool {
+    pub(crate) fn has_leader(&self) -> bool {
         self.members.len() >= 3 && (self.election.is_some() || self.space.tells_leader)
     }
 
+    /// Whether the promise allows a crash beside a cut, so that a crashed node can be the only witness of a write.
+    pub(crate) fn has_witnesses(&self) -> bool {
+        self.members.len() >= 3
+            && self.has_failover
+            && self.space.overlap_max > 1
+            && self.allows("partition-one")
+    }
+
     /// The number of nodes on each side.
-    pub(super) fn minority(&self) -> usize {
+    pub(crate) fn minority(&self) -> usize {
         if self.allows("partition-minority") { (self.members.len().saturating_sub(1) / 2).max(1) } else { 1 }
     }
 
     /// The harshest crash that the store must survive.
-    pub(super) fn crash(&self, victim: Victim) -> Mishap {
+    pub(crate) fn crash(&self, victim: Victim) -> Mishap {
         let power_loss = if victim == Victim::All { "disk-power-loss-all" } else { "disk-power-loss" };
         if self.allows(power_loss) { Mishap::PowerLoss(victim) } else { Mishap::Restart(victim) }
     }
 
     /// Each kind of message that a step can hold back.
-    pub(super) fn messages(&self) -> Vec<Messages> {
+    pub(crate) fn messages(&self) -> Vec<Messages> {
         if !self.space.shows_messages {
             let bytes = |direction| Messages { name: None, direction, cause: None };
             return [Direction::FromActor, Direction::ToActor].map(bytes).into();
         }
-        let names = self.points.iter().filter_map(|point| match point {
-            Point::Send(name) => name.as_deref(),
-            Point::Disk { .. } => None,
-        });
-        names.map(|name| self.of_type(name)).collect()
+        self.message_types.iter().map(|name| self.of_type(name)).collect()
     }
 
     /// The kinds that the actor's own requests and campaigns cause.
-    pub(super) fn own_messages(&self) -> Vec<Messages> {
+    pub(crate) fn own_messages(&self) -> Vec<Messages> {
         let Some(Election { campaign, ballot, heartbeat, acknowledgement, .. }) = self.election else {
             return self.messages();
         };
@@ -67,7 +80,7 @@ impl Stage<'_> {
     }
 
     /// The kinds beside those of an election and of the leader's own requests, as far as they have one of these causes or an unknown one.
-    pub(super) fn further_messages(&self, causes: &[Cause]) -> Vec<Messages> {
+    pub(crate) fn further_messages(&self, causes: &[Cause]) -> Vec<Messages> {
         let mut all = self.messages();
         all.retain(|kind| self.election.is_none() || !self.own_messages().contains(kind));
         all.retain(|kind| {
@@ -76,7 +89,7 @@ impl Stage<'_> {
         all
     }
 
-    pub(super) fn of_type(&self, name: &str) -> Messages {
+    pub(crate) fn of_type(&self, name: &str) -> Messages {
         let (direction, cause) = match (self.election, self.causes.get(name)) {
             (Some(election), _) if name == election.campaign => (Direction::FromActor, Some(Cause::Election)),
             (Some(election), _) if name == election.ballot => (Direction::ToActor, Some(Cause::Election)),
@@ -94,30 +107,31 @@ impl Stage<'_> {
     }
 
     /// The messages at which an act ends.
-    pub(super) fn awaited(&self, act: &Act) -> Option<Messages> {
+    pub(crate) fn awaited(&self, act: &Act) -> Option<Messages> {
         match &act.stop {
             Stop::Hold(messages) | Stop::Copy(messages) | Stop::Switch(messages) => Some(messages.clone()),
-            Stop::Before(Point::Send(Some(name))) | Stop::After(Point::Send(Some(name))) => {
-                Some(self.of_type(name))
-            }
-            Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Before(_) | Stop::After(_) => None,
+            stop => match &stop.event()?.point {
+                Point::Send(name) => Some(self.of_type(name.as_ref()?)),
+                Point::Disk { .. } => None,
+            },
         }
     }
 
     /// Whether an act ends in an election, before any request.
-    pub(super) fn is_campaign(&self, act: &Act) -> bool {
-        !matches!(act.stop, Stop::Switch(_)) && self.awaited(act).is_some_and(|kind| kind.is_electoral())
+    pub(crate) fn is_campaign(&self, act: &Act) -> bool {
+        act.stop.event().is_some_and(|event| event.is_electoral)
+            || !matches!(act.stop, Stop::Switch(_)) && self.awaited(act).is_some_and(|kind| kind.is_electoral())
     }
 
     /// The damage of files that the store must survive.
-    pub(super) fn damages(&self) -> impl Iterator<Item = Mishap> {
+    pub(crate) fn damages(&self) -> impl Iterator<Item = Fault> {
         let is_possible =
             |fault: &Fault| fault.family() == Family::File && fault.nodes_min() <= self.members.len();
-        self.space.faults.iter().filter(is_possible).map(Mishap::Damage)
+        self.space.faults.iter().filter(is_possible)
     }
 
     /// The time in which a majority should serve again, in whole seconds.
-    pub(super) fn patience(&self) -> Duration {
+    pub(crate) fn patience(&self) -> Duration {
         let patience = match self.election {
             Some(election) => election.took * ELECTIONS,
             None if self.space.tells_leader => PATIENCE[1],
@@ -128,13 +142,49 @@ impl Stage<'_> {
         Duration::from_secs(patience.clamp(PATIENCE[0], PATIENCE[1]).max(of_failover).as_secs())
     }
 
+    /// The time for all nodes to serve again. A store that needs longer ends the steps of its round, and gets the wait of any run.
+    pub(crate) fn recovery(&self) -> Duration {
+        let of_store = self.space.start_up.max(self.space.failover.unwrap_or_default()) * 3;
+        Duration::from_secs(of_store.max(RECOVERY_MIN).as_secs())
+    }
+
+    /// The time in which an election should pass.
+    pub(crate) fn election_ms(&self) -> u64 {
+        let took = self.election.map(|election| election.took).or(self.space.failover);
+        took.map_or(ELECTION_GUESS, |took| took * 2).min(self.patience()).as_millis() as u64 + self.moment_ms()
+    }
+
+    /// The time in which a node that has come back should have caught up.
+    pub(crate) fn catch_up_ms(&self) -> u64 {
+        (self.space.start_up.as_millis() as u64).next_multiple_of(100) + self.moment_ms() * CATCH_UP_MOMENTS
+    }
+
+    /// A write that [`Stage::read`] asks for, as far as the workload has keys. In a workload of transactions, a write with a key is a drawn
+    /// transaction, and so has several keys.
+    pub(crate) fn write(&self, key: &str, to: impl Into<Nodes>) -> Request {
+        let has_keys = self.workload == "lin-kv" || self.workload.starts_with("txn");
+        if has_keys { Request::write(to).key(key) } else { Request::write(to) }
+    }
+
+    pub(crate) fn conditional(&self, key: &str, to: impl Into<Nodes>) -> Request {
+        if self.workload == "lin-kv" { Request::new("cas", to).key(key) } else { Request::new("any", to) }
+    }
+
+    pub(crate) fn read(&self, key: &str, to: impl Into<Nodes>) -> Request {
+        if self.workload == "lin-kv" {
+            Request::new("read", to).key(key)
+        } else {
+            Request::new("any", to).count(4).burst()
+        }
+    }
+
     /// The time of a few messages and syncs.
-    pub(super) fn moment_ms(&self) -> u64 {
+    pub(crate) fn moment_ms(&self) -> u64 {
         if self.space.shows_messages { 30 } else { 150 }
     }
 
     /// The longest gap between random faults lies around the store's timeouts.
-    pub(super) fn silence_ms(&self) -> RangeInclusive<u64> {
+    pub(crate) fn silence_ms(&self) -> RangeInclusive<u64> {
         let gap = self.space.gaps.iter().max().map_or(0, |gap| gap.as_millis() as u64);
         gap..=2 * gap
     }

@@ -7,9 +7,10 @@ use super::stage::Stage;
 use crate::calibration::Cause;
 use crate::election::Election;
 use crate::episodes::Episode;
+use crate::point::{self, Event, Role};
 use cluster::faults::{DiskTrouble, Fault, PowerLoss};
 use cluster::testbed::gate::{Handling, Point};
-use harness::scenario::{Await, Break, Request, Step};
+use harness::scenario::{Await, Break, Nodes, Request, Step};
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use std::time::Duration;
@@ -17,9 +18,10 @@ use std::time::Duration;
 /// Short enough that a node meets the messages for its last process.
 const RESTART_MS: u64 = 10;
 /// The deadline of a request that is left open. Its client outwaits the situation, so that a late effect has a late answer.
-const OPEN_MS: u64 = 30_000;
+pub(crate) const OPEN_MS: u64 = 30_000;
 /// The time for a request or its messages, in moments.
 const MOMENTS: u64 = 10;
+const RACES: usize = 8;
 const STOPPED: &str = "stopped";
 const RESTARTED: &str = "restarted";
 const SILENCED: &str = "silenced";
@@ -31,16 +33,26 @@ struct Writer<'a> {
     key: &'a str,
     /// The role of the node at whose event the latest act has ended.
     stopped: Option<&'a str>,
+    /// The side whose actor is known to lead.
+    leader: Option<Side>,
 }
 
-/// Returns `None` if the situation is beyond the store's promise, or has no fault. `key` is a new name for its key.
-pub(super) fn steps(stage: &Stage<'_>, acts: &[Act], key: &str, rng: &mut ChaCha8Rng) -> Option<Episode> {
+/// The steps of a situation, with the words for two of its nodes.
+pub(crate) struct Staged {
+    pub(crate) steps: Episode,
+    pub(crate) first_actor: String,
+    pub(crate) shared: String,
+}
+
+/// Returns `None` if the situation is beyond the store's promise. `key` is a new name for its key.
+pub(crate) fn steps(stage: &Stage<'_>, acts: &[Act], key: &str, rng: &mut ChaCha8Rng) -> Option<Staged> {
     let cast = &Cast::new(stage, rng);
-    let mut writer = Writer { stage, cast, script: Script::new(stage), key, stopped: None };
+    let mut writer = Writer { stage, cast, script: Script::new(stage), key, stopped: None, leader: None };
     writer.give_roles(acts);
     acts.iter().try_for_each(|act| writer.act(act)).ok()?;
     writer.ask_majorities(acts.last()?, rng).ok()?;
-    writer.script.finish()
+    let first_actor = cast.actor(Side::First).to_owned();
+    Some(Staged { steps: writer.script.finish(), first_actor, shared: cast.shared.clone() })
 }
 
 fn is_minority(company: Company) -> bool {
@@ -56,6 +68,7 @@ impl Writer<'_> {
         let campaign = acts.iter().find(|act| self.stage.is_campaign(act) || act.takeover != Takeover::None);
         let is_follower = campaign.is_some_and(|act| act.side == Side::First);
         let leader = if is_follower { &self.cast.shared } else { self.cast.actor(Side::First) };
+        self.leader = (!is_follower).then_some(Side::First);
         let event = match self.stage.election {
             Some(election) => self.send(election.sign_of_leader()),
             None => Await::leader().within(self.stage.patience()),
@@ -72,22 +85,30 @@ impl Writer<'_> {
             Takeover::Forced if is_minority(act.company) && !self.stage.is_campaign(act) => Company::Majority,
             Takeover::Forced | Takeover::None => company_at_work(act),
         };
-        if act.mishap != Mishap::None || takeover != Takeover::None {
-            self.script.resume();
+        if takeover != Takeover::None && !self.stage.has_failover {
+            return Err(BeyondPromise);
         }
-        self.script.isolate(self.cast.isolated(act.side, first_company))?;
+        if act.mishap != Mishap::None || takeover != Takeover::None {
+            self.script.resume(self.cast.actor(act.side));
+        }
+        self.connect(act.side, first_company)?;
         self.mishap(act)?;
         if act.late == Late::BeforeWork {
             self.script.release();
         }
+        if let Some(event) = act.stop.event().filter(|event| event.is_electoral) {
+            return self.stop_candidate(act, event);
+        }
         match (takeover, self.stage.election) {
+            _ if act.stop == Stop::Watch => {}
+            (Takeover::None, None) if self.lacks_leader(act) => self.elect(act, act.company),
             (Takeover::None, _) => {}
             (Takeover::Forced | Takeover::CaughtUp, Some(election)) => self.force(act, takeover, election)?,
             (Takeover::Elected, Some(_)) if self.stage.is_campaign(act) => self.stop_winner(act)?,
-            (Takeover::Elected, _) | (_, None) => self.elect(act.side),
+            (Takeover::Elected, _) | (_, None) => self.elect(act, Company::Majority),
         }
         if !self.stage.is_campaign(act) {
-            self.script.isolate(self.cast.isolated(act.side, company_at_work(act)))?;
+            self.connect(act.side, company_at_work(act))?;
             self.intercept(act)?;
             self.provoke(act, has_lag)?;
             self.work(act)?;
@@ -98,11 +119,28 @@ impl Writer<'_> {
         Ok(())
     }
 
+    fn connect(&mut self, side: Side, company: Company) -> Written {
+        let isolated = self.cast.isolated(side, company);
+        self.leader.take_if(|leader| isolated.iter().any(|node| node == self.cast.actor(*leader)));
+        self.script.isolate(isolated)?;
+        if company == Company::Survivors { self.script.take_down(&self.cast.shared) } else { Ok(()) }
+    }
+
+    /// Whether the request of an act must succeed, although its actor may have lost the lead. Only the leader of some servers serves.
+    fn lacks_leader(&self, act: &Act) -> bool {
+        self.stage.has_leader()
+            && self.leader != Some(act.side)
+            && matches!(act.company, Company::All | Company::Majority)
+            && matches!(act.work, Work::Write | Work::Read)
+            && !self.script.has_paused(self.cast.actor(act.side))
+    }
+
     fn possible_takeover(&self, act: &Act) -> Takeover {
         let can_force =
             self.stage.election.is_some() && self.stage.allows("message-drop") && self.script.may_overlap();
         match act.takeover {
             _ if !self.stage.has_leader() => Takeover::None,
+            _ if act.stop.event().is_some_and(|event| event.is_electoral) => Takeover::None,
             _ if self.stage.is_campaign(act) => {
                 let is_own =
                     self.stage.awaited(act).is_some_and(|kind| self.stage.own_messages().contains(&kind));
@@ -123,6 +161,12 @@ impl Writer<'_> {
             Victim::Stopped => stopped.unwrap_or("any"),
             Victim::All => "all",
         };
+        if let Mishap::Restart(victim) | Mishap::PowerLoss(victim) = act.mishap
+            && node(victim) != cast.shared
+        {
+            self.script.resume("all");
+            self.leader = None;
+        }
         let (fault, step) = match act.mishap {
             Mishap::None => return Ok(()),
             Mishap::Pause => return self.script.pause(node(Victim::Rival)),
@@ -134,6 +178,12 @@ impl Writer<'_> {
                 self.script.admit(&fault.to_string())?;
                 self.script
                     .step(Break::fault(fault, Some(node(Victim::Shared).into()), None).for_ms(RESTART_MS));
+                return Ok(());
+            }
+            // The wait for a start may outlast the election.
+            Mishap::Restart(victim) if victim != Victim::All && self.stage.is_campaign(act) => {
+                self.script.take_down(node(victim))?;
+                self.script.start();
                 return Ok(());
             }
             Mishap::Restart(Victim::All) => ("kill-all", Break::kill("all")),
@@ -155,9 +205,14 @@ impl Writer<'_> {
         Await::message(Point::BeforeSend, Some(name)).within(self.stage.patience())
     }
 
-    /// Waits for the next leader of a side's majority, and makes it the actor.
-    fn elect(&mut self, side: Side) {
-        let majority = self.cast.company(side, Company::Majority);
+    /// Waits for the next leader of this company, and makes it the actor.
+    fn elect(&mut self, act: &Act, company: Company) {
+        let side = act.side;
+        let majority = self.cast.company(side, company);
+        // These reads wait for the election, and so meet the new leader before its first write.
+        if !self.stage.space.shows_messages && act.work == Work::Read {
+            self.script.step(self.read(majority.clone()).deadline_ms(OPEN_MS).left_open());
+        }
         let event = match self.stage.election {
             Some(election) => {
                 // An earlier leader still sends heartbeats when it comes back, so only those after a campaign count.
@@ -166,7 +221,38 @@ impl Writer<'_> {
             }
             None => Await::leader().within(self.stage.patience()),
         };
-        self.script.step(self.cast.bind(event, self.cast.actor(side), &[side]));
+        self.lead(event, side, company);
+    }
+
+    /// Makes the node of an event the actor of this side, and gives the rest of its company their roles anew.
+    fn lead(&mut self, event: Await, side: Side, company: Company) {
+        let sides = if company == Company::All { &[Side::First, Side::Second][..] } else { &[side] };
+        self.script.step(self.cast.bind(event, self.cast.actor(side), sides));
+        self.leader = Some(side);
+    }
+
+    /// Makes the first node that stands for election the actor, and ends the act at an event of that election.
+    fn stop_candidate(&mut self, act: &Act, event: &Event) -> Written {
+        let candidacy = self.stage.candidacy.as_ref().filter(|_| self.stage.has_leader()).ok_or(BeyondPromise)?;
+        let is_first = event.point == *candidacy && event.at == Role::Actor;
+        let stands = candidacy.step(is_first && matches!(act.stop, Stop::After(_)));
+        let stands = stands.at(self.cast.company(act.side, act.company)).within(self.stage.patience());
+        if is_first {
+            self.lead(self.held(stands, act), act.side, act.company);
+            self.stopped = Some(self.cast.actor(act.side));
+            self.freeze(act)
+        } else {
+            self.lead(stands, act.side, act.company);
+            self.await_stop(act)
+        }
+    }
+
+    fn held(&self, step: Await, act: &Act) -> Await {
+        if matches!(act.stop, Stop::Stall(_)) { step.held_ms(self.stage.moment_ms()) } else { step }
+    }
+
+    fn freeze(&mut self, act: &Act) -> Written {
+        if matches!(act.stop, Stop::Freeze(_)) { self.script.pause(self.cast.actor(act.side)) } else { Ok(()) }
     }
 
     /// Lets a majority elect any of its nodes, and ends the act at a message of that election. Its sender becomes the actor.
@@ -179,7 +265,8 @@ impl Writer<'_> {
             Stop::Copy(_) => {
                 self.script.keep("message-repeat", vec![step(Handling::Copy).only_first(1)], false)?
             }
-            Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Before(_) | Stop::After(_) | Stop::Switch(_) => {}
+            Stop::Before(_) | Stop::After(_) => {}
+            _ => return Err(BeyondPromise),
         }
         let point = if matches!(act.stop, Stop::Before(_)) { Point::BeforeSend } else { Point::AfterSend };
         let event = Await::message(point, Some(&name))
@@ -255,13 +342,13 @@ impl Writer<'_> {
     /// A leader sends and receives its further types of messages mostly for the requests of other nodes.
     fn is_relayed(&self, act: &Act) -> bool {
         let is_further = matches!(&act.stop, Stop::Hold(kind) | Stop::Copy(kind) if kind.direction == Direction::Both && !kind.is_of_catch_up());
-        act.work == Work::Relayed || self.stage.has_leader() && is_further
+        matches!(act.work, Work::Relayed | Work::Conditional) || self.stage.has_leader() && is_further
     }
 
     /// The node through which a write is relayed.
     fn neighbour(&self, act: &Act) -> &str {
         match act.company {
-            Company::All | Company::OtherMajority => self.cast.actor(act.side.other()),
+            Company::All | Company::OtherMajority | Company::Survivors => self.cast.actor(act.side.other()),
             Company::Majority | Company::OtherMinority => &self.cast.shared,
             Company::Minority => self.cast.side(act.side).get(1).unwrap_or(&self.cast.shared),
         }
@@ -269,18 +356,22 @@ impl Writer<'_> {
 
     fn intercept(&mut self, act: &Act) -> Written {
         let (handling, fault, Messages { name, direction, .. }) = match &act.stop {
-            Stop::Hold(bytes @ Messages { name: None, .. }) => (Handling::Hold, "partition-one-way", bytes),
             Stop::Hold(messages) => (Handling::Hold, "message-hold", messages),
             Stop::Copy(messages) => (Handling::Copy, "message-repeat", messages),
-            Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Before(_) | Stop::After(_) | Stop::Switch(_) => {
-                return Ok(());
-            }
+            _ => return Ok(()),
         };
         if self.stage.members.len() < 3 {
             return Err(BeyondPromise);
         }
+        if name.is_none() && handling == Handling::Hold {
+            let mut ends = [self.cast.actor(act.side), &self.neighbour(act).to_owned()].map(String::from);
+            if *direction == Direction::ToActor {
+                ends.reverse();
+            }
+            return self.script.hold_link(&ends[0], &ends[1]);
+        }
         let actor = vec![self.cast.actor(act.side).to_owned()];
-        let peers = if name.is_none() || act.work == Work::Relayed {
+        let peers = if matches!(act.work, Work::Relayed | Work::Conditional) {
             vec![self.neighbour(act).to_owned()]
         } else {
             self.cast.company(act.side, act.company)
@@ -298,29 +389,37 @@ impl Writer<'_> {
         self.script.keep(fault, links.into_iter().map(step).collect(), handling == Handling::Hold)
     }
 
+    fn read(&self, to: impl Into<Nodes>) -> Request {
+        self.stage.read(self.key, to)
+    }
+
+    fn race(&mut self, act: &Act) {
+        for _ in 0..RACES {
+            self.script.step(self.stage.conditional(self.key, self.cast.actor(act.side)).left_open());
+            self.script.step(Step::sleep_ms(1..=self.stage.moment_ms() / 5));
+            self.script.step(self.stage.write(self.key, "any"));
+            self.script.step(self.read("any"));
+        }
+    }
+
     fn request(&self, act: &Act) -> Option<Request> {
         let actor = self.cast.actor(act.side);
-        let workload = &*self.stage.workload;
-        // In a workload of transactions, a write with a key is a drawn transaction, and so has several keys.
-        let has_keys = workload == "lin-kv" || workload.starts_with("txn");
-        let write_of =
-            |key: &str, to: &str| if has_keys { Request::write(to).key(key) } else { Request::write(to) };
-        let write = |to| write_of(self.key, to);
+        let write = |to: &str| self.stage.write(self.key, to);
         let cause = self.stage.awaited(act).and_then(|kind| kind.cause);
         Some(match act.work {
             // A request would wait for the start, and the messages would be over by then.
             _ if cause == Some(Cause::Restart) => return None,
-            Work::None => return None,
+            Work::None | Work::Race | Work::Recovery => return None,
             Work::Write | Work::Relayed if cause == Some(Cause::Read) => {
                 Request::new("any", "all").count(3).burst()
             }
-            Work::Read if workload == "lin-kv" => Request::new("read", actor).key(self.key),
-            Work::Read => Request::new("any", actor).count(4).burst(),
+            Work::Read => self.read(actor),
+            Work::Conditional => self.stage.conditional(self.key, self.neighbour(act)),
             Work::Write | Work::Relayed if self.is_relayed(act) => write(self.neighbour(act)),
             Work::Write | Work::Relayed => write(actor),
             Work::FewWrites => Request::write(actor).count(2..=5).burst(),
             // Each further key would cost a final read at each node.
-            Work::Burst => write_of(&format!("{}-burst", self.key), actor).count(18..=30).burst(),
+            Work::Burst => self.stage.write(&format!("{}-burst", self.key), actor).count(18..=30).burst(),
             Work::ManyWrites => write(actor).count(70..=130).burst(),
             Work::Assorted => Request::new("any", actor).count(16..=24).burst(),
             Work::Mixed => Request::new("any", "all").count(2..=6).burst(),
@@ -328,24 +427,40 @@ impl Writer<'_> {
     }
 
     fn work(&mut self, act: &Act) -> Written {
-        let wakes = self.script.has_paused() && act.mishap != Mishap::Pause;
+        let actor = self.cast.actor(act.side);
+        let wakes = self.script.has_paused(actor);
+        let has_started = act.company != Company::Survivors && self.script.start();
         let is_open =
             act.stop != Stop::AtEnd || is_minority(act.company) || act.late == Late::AfterWork || wakes;
         let must_succeed = matches!(act.work, Work::Write | Work::Read)
             && !self.script.holds_messages()
             && self.stage.space.has_failover
             && (act.work == Work::Write || self.stage.workload == "lin-kv");
-        if let Some(request) = self.request(act) {
-            let request =
-                request.deadline_ms(if is_open { OPEN_MS } else { self.stage.moment_ms() * MOMENTS });
+        let deadline_ms = match act.work {
+            _ if is_open => OPEN_MS,
+            // The last of them wait for all others.
+            Work::Burst | Work::ManyWrites => self.stage.moment_ms() * MOMENTS * 4,
+            _ => self.stage.moment_ms() * MOMENTS,
+        };
+        // A request would wait for the start, and the event would be over by then.
+        let request = if has_started && act.stop != Stop::AtEnd { None } else { self.request(act) };
+        if let Some(request) = request {
+            let request = request.deadline_ms(deadline_ms);
             self.script.step(match (is_open, must_succeed) {
                 (true, _) => request.left_open(),
                 (false, true) => request.until_ok(self.stage.patience()),
                 (false, false) => request,
             });
         }
-        if wakes {
-            self.script.resume();
+        self.script.resume(actor);
+        match act.work {
+            Work::Race => self.race(act),
+            Work::Recovery if act.stop == Stop::AtEnd => self.script.recover(),
+            // A woken node needs time for its connections.
+            Work::Read if wakes && !is_minority(act.company) => {
+                self.script.step(self.read(actor).deadline_ms(self.stage.moment_ms() * MOMENTS));
+            }
+            _ => {}
         }
         if is_open && (act.work != Work::None || act.stop != Stop::AtEnd) {
             self.await_stop(act)
@@ -356,7 +471,10 @@ impl Writer<'_> {
 
     fn await_stop(&mut self, act: &Act) -> Written {
         let cause = self.stage.awaited(act).and_then(|kind| kind.cause);
+        // A node that catches up or returns is first noticed by a timer.
+        let awaits_timer = matches!(act.work, Work::None | Work::Recovery) && !self.stage.is_campaign(act);
         let soon = match cause {
+            None if awaits_timer => Duration::from_millis(self.stage.catch_up_ms()),
             Some(Cause::Write | Cause::Read) | None => {
                 Duration::from_millis(self.stage.moment_ms() * MOMENTS)
             }
@@ -372,15 +490,30 @@ impl Writer<'_> {
                 self.script.step(answer.nth(*count).within(soon).optional());
             }
             Stop::AfterAnswers(count) => self.script.step(Step::sleep_ms(count * 5)),
-            Stop::Before(point) | Stop::After(point) => {
-                let mut event = point.event(matches!(act.stop, Stop::After(_)));
-                // The next majority depends on the disk of this node.
-                if act.company == Company::Majority && point.is_of_disk() {
-                    event = event.at(&*self.cast.shared);
-                }
-                self.script.step(event.within(soon).named(STOPPED));
-                self.stopped = Some(STOPPED);
+            Stop::Before(event) | Stop::After(event) | Stop::Stall(event) | Stop::Freeze(event) => {
+                let step = self.held(event.point.step(matches!(act.stop, Stop::After(_))).within(soon), act);
+                let pair = [self.cast.actor(act.side), &*self.cast.shared];
+                let [node, peer] = match event.at {
+                    Role::Actor => pair,
+                    Role::Shared => [pair[1], pair[0]],
+                    Role::Any => [STOPPED; 2],
+                };
+                self.script.step(match (event.at, &event.point) {
+                    (Role::Any, _) => step.named(STOPPED),
+                    (_, point::Point::Send(_)) => step.at(node).peers(peer),
+                    (_, point::Point::Disk { .. }) => step.at(node),
+                });
+                self.stopped = Some(node);
+                self.freeze(act)?;
             }
+            Stop::Watch if act.takeover != Takeover::None => {
+                self.script.step(Step::watch_ms(self.stage.election_ms()));
+            }
+            Stop::Watch if awaits_timer => self.script.step(Step::watch_ms(self.stage.catch_up_ms())),
+            Stop::Watch if act.work == Work::ManyWrites => {
+                self.script.step(Step::watch_ms(soon.as_millis() as u64));
+            }
+            Stop::Watch => self.script.step(Step::watch_ms(self.stage.moment_ms() * 3)),
             Stop::Hold(Messages { name: Some(name), .. }) | Stop::Copy(Messages { name: Some(name), .. }) => {
                 let mut event = message(Point::AfterSend, name).within(soon);
                 if let Some(election) = self.stage.election
@@ -408,11 +541,15 @@ impl Writer<'_> {
     /// Reads through the majorities before the nodes can repair each other. With a leader each would cost an election, so only the
     /// majority that the last act has left out is asked.
     fn ask_majorities(&mut self, last: &Act, rng: &mut ChaCha8Rng) -> Written {
-        self.script.resume();
+        self.script.resume("all");
         while self.script.release() {}
         if self.stage.has_leader() {
             if is_minority(last.company) {
                 let rival = Act::new(last.side.other(), Company::Majority, Work::Read);
+                // The majority of a server may not have a leader yet.
+                if self.stage.election.is_none() && self.lacks_leader(&rival) {
+                    self.elect(&rival, Company::Majority);
+                }
                 self.work(&rival)?;
             }
         } else if self.stage.space.shows_messages

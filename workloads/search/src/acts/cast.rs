@@ -44,7 +44,7 @@ impl Cast {
     /// The nodes that are cut off from the others while a side has this company.
     pub(super) fn isolated(&self, side: Side, company: Company) -> Vec<String> {
         match company {
-            Company::All => Vec::new(),
+            Company::All | Company::Survivors => Vec::new(),
             Company::Majority => self.side(side.other()).to_vec(),
             Company::OtherMajority => vec![self.shared.clone()],
             Company::OtherMinority if self.side(side).len() > 1 => {
@@ -59,6 +59,7 @@ impl Cast {
         let isolated = self.isolated(side, company);
         match company {
             Company::All => vec!["all".to_owned()],
+            Company::Survivors => vec![format!("!{}", self.shared)],
             Company::Majority | Company::OtherMajority => {
                 isolated.iter().map(|node| format!("!{node}")).collect()
             }

@@ -1,0 +1,262 @@
+//! Fills a round with the situations whose turn it is.
+
+use super::edge::Pace;
+use super::episode::Episode as Of;
+use super::ledger::Tally;
+use super::priority::Standing;
+use super::settings::Settings;
+use super::situation::{Events, Situation};
+use super::turns::{Cells, Entry, Playing, Setup};
+use crate::acts::Stage;
+use crate::episodes::{Episode, set_episodes};
+use crate::message_profile::MessageProfile;
+use crate::point::{Event, Point};
+use checker::sort::SharedSort;
+use generator::Rate;
+use harness::scenario::Step;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use run::request::{Nodes, Request};
+use run::setup::rounds::{Space, VALUE_BYTES, calm, set_load};
+use run::setup::scenario_file::BYTES_MAX;
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+const STREAM: u64 = 0x0063_656c_6c73;
+/// Leaves room in a scenario file for the last situation, and for the settings.
+const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
+const SITUATIONS_MAX: usize = 60;
+/// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
+const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
+/// A narrow promise rules out most variations.
+const DRAWS_MAX: usize = 20;
+/// Most workloads of servers need a light load beside the steps for their verdict.
+const LIGHT_RATE: u64 = 5;
+const RATE: u64 = 30;
+/// Some rounds have long values, so that a catch-up takes several messages.
+const LONG_VALUES: (f64, [u32; 2]) = (0.25, [2000, 5000]);
+
+/// The round that a search has room for.
+pub(crate) struct Order<'a> {
+    pub(crate) space: &'a Space,
+    pub(crate) profile: &'a MessageProfile,
+    pub(crate) user: &'a Request,
+    pub(crate) seed: u64,
+    pub(crate) pace: Pace,
+    /// The time for its steps: the usual one, and the most that is left.
+    pub(crate) length: [Duration; 2],
+    /// The time of a short situation.
+    pub(crate) each: Duration,
+    /// For each family and named fault that has had no turn, the faults that would give it one.
+    pub(crate) due: Vec<&'a BTreeSet<String>>,
+}
+
+pub(super) fn rng(seed: u64) -> ChaCha8Rng {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    rng.set_stream(STREAM);
+    rng
+}
+
+fn pace_of(situation: &Situation) -> Pace {
+    match situation {
+        Situation::Protocol(_) => Pace::Short,
+        Situation::Edge(edge) => edge.pace(),
+    }
+}
+
+fn fault_of(situation: &Situation) -> Option<String> {
+    match situation {
+        Situation::Protocol(_) => None,
+        Situation::Edge(edge) => Some(edge.fault.to_string()),
+    }
+}
+
+fn has_fault(entry: &Entry) -> bool {
+    entry.steps.steps().iter().any(|step| matches!(step, Step::Break(_)))
+}
+
+impl Cells {
+    /// `None` if no cell of this pace fits.
+    pub(crate) fn next_round(&mut self, order: &Order<'_>) -> Option<Request> {
+        let Order { space, user, seed, pace, .. } = *order;
+        let rng = &mut rng(seed);
+        let setup = self.next_setup(space, pace, rng)?;
+        let has_workload = |name: &str| name.split([',', '+']).any(|one| one == setup.workload);
+        let workload = space.workloads.iter().find(|workload| has_workload(&workload.name))?;
+        let mut round = calm(user, workload, Duration::ZERO, seed);
+        round.load.workload = Some(setup.workload.clone());
+        round.checks.must_recover = true;
+        setup.settings.apply(space, user, &mut round);
+        if setup.members != space.members {
+            round.hosts.nodes = Some(Nodes::Count(setup.members.len()));
+        }
+        if workload.open.contains(&VALUE_BYTES) && rng.random_bool(LONG_VALUES.0) {
+            set_load(&mut round, VALUE_BYTES, *LONG_VALUES.1.choose(rng)?);
+        }
+        round.load.rate = self.rate(order, &setup).and_then(|rate| user.load.rate.or(Rate::new(rate)));
+        let entries = self.entries(order, &setup, rng)?;
+        self.take_turn(&setup);
+        self.begin(&mut round, seed, Playing { setup, entries });
+        Some(round)
+    }
+
+    /// Replaces the steps of a request by this number of further situations. Returns `None` if the store gets none.
+    pub(crate) fn refill(
+        &mut self,
+        space: &Space,
+        profile: &MessageProfile,
+        round: &mut Request,
+        count: u32,
+    ) -> Option<()> {
+        let seed = round.seed.unwrap_or_default();
+        let workload = round.workload().split([',', '+']).next()?.to_owned();
+        let members = space.members_of(round);
+        let setup = Setup { settings: Settings::default(), turn: String::new(), workload, members };
+        let each = Duration::from_secs(1);
+        let length = [each * count; 2];
+        let user = &Request::default();
+        let order = Order { space, profile, user, seed, pace: Pace::Short, length, each, due: Vec::new() };
+        let entries = self.entries(&order, &setup, &mut rng(seed))?;
+        round.load.rate = self.rate(&order, &setup).and_then(Rate::new);
+        round.load.workload = Some(setup.workload.clone());
+        self.begin(round, seed, Playing { setup, entries });
+        Some(())
+    }
+
+    fn begin(&mut self, round: &mut Request, seed: u64, playing: Playing) {
+        let situations = playing.entries.iter().map(|entry| entry.steps.clone());
+        let [first, last] = [Step::sleep_ms(1), Step::abort("all")].map(Episode::of);
+        set_episodes(round, &[first].into_iter().chain(situations).chain([last]).collect::<Vec<_>>());
+        self.playing.insert(seed, playing);
+    }
+
+    /// The requests per second beside the steps. Any other write changes a situation: a node that has missed it is no longer up to date.
+    fn rate(&self, order: &Order<'_>, Setup { workload, .. }: &Setup) -> Option<u64> {
+        let has_keys = workload == "lin-kv" || workload.starts_with("txn-");
+        match order.pace {
+            _ if self.needs_load.contains(workload) => Some(order.space.fitting(RATE)),
+            Pace::Loaded => Some(order.space.fitting(RATE)),
+            Pace::Short if !has_keys && !order.space.shows_messages => Some(LIGHT_RATE),
+            Pace::Short | Pace::Quiet | Pace::FullDisk => None,
+        }
+    }
+
+    /// `None` if none has a fault.
+    fn entries(&mut self, order: &Order<'_>, setup: &Setup, rng: &mut ChaCha8Rng) -> Option<Vec<Entry>> {
+        let events = self.ledger.watched.events(Some(&setup.settings));
+        let stage = self.stage(order.space, order.profile, setup, &events);
+        let queue = self.queue(order, setup, &stage, &events);
+        let basics: Vec<&Situation> = queue.iter().map(|(situation, _)| situation).filter(|one| one.is_basic(&stage)).collect();
+        let varied_share = VARIED_SHARE[usize::from(order.space.shows_messages)];
+        let mut entries: Vec<Entry> = Vec::new();
+        let mut took = Duration::ZERO;
+        let mut bytes = 0;
+        for (situation, is_urgent) in &queue {
+            let waits = if let Situation::Edge(edge) = situation { edge.waits(&stage) } else { Duration::ZERO };
+            let is_needed = !entries.iter().any(has_fault) || *is_urgent && fault_of(situation).is_some();
+            let is_full = took + order.each + waits > order.length[usize::from(is_needed)];
+            if entries.len() == SITUATIONS_MAX || bytes > ROUND_BYTES || is_full && waits.is_zero() {
+                break;
+            }
+            let key = format!("k{}", entries.len() + 1);
+            let is_varied = !is_urgent && order.pace == Pace::Short && rng.random_bool(varied_share);
+            let varied = if is_varied { self.variation(&stage, &basics, &events, &key, rng) } else { None };
+            let entry = if is_full { None } else { varied.or_else(|| Entry::of(situation, &stage, &key, rng)) };
+            if let Some(entry) = entry {
+                took += order.each + if entry.situation.is_some() { waits } else { Duration::ZERO };
+                bytes += entry.steps.steps().iter().map(|step| step.to_string().len()).sum::<usize>();
+                self.variations.add(&entry.acts);
+                entries.push(entry);
+            }
+        }
+        // A round that is ended early has a verdict only if it had a fault.
+        let first = entries.iter().position(has_fault)?;
+        entries[..=first].rotate_right(1);
+        Some(entries)
+    }
+
+    /// The situations of a pace in the order of their turns, each with whether it must not make room for a variation.
+    fn queue(&self, order: &Order<'_>, setup: &Setup, stage: &Stage<'_>, events: &Events) -> Vec<(Situation, bool)> {
+        let setup_name = setup.name();
+        let mut all = Situation::all(stage, events);
+        all.retain(|situation| pace_of(situation) == order.pace);
+        let mut scored = Vec::new();
+        for situation in all {
+            let standing = self.standing(&situation, &setup_name, stage, order.each);
+            let is_new = standing.is_basic && standing.here.tries + standing.elsewhere.tries == 0;
+            let lacks_events = situation.watches().is_some_and(|episode| {
+                // Settings mostly add the calls of snapshots and compactions.
+                let depends_on_settings = matches!(episode, Of::ManyWrites | Of::CatchUpBySnapshot);
+                let settings = if depends_on_settings { &setup.settings } else { &Settings::default() };
+                let is_watched = self.ledger.watched.has(settings, episode) || self.is_watching(settings, episode);
+                !is_watched && standing.here.tries < 2 && (depends_on_settings || setup.settings.is_default())
+            });
+            scored.push((if lacks_events { 0.0 } else { standing.score() }, situation, is_new || lacks_events));
+        }
+        scored.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
+        let mut queue: Vec<(Situation, bool)> = scored.into_iter().map(|(_, situation, is_urgent)| (situation, is_urgent)).collect();
+
+        let mut front = 0;
+        for faults in &order.due {
+            let gives_turn = |situation: &Situation| fault_of(situation).is_some_and(|fault| faults.contains(&fault));
+            let under_way = self.playing.values().flat_map(|round| &round.entries);
+            if !under_way.filter_map(|entry| entry.situation.as_ref()).any(gives_turn)
+                && let Some(at) = queue.iter().position(|(situation, _)| gives_turn(situation))
+                && at >= front
+            {
+                queue[at].1 = true;
+                queue[front..=at].rotate_right(1);
+                front += 1;
+            }
+        }
+        queue
+    }
+
+    fn is_watching(&self, settings: &Settings, episode: Of) -> bool {
+        let rounds = self.playing.values().filter(|round| round.setup.settings == *settings);
+        let mut situations = rounds.flat_map(|round| &round.entries).filter_map(|entry| entry.situation.as_ref());
+        situations.any(|situation| situation.watches() == Some(episode))
+    }
+
+    fn standing(&self, situation: &Situation, setup: &str, stage: &Stage<'_>, usual: Duration) -> Standing {
+        let name = situation.to_string();
+        let mut tallies = self.ledger.tallies(&name, setup);
+        for round in self.playing.values().filter(|round| round.entries.iter().any(|entry| entry.name == name)) {
+            let took_ms = usual.as_millis() as u32;
+            tallies[usize::from(round.setup.name() != setup)].add(Tally { tries: 1, arose: 1, findings: 0, took_ms });
+        }
+        let mut hasher = DefaultHasher::new();
+        (self.seed, &name).hash(&mut hasher);
+        let of_row = self.of_rows.get(&situation.place()[0]).copied().unwrap_or_default();
+        Standing {
+            is_basic: situation.is_basic(stage),
+            lot: hasher.finish() as f64 / u64::MAX as f64,
+            here: tallies[0],
+            elsewhere: tallies[1],
+            suspicion: f64::from(of_row.findings) / f64::from(of_row.tries + 4),
+            usual_ms: usual.as_secs_f64() * 1e3,
+        }
+    }
+
+    /// A basic situation with up to three other parts, or a new chain of disturbances.
+    fn variation(
+        &self,
+        stage: &Stage<'_>,
+        basics: &[&Situation],
+        events: &Events,
+        key: &str,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Entry> {
+        let of_messages = stage.message_types.iter().map(|name| Event::anywhere(Point::Send(Some(name.clone()))));
+        let watched = events.values().flatten().cloned();
+        let events: Vec<Event> = watched.chain(of_messages).collect::<BTreeSet<_>>().into_iter().collect();
+        (0..DRAWS_MAX).find_map(|_| {
+            let base = basics.choose(rng).filter(|base| base.watches().is_none())?;
+            let Situation::Protocol(base) = base else { return None };
+            let mut candidates = self.variations.candidates(stage, &base.acts(stage)?, &events, rng).into_iter().rev();
+            candidates.find_map(|acts| Entry::of_acts(acts, stage, key, rng).filter(has_fault))
+        })
+    }
+}

@@ -1,0 +1,134 @@
+//! Takes from a round that has ended which of its situations arose, and what they showed of the store.
+
+use super::edge::takeover;
+use super::ledger::Tally;
+use super::situation::{Events, Situation};
+use super::turns::{Cells, Entry, FAILURES_MAX, Playing, Setup};
+use super::watched::events_of;
+use crate::episode_run::EpisodeRun;
+use crate::message_profile::MessageProfile;
+use harness::scenario::{Reach, Step, shrink};
+use judge::Results;
+use run::request::Request;
+use run::setup::rounds::Space;
+use std::path::Path;
+use std::time::Duration;
+
+/// The sums of a round.
+#[derive(Debug, Default)]
+pub(crate) struct Lesson {
+    pub(crate) played: u64,
+    pub(crate) arose: u64,
+    /// The situation in which its anomaly came.
+    pub(crate) at_anomaly: Option<String>,
+}
+
+/// Whether all that the steps demand has happened.
+fn has_arisen(entry: &Entry, run: &EpisodeRun) -> bool {
+    let is_met = |(at, step): (usize, &Step)| {
+        let is_optional = matches!(step, Step::Await(_) | Step::Break(_)) && shrink::as_optional(step) == *step;
+        is_optional || run.has_reached(at)
+    };
+    entry.steps.steps().iter().enumerate().all(is_met)
+}
+
+impl Cells {
+    /// Forgets a round that the search itself has cut off.
+    pub(crate) fn take_back(&mut self, seed: u64) {
+        self.playing.remove(&seed);
+    }
+
+    /// Takes note of a round without a verdict. Returns whether its settings get no further one.
+    pub(crate) fn note_failure(&mut self, seed: u64, lacks_evidence: bool) -> bool {
+        let Some(Playing { setup, entries }) = self.playing.remove(&seed) else { return false };
+        if lacks_evidence {
+            self.needs_load.insert(setup.workload.clone());
+        } else {
+            // The next round should not be the same.
+            let in_vain = Tally { tries: 1, ..Tally::default() };
+            entries.iter().for_each(|entry| self.ledger.add(&entry.name, &setup.name(), in_vain));
+        }
+        let failures = self.failures.entry(setup.turn).or_default();
+        *failures += 1;
+        *failures >= FAILURES_MAX
+    }
+
+    /// Takes note of a round with a verdict, which has ended in this folder. The store's time for a failover goes into the space.
+    pub(crate) fn learn(
+        &mut self,
+        space: &mut Space,
+        profile: &MessageProfile,
+        round: &Request,
+        results: &Results,
+        folder: &Path,
+    ) -> Lesson {
+        let mut lesson = Lesson::default();
+        let Some(Playing { setup, entries }) = round.seed.and_then(|seed| self.playing.remove(&seed)) else {
+            return lesson;
+        };
+        self.failures.remove(&setup.turn);
+        let runs = EpisodeRun::all(round, folder);
+        // The first episode only waits for the store, and the last one ends the open requests.
+        let at_anomaly = EpisodeRun::of_anomaly(&runs, results).map(|at| at.clamp(1, entries.len()) - 1);
+        for (at, (entry, run)) in entries.iter().zip(runs.iter().skip(1)).enumerate() {
+            let is_finding = at_anomaly == Some(at);
+            if !is_finding && !run.is_complete() {
+                continue;
+            }
+            let arose = is_finding || has_arisen(entry, run);
+            let took_ms = (run.took_s() * 1e3) as u32;
+            self.count(&setup, entry, Tally { tries: 1, arose: arose.into(), findings: is_finding.into(), took_ms });
+            self.variations.note_play(&entry.acts, arose);
+            lesson.played += 1;
+            lesson.arose += u64::from(arose);
+            if is_finding {
+                lesson.at_anomaly = Some(entry.name.clone());
+                *self.findings.entry(setup.turn.clone()).or_default() += 1;
+            }
+            tracing::debug!(arose, took_ms, is_finding, setup = setup.name(), "{}", entry.name);
+            let Some(situation) = &entry.situation else { continue };
+            let stage = self.stage(space, profile, &setup, &Events::new());
+            let takeover = takeover(&stage);
+            if arose {
+                self.stood_for.extend(situation.stands_for(&stage));
+                self.has_outlasted_timers |= matches!(situation, Situation::Edge(edge) if edge.outlasts_timers());
+            }
+            if let Some(episode) = situation.watches().filter(|_| arose) {
+                let events = events_of(episode, &run.events, entry.cast.each_ref().map(String::as_str));
+                self.ledger.watched.add(setup.settings.clone(), episode, events);
+            }
+            let wait = entry.steps.steps().iter().position(|step| *step == takeover);
+            // After a missed step, the rest of a situation is skipped.
+            let wait = wait.filter(|wait| !space.shows_messages && (0..*wait).all(|at| run.has_played(at)));
+            if let Some(played) = wait.and_then(|wait| run.played.get(wait)) {
+                self.note_takeover(space, *played);
+            }
+        }
+        lesson
+    }
+
+    fn count(&mut self, setup: &Setup, entry: &Entry, tally: Tally) {
+        if entry.situation.is_some() {
+            self.ledger.add(&entry.name, &setup.name(), tally);
+            self.note(entry.place.clone(), &entry.name, tally);
+        }
+    }
+
+    fn note(&mut self, place: [String; 2], name: &str, tally: Tally) {
+        self.of_rows.entry(place[0].clone()).or_default().add(tally);
+        self.map.area(place).played.entry(name.to_owned()).or_default().add(tally);
+    }
+
+    fn note_takeover(&mut self, space: &mut Space, (took_s, result): (f64, Reach)) {
+        let has_come = result == Reach::Reached;
+        if has_come {
+            let took = Duration::from_secs_f64(took_s);
+            let earlier_ms = self.ledger.failover_ms.filter(|_| self.map.has_seen_failover == Some(true));
+            self.ledger.failover_ms = earlier_ms.max(Some(took.as_millis() as u32));
+            space.note_failover(took);
+        }
+        if has_come || result == Reach::Skipped {
+            self.map.has_seen_failover = self.map.has_seen_failover.max(Some(has_come));
+        }
+    }
+}

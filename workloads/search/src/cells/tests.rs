@@ -1,0 +1,175 @@
+use super::episode::Episode as Of;
+use super::ledger::Tally;
+use super::settings::Settings;
+use super::*;
+use crate::calibration::{Cause, Learnt};
+use crate::election::Election;
+use crate::episodes::{Episode, episodes_of};
+use crate::message_profile::MessageProfile;
+use crate::point::{Event, Point, Role};
+use cluster::events::DiskCall;
+use cluster::faults::FaultSet;
+use cluster::testbed::Need;
+use harness::scenario::{Check, Step, Vocabulary};
+use run::request::Request;
+use run::setup::rounds::{Space, Workload};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+const TYPES: [&str; 9] =
+    ["campaign\"", "ballot", "heartbeat", "acknowledgement", "forward", "victory", "fetch", "recover", "query"];
+const EVERYTHING: &str = "kill-*,pause-*,partition-*,message,disk-power-loss,disk-power-loss-all,file-*";
+
+#[derive(Clone, Copy, Debug)]
+struct Kind {
+    shows_messages: bool,
+    has_leader: bool,
+    nodes: usize,
+}
+
+const SERVER: Kind = Kind { shows_messages: false, has_leader: true, nodes: 3 };
+
+fn kinds() -> impl Iterator<Item = Kind> {
+    let of_size = |nodes| {
+        [[true, true], [true, false], [false, true], [false, false]]
+            .map(|[shows_messages, has_leader]| Kind { shows_messages, has_leader, nodes })
+    };
+    [1, 2, 3, 5].into_iter().flat_map(of_size)
+}
+
+struct Store {
+    kind: Kind,
+    space: Space,
+    profile: MessageProfile,
+    vocabulary: Vocabulary,
+    cells: Cells,
+}
+
+impl Store {
+    fn new(kind: Kind, promise: &str, overlap_max: usize) -> Store {
+        let Kind { shows_messages, has_leader, nodes } = kind;
+        let lacks = move |need| need == Need::Messages && !shows_messages || need == Need::Leader && !has_leader;
+        let promised = FaultSet::parse(promise, &[], |_| None).unwrap();
+        let members: Vec<String> = (1..=nodes).map(|number| format!("n{number}")).collect();
+        let space = Space {
+            workloads: vec![Workload { name: "lin-kv".into(), ..Workload::default() }],
+            faults: promised.iter().filter(|fault| !fault.needs().into_iter().any(lacks)).collect(),
+            gaps: vec![Duration::from_secs(1)],
+            members: members.clone(),
+            tells_leader: has_leader && !shows_messages,
+            has_failover: true,
+            shows_calls: true,
+            shows_messages,
+            overlap_max,
+            ..Space::default()
+        };
+        let lack = Arc::new(move |need| lacks(need).then(String::new));
+        let vocabulary = Vocabulary { nodes: members, members: nodes, lack, has_own_client: false };
+        let profile = if shows_messages { profile(has_leader) } else { MessageProfile::default() };
+        Store { kind, space, profile, vocabulary, cells: Cells::default() }
+    }
+
+    fn with_events(mut self) -> Store {
+        for episode in Of::ALL.into_iter().filter(|episode| episode.watched_as() == Some(*episode)) {
+            let calls = DiskCall::ALL.map(|call| Point::Disk { call, file: format!("{episode:?}.*") });
+            let points = calls.into_iter().chain((!self.kind.shows_messages).then_some(Point::Send(None)));
+            let is_electoral = episode == Of::Election;
+            let of_roles = |point: Point| [Role::Actor, Role::Shared].map(|at| Event { point: point.clone(), at, is_electoral });
+            self.cells.ledger.watched.add(Settings::default(), episode, points.flat_map(of_roles).collect());
+        }
+        self
+    }
+
+    /// The situations of the next round. They must be read back as they were written, suit the store, and keep to its promise.
+    fn round(&mut self, seed: u64, pace: Pace, due: Vec<&BTreeSet<String>>) -> Vec<(String, Episode)> {
+        let Store { kind, space, profile, vocabulary, cells } = self;
+        let each = Duration::from_secs(1);
+        let order = Order { space, profile, user: &Request::default(), seed, pace, length: [each * 200; 2], each, due };
+        let Some(round) = cells.next_round(&order) else { return Vec::new() };
+        let playing = cells.playing.remove(&seed).unwrap();
+        let mut situations = Vec::new();
+        for (entry, printed) in playing.entries.into_iter().zip(&episodes_of(&round)[1..]) {
+            assert_eq!(entry.steps, *printed, "{kind:?}, seed {seed}");
+            // Each one alone, since shrinking leaves out the others.
+            let mut check = Check::new(vocabulary);
+            for step in printed.steps() {
+                check.step(step).unwrap_or_else(|why| panic!("{kind:?}, seed {seed}, {}: {step}: {why:?}", entry.name));
+            }
+            assert!(check.faults.iter().all(|fault| space.faults.contains(fault)), "{kind:?}, seed {seed}: {printed:?}");
+            cells.ledger.add(&entry.name, &playing.setup.name(), Tally { tries: 1, arose: 1, ..Tally::default() });
+            situations.push((entry.name, entry.steps));
+        }
+        situations
+    }
+
+    fn rounds(&mut self, count: u64) -> Vec<(String, Episode)> {
+        (0..count).flat_map(|seed| self.round(seed, Pace::Short, Vec::new())).collect()
+    }
+}
+
+fn profile(has_leader: bool) -> MessageProfile {
+    let [campaign, ballot, heartbeat, acknowledgement, ..] = TYPES.map(String::from);
+    let election = Election { campaign, ballot, heartbeat, acknowledgement, keep_alive: None, took: Duration::ZERO };
+    let learnt = |(name, cause): (&&str, Cause)| {
+        ((*name).to_owned(), Learnt { cause, is_of_winner: cause == Cause::Election })
+    };
+    let causes = [Cause::Election, Cause::Lag, Cause::Restart, Cause::Read];
+    MessageProfile {
+        election: has_leader.then_some(election),
+        message_types: TYPES.map(String::from).into(),
+        causes: TYPES[5..].iter().zip(causes).map(learnt).collect(),
+        wrapper: None,
+    }
+}
+
+#[test]
+fn every_kind_of_store_gets_cells_within_its_promise() {
+    for kind in kinds() {
+        let mut store = Store::new(kind, EVERYTHING, 3).with_events();
+        assert!(store.rounds(4).len() > 50, "{kind:?}");
+        assert_eq!(store.round(9, Pace::Quiet, Vec::new()).is_empty(), kind.shows_messages, "{kind:?}");
+        assert!(!Store::new(kind, "kill-one", 3).rounds(1).is_empty(), "{kind:?}");
+        assert_eq!(Store::new(kind, "none", 3).rounds(1), [], "{kind:?}");
+    }
+}
+
+#[test]
+fn server_without_overlap_recovers_between_two_faults() {
+    for kind in kinds().filter(|kind| !kind.shows_messages) {
+        for (name, situation) in Store::new(kind, EVERYTHING, 1).with_events().rounds(3) {
+            for steps in situation.steps().split(|step| matches!(step, Step::Recovery(_))) {
+                let faults = steps.iter().filter(|step| matches!(step, Step::Break(_)));
+                assert!(faults.count() <= 1, "{kind:?}, {name}: {steps:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn families_without_a_turn_come_first_and_then_the_watches() {
+    let due = ["file-flip", "pause-all"].map(|fault| BTreeSet::from([fault.to_owned()]));
+    let round = Store::new(SERVER, EVERYTHING, 3).round(1, Pace::Short, due.iter().collect());
+    let names: Vec<&str> = round.iter().map(|(name, _)| &**name).collect();
+    assert_eq!(names[..3], ["file-flip under requests", "pause-all under requests", "a write, watched"]);
+}
+
+#[test]
+fn events_of_the_store_add_cells() {
+    let aims_at_file = |mut store: Store| store.rounds(2).iter().any(|(name, _)| name.contains("`unlink Restart.*`"));
+    assert!(!aims_at_file(Store::new(SERVER, EVERYTHING, 3)));
+    assert!(aims_at_file(Store::new(SERVER, EVERYTHING, 3).with_events()));
+}
+
+#[test]
+fn next_search_goes_on_from_the_ledger() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut first = Store::new(SERVER, EVERYTHING, 3).with_events();
+    let played: BTreeSet<String> = first.rounds(1).into_iter().map(|(name, _)| name).collect();
+    first.cells.save(folder.path(), "first").unwrap();
+    let mut second = Store::new(SERVER, EVERYTHING, 3);
+    second.cells = Cells::resume(0, Some(folder.path()), &mut second.space);
+    let next = second.rounds(1);
+    assert!(next[..10].iter().all(|(name, _)| !played.contains(name)), "{next:?}");
+    assert!(next.iter().any(|(name, _)| name.contains(".*`")), "it remembers the events");
+}

@@ -1,0 +1,246 @@
+//! The state of a search's cells, and the turns that settings, workloads and numbers of nodes take.
+
+use super::edge::Pace;
+use super::ledger::{Ledger, Tally};
+use super::map::CellMap;
+use super::settings::Settings;
+use super::situation::{Events, Situation};
+use super::watched::candidacy;
+use crate::acts::{Act, Stage, Variations};
+use crate::episodes::Episode;
+use crate::message_profile::MessageProfile;
+use rand_chacha::ChaCha8Rng;
+use run::setup::rounds::Space;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+/// The first of these names that a store has gets the most cells, since its requests have keys or outlast a leader.
+const PREFERRED: [&str; 4] = ["lin-kv", "register", "lock", "lease"];
+/// The shares of rounds: of the default settings, of several changed variables, of one, and of all random mixtures together.
+const SHARE_OF_DEFAULTS: f64 = 4.0;
+const SHARE_OF_GROUP: f64 = 2.0;
+const SHARE_OF_SINGLE: f64 = 0.5;
+const SHARE_OF_MIXTURES: f64 = 1.0;
+/// The factor for settings that bring further kinds of calls.
+const WITH_NEW_EVENTS: f64 = 2.0;
+const MIXTURES: &str = "mixed settings";
+/// One round in so many has five nodes, if the store runs on them: for a server, and for a program.
+const LARGE_EVERY: [u32; 2] = [8, 3];
+/// Settings get no further round after so many in a row without a verdict.
+pub(super) const FAILURES_MAX: u32 = 4;
+/// A remembered failover lengthens no wait beyond this.
+const FAILOVER_MAX: Duration = Duration::from_secs(70);
+
+/// The part of a cell that all situations of a round share.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Setup {
+    pub(super) settings: Settings,
+    /// The name under which these settings take their turns.
+    pub(super) turn: String,
+    pub(super) workload: String,
+    pub(super) members: Vec<String>,
+}
+
+/// A situation in a round that has begun.
+pub(super) struct Entry {
+    pub(super) name: String,
+    pub(super) place: [String; 2],
+    /// `None` for a variation.
+    pub(super) situation: Option<Situation>,
+    pub(super) acts: Vec<Act>,
+    pub(super) steps: Episode,
+    /// The words for the first actor and for the shared node.
+    pub(super) cast: [String; 2],
+}
+
+pub(super) struct Playing {
+    pub(super) setup: Setup,
+    pub(super) entries: Vec<Entry>,
+}
+
+#[derive(Default)]
+pub(crate) struct Cells {
+    pub(super) seed: u64,
+    pub(super) ledger: Ledger,
+    pub(super) map: CellMap,
+    pub(super) variations: Variations,
+    /// The rounds in progress, by their seed.
+    pub(super) playing: BTreeMap<u64, Playing>,
+    /// For each row of the map, the sum of this search.
+    pub(super) of_rows: BTreeMap<String, Tally>,
+    /// For each turn of settings in this search, its rounds in a row without a verdict, and its findings.
+    pub(super) failures: BTreeMap<String, u32>,
+    pub(super) findings: BTreeMap<String, u32>,
+    /// The workloads whose checks have too little evidence without a load.
+    pub(super) needs_load: BTreeSet<String>,
+    /// The faults of the catalogue that cells have stood for.
+    pub(crate) stood_for: BTreeSet<String>,
+    pub(crate) has_outlasted_timers: bool,
+    /// The rounds of each workload in this search.
+    rounds: BTreeMap<String, u32>,
+}
+
+impl Setup {
+    pub(super) fn name(&self) -> String {
+        format!("{}, {} nodes, {}", self.workload, self.members.len(), self.turn)
+    }
+}
+
+impl Cells {
+    /// Goes on from the ledger in this folder, and gives the space the store's time for a failover.
+    pub(crate) fn resume(seed: u64, folder: Option<&Path>, space: &mut Space) -> Cells {
+        let mut ledger = folder.map(Ledger::read).unwrap_or_default();
+        ledger.searches = ledger.searches.saturating_add(1);
+        // This search measures it again.
+        if let Some(failover_ms) = ledger.failover_ms {
+            space.failover = Some(Duration::from_millis(failover_ms.into()).min(FAILOVER_MAX));
+        }
+        Cells { seed, ledger, ..Cells::default() }
+    }
+
+    /// The same store before any try.
+    pub(crate) fn untried(&self) -> Cells {
+        let mut fresh = Cells { seed: self.seed, ..Cells::default() };
+        fresh.ledger.watched = self.ledger.watched.clone();
+        fresh
+    }
+
+    pub(crate) fn save(&mut self, folder: &Path, name: &str) -> io::Result<()> {
+        self.ledger.write(folder, name)
+    }
+
+    pub(super) fn stage<'a>(
+        &self,
+        space: &'a Space,
+        profile: &'a MessageProfile,
+        setup: &Setup,
+        events: &Events,
+    ) -> Stage<'a> {
+        Stage {
+            space,
+            election: profile.election.as_ref(),
+            causes: &profile.causes,
+            message_types: &profile.message_types,
+            candidacy: candidacy(events),
+            has_failover: space.has_failover && self.map.has_seen_failover != Some(false),
+            members: setup.members.clone(),
+            workload: setup.workload.clone(),
+        }
+    }
+
+    /// The setup whose turn it is; `None` if no settings get a verdict.
+    pub(super) fn next_setup(&self, space: &Space, pace: Pace, rng: &mut ChaCha8Rng) -> Option<Setup> {
+        let workload = self.next_workload(space)?;
+        // A failure in the first round of a workload should not be that of some settings.
+        let is_first = !self.rounds.contains_key(&workload);
+        let (turn, settings) = if is_first || pace == Pace::FullDisk {
+            (Settings::default().to_string(), Settings::default())
+        } else {
+            self.next_settings(space, rng)?
+        };
+        let rounds: u32 = self.rounds.values().sum();
+        let is_large = pace == Pace::Short
+            && space.sizes.contains(&5)
+            && (rounds + 1).is_multiple_of(LARGE_EVERY[usize::from(space.shows_messages)]);
+        let members =
+            if is_large { (1..=5).map(|number| format!("n{number}")).collect() } else { space.members.clone() };
+        Some(Setup { settings, turn, workload, members })
+    }
+
+    pub(super) fn take_turn(&mut self, setup: &Setup) {
+        *self.rounds.entry(setup.workload.clone()).or_default() += 1;
+        let rounds = self.ledger.rounds.entry(setup.turn.clone()).or_default();
+        *rounds = rounds.saturating_add(1);
+    }
+
+    /// Whether a workload has had no round of cells.
+    pub(crate) fn lacks_workload(&self, space: &Space) -> bool {
+        space.workload_names().any(|name| !self.rounds.contains_key(&name))
+    }
+
+    fn next_workload(&self, space: &Space) -> Option<String> {
+        let rank = |name: &String| PREFERRED.iter().position(|first| first == name).unwrap_or(usize::MAX);
+        let first = space.workload_names().min_by_key(rank)?;
+        space.workload_names().min_by_key(|name| {
+            let rounds = self.rounds.get(name).copied().unwrap_or(0);
+            (if *name == first { rounds } else { rounds * 2 }, *name != first)
+        })
+    }
+
+    fn next_settings(&self, space: &Space, rng: &mut ChaCha8Rng) -> Option<(String, Settings)> {
+        let share = |settings: &Settings| {
+            let usual = match settings.len() {
+                0 => SHARE_OF_DEFAULTS,
+                1 => SHARE_OF_SINGLE,
+                _ => SHARE_OF_GROUP,
+            };
+            if self.ledger.watched.added_by(settings) > 0 { usual * WITH_NEW_EVENTS } else { usual }
+        };
+        let groups = Settings::groups(space);
+        let mixture = (groups.len() > 3).then(|| (MIXTURES.to_owned(), SHARE_OF_MIXTURES, Settings::draw(space, rng)));
+        let few = groups.len() <= 3;
+        let of_group = |settings: Settings| {
+            (settings.to_string(), if few { SHARE_OF_DEFAULTS } else { share(&settings) }, settings)
+        };
+        let count = |counts: &BTreeMap<String, u32>, turn: &str| counts.get(turn).copied().unwrap_or(0);
+        let waited = |(turn, share, _): &(String, f64, Settings)| {
+            // A finding or a failure ends a round early, so its settings would take more starts than they are worth.
+            let setbacks = 1 + count(&self.findings, turn) + count(&self.failures, turn);
+            (f64::from(count(&self.ledger.rounds, turn)) + 0.5) * f64::from(setbacks).sqrt() / share
+        };
+        let turns = groups.into_iter().map(of_group).chain(mixture);
+        let open = turns.filter(|(turn, ..)| count(&self.failures, turn) < FAILURES_MAX);
+        open.min_by(|one, other| waited(one).total_cmp(&waited(other))).map(|(turn, _, settings)| (turn, settings))
+    }
+
+    /// Counts the situations that the store allows, and returns the map of the search.
+    pub(crate) fn take_map(&mut self, space: &Space, profile: &MessageProfile, rng: &mut ChaCha8Rng) -> CellMap {
+        if !self.of_rows.is_empty()
+            && let Some(mut setup) = self.next_setup(space, Pace::Quiet, rng)
+        {
+            setup.members.clone_from(&space.members);
+            let events = self.ledger.watched.events(None);
+            let stage = self.stage(space, profile, &setup, &events);
+            for situation in Situation::all(&stage, &events) {
+                if Entry::of(&situation, &stage, "", rng).is_some() {
+                    let area = self.map.area(situation.place());
+                    area.known += 1;
+                    area.ever += usize::from(self.ledger.has_arisen(&situation.to_string()));
+                }
+            }
+            self.map.searches = self.ledger.searches;
+        }
+        self.map.settle();
+        std::mem::take(&mut self.map)
+    }
+}
+
+impl Entry {
+    /// `None` if the situation is beyond the store's promise. `key` is a new name for its key.
+    pub(super) fn of(situation: &Situation, stage: &Stage<'_>, key: &str, rng: &mut ChaCha8Rng) -> Option<Entry> {
+        let entry = match situation {
+            Situation::Protocol(protocol) => Entry::of_acts(protocol.acts(stage)?, stage, key, rng)?,
+            Situation::Edge(edge) => Entry::of_steps(edge.steps(stage, key)),
+        };
+        Some(Entry { name: situation.to_string(), place: situation.place(), situation: Some(situation.clone()), ..entry })
+    }
+
+    /// A variation.
+    pub(super) fn of_acts(acts: Vec<Act>, stage: &Stage<'_>, key: &str, rng: &mut ChaCha8Rng) -> Option<Entry> {
+        let staged = crate::acts::steps(stage, &acts, key, rng)?;
+        Some(Entry { acts, cast: [staged.first_actor, staged.shared], ..Entry::of_steps(staged.steps) })
+    }
+
+    fn of_steps(steps: Episode) -> Entry {
+        Entry {
+            name: "a drawn variation".to_owned(),
+            place: Default::default(),
+            situation: None,
+            acts: Vec::new(),
+            steps,
+            cast: Default::default(),
+        }
+    }
+}
