@@ -17,7 +17,7 @@
 #
 # The job fails on an anomaly (exit 1) and on wrong usage (exit 2). A verdict that could not be reached (exit 3) is a
 # failure too, unless the job says `allow_failure: { exit_codes: 3 }`. Checks, objectives and faults are shown as tests, and the
-# whole folder of the run, report.html first of all, is kept as an artifact.
+# whole folder of the run, report.html first of all, is kept as an artifact. A search keeps `store/ledger` in the cache.
 .assay:
   # Any image with glibc will do, and `iproute2` and `iptables` in it give clusters in network namespaces.
   image: debian:bookworm-slim
@@ -50,9 +50,22 @@
           { echo "No intact program could be downloaded from $releases: check ASSAY_REPOSITORY and ASSAY_RELEASE."; exit 2; }
         ASSAY_BINARY=$folder/assay
       fi
+    # A job gets the artifacts of all earlier stages. The folder of such a job moves aside, where it can still be the baseline.
+    - |
+      if [ -e assay-run ]; then
+        earlier=$(mktemp -d assay-earlier.XXXXXX)
+        mv assay-run "$earlier"
+        case ${ASSAY_BASELINE#./} in assay-run | assay-run/*) ASSAY_BASELINE=$earlier/$ASSAY_BASELINE ;; esac
+      fi
     - if [ -n "$ASSAY_BASELINE" ]; then gate="--baseline $ASSAY_BASELINE --baseline-tolerance $ASSAY_BASELINE_TOLERANCE"; fi
     - if [ "$ASSAY_COMMAND" != run ] && [ "$ASSAY_ARGUMENTS" = "--profile smoke" ]; then ASSAY_ARGUMENTS=; fi
     - $ASSAY_BINARY "$ASSAY_COMMAND" $ASSAY_ARGUMENTS ${gate:-} --out assay-run
+  cache:
+    # Each job has its own ledger. Give jobs the same key to let them go on from each other.
+    key: assay-ledger-$CI_JOB_NAME_SLUG
+    paths: [store/ledger/]
+    # A search that fails has most to remember.
+    when: always
   artifacts:
     when: always
     expose_as: Assay report

@@ -33,16 +33,22 @@ inputs:
   artifact:
     description: >-
       Name of the artifact with the run's folder; empty uploads nothing. Artifacts of one workflow need different names:
-      in a matrix the default is followed by the job's number, as in `assay-0`.
+      in a matrix the default is followed by the job's number, as in `assay-0`. If a name is taken, the job's name
+      and a unique number follow it.
     default: assay
+  ledger:
+    description: >-
+      Name of the cache that keeps `store/ledger` between searches; empty keeps nothing. Jobs with the same name go on from each other.
+      Give the searches of different stores different names; in a matrix the name is followed by the job's number.
+    default: ledger
 outputs:
   verdict:
-    description: "`valid`, `anomaly`, `usage` or `unknown`."
+    description: "`valid`, `accepted` (only accepted findings), `anomaly`, `usage` or `unknown`."
     value: ${{ steps.run.outputs.verdict }}
   folder:
     description: >-
       The folder with report.html, results.json, junit.xml and summary.md. A search adds the run folders of its findings.
-    value: ${{ steps.run.outputs.folder }}
+    value: ${{ steps.names.outputs.folder }}
 runs:
   using: composite
   steps:
@@ -74,6 +80,34 @@ runs:
     - if: runner.os == 'Linux' && runner.environment == 'github-hosted'
       shell: bash
       run: sudo -n sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
+    # A step of its own, since the later steps need these names even if the run is cancelled.
+    - id: names
+      shell: bash
+      env:
+        ARTIFACT: ${{ inputs.artifact }}
+        LEDGER: ${{ inputs.command == 'search' && inputs.ledger || '' }}
+        JOBS: ${{ strategy.job-total }}
+        JOB: ${{ strategy.job-index }}
+      run: |
+        number=
+        [ "${JOBS:-1}" -le 1 ] || number=-$JOB
+        # A name of the workflow's own is left as it is, since later jobs may download it.
+        [ "$ARTIFACT" != assay ] || ARTIFACT=assay$number
+        unique=$GITHUB_RUN_ID-$GITHUB_RUN_ATTEMPT-$RANDOM$RANDOM
+        {
+          echo "unique=$unique"
+          echo "folder=$RUNNER_TEMP/assay-$unique"
+          echo "artifact=$ARTIFACT"
+          # Keys match by their beginning, so the name needs an end.
+          echo "ledger=${LEDGER:+assay-ledger:$LEDGER$number:}"
+        } >>"$GITHUB_OUTPUT"
+    # A cache never changes. So each search saves one under a new key, and restores the newest one with its name.
+    - if: steps.names.outputs.ledger != ''
+      uses: actions/cache/restore@v4
+      with:
+        path: store/ledger
+        key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
+        restore-keys: ${{ steps.names.outputs.ledger }}
     - id: run
       shell: bash
       env:
@@ -83,9 +117,7 @@ runs:
         BASELINE: ${{ inputs.baseline }}
         TOLERANCE: ${{ inputs.baseline-tolerance }}
         ALLOW_UNKNOWN: ${{ inputs.allow-unknown }}
-        ARTIFACT: ${{ inputs.artifact }}
-        JOBS: ${{ strategy.job-total }}
-        JOB: ${{ strategy.job-index }}
+        FOLDER: ${{ steps.names.outputs.folder }}
       run: |
         set -f
         refuse() {
@@ -101,33 +133,46 @@ runs:
             ;;
           *) refuse "the input command must be run, search or bench" ;;
         esac
-        folder="$RUNNER_TEMP/assay-$GITHUB_RUN_ID-$GITHUB_RUN_ATTEMPT-$RANDOM"
         gate=()
         if [ -n "$BASELINE" ]; then
           gate=(--baseline "$BASELINE" --baseline-tolerance "$TOLERANCE")
         fi
-        # A name of the workflow's own is left as it is, since later jobs may download it.
-        if [ "$ARTIFACT" = assay ] && [ "${JOBS:-1}" -gt 1 ]; then
-          ARTIFACT=assay-$JOB
-        fi
-        echo "artifact=$ARTIFACT" >>"$GITHUB_OUTPUT"
         status=0
         # The arguments are words: they are split, and nothing else is done with them.
-        "$BINARY" "$COMMAND" $ARGUMENTS "${gate[@]}" --out "$folder" || status=$?
+        "$BINARY" "$COMMAND" $ARGUMENTS "${gate[@]}" --out "$FOLDER" || status=$?
         verdicts=(valid anomaly usage unknown)
+        if grep -qs '<skipped message="accepted as ' "$FOLDER/junit.xml"; then
+          verdicts[0]=accepted
+        fi
         echo "verdict=${verdicts[$status]:-unknown}" >>"$GITHUB_OUTPUT"
-        echo "folder=$folder" >>"$GITHUB_OUTPUT"
         if [ "$status" = 3 ] && [ "$ALLOW_UNKNOWN" = true ]; then
           echo "::warning title=Assay::no verdict could be reached"
           exit 0
         fi
         exit "$status"
-    - if: always() && inputs.artifact != '' && steps.run.outputs.folder != ''
+    # A search that fails has most to remember.
+    - if: always() && steps.names.outputs.ledger != '' && hashFiles('store/ledger/**') != ''
+      uses: actions/cache/save@v4
+      with:
+        path: store/ledger
+        key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
+    - id: upload
+      if: always() && steps.names.outputs.artifact != ''
+      # The upload fails if another use of this action in the workflow has taken the name.
+      continue-on-error: true
       uses: actions/upload-artifact@v4
       with:
-        name: ${{ steps.run.outputs.artifact }}
+        name: ${{ steps.names.outputs.artifact }}
         # An upload would read all 4 GiB of each sparse disk image.
         path: |
-          ${{ steps.run.outputs.folder }}
-          !${{ steps.run.outputs.folder }}/**/*.disk.img
+          ${{ steps.names.outputs.folder }}
+          !${{ steps.names.outputs.folder }}/**/*.disk.img
+        if-no-files-found: ignore
+    - if: always() && steps.upload.outcome == 'failure'
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ steps.names.outputs.artifact }}-${{ github.job }}-${{ steps.names.outputs.unique }}
+        path: |
+          ${{ steps.names.outputs.folder }}
+          !${{ steps.names.outputs.folder }}/**/*.disk.img
         if-no-files-found: ignore

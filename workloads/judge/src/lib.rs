@@ -36,9 +36,9 @@ pub use observations::{
 };
 pub use reach::faults as faults_of;
 pub use results::{
-    Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, ERASING, Fact, FaultResult, Impact,
-    LACKING_ON, NodeResult, Percentiles, RESULTS_VERSION, Results, Run, UNTESTED, WorkloadResult,
-    count_outcome, load_span, measure, set_impacts,
+    Acceptance, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, ERASING, Fact,
+    FaultResult, Impact, LACKING_ON, NodeResult, Percentiles, Proposal, RESULTS_VERSION, Results, Run,
+    UNTESTED, WorkloadResult, count_outcome, load_span, measure, set_impacts,
 };
 use results::{Service, recorded_faults};
 pub use steps::{CHECK as STEPS, SITUATIONS, with_misses};

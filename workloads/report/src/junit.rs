@@ -1,6 +1,6 @@
 //! The results of a run as `junit.xml`: a test case per check, one per fault, and one for the harness.
 //!
-//! An anomaly is a `failure` whose type is the anomaly's kind. A result that says nothing about the store is an
+//! An anomaly is a `failure` whose type is the anomaly's kind, or `skipped` if it is accepted. A result that says nothing about the store is an
 //! `error`: of type `unknown` for a check that could not decide, and otherwise of the doubt's kind.
 
 use super::inert::inert;
@@ -66,6 +66,16 @@ fn of_check(class: &str, check: &Check) -> TestCase {
 }
 
 fn failure(anomalies: &[Anomaly]) -> TestCaseStatus {
+    let (accepted, anomalies): (Vec<&Anomaly>, Vec<&Anomaly>) =
+        anomalies.iter().partition(|anomaly| anomaly.accepted.is_some());
+    if anomalies.is_empty() && !accepted.is_empty() {
+        let describe = |anomaly: &&Anomaly| {
+            Some(format!("accepted as {}: {}", anomaly.accepted.as_ref()?, anomaly.sentence))
+        };
+        let mut status = TestCaseStatus::skipped();
+        status.set_message(accepted.iter().filter_map(describe).collect::<Vec<_>>().join("; "));
+        return status;
+    }
     let kind = anomalies.first().map_or("anomaly", |anomaly| anomaly.kind.as_str());
     let message = anomalies.first().map_or("a promise was broken", |anomaly| anomaly.sentence.as_str());
     let texts =

@@ -4,6 +4,7 @@
 //! All reports are made from [`Results`] and the stored histories, so they can be rebuilt from a run's folder. Reports
 //! are written even if the run fails.
 
+mod accepted;
 mod baseline;
 pub mod chart;
 pub mod figures;
@@ -28,6 +29,7 @@ mod summary;
 mod text;
 mod time;
 
+pub use accepted::{entry_text, print_entry};
 pub use baseline::{Tolerance, compare, compare_all, differs, service_by_fault};
 pub use chart::{Axis, HEIGHT, Line};
 pub use folder::{PAGE, tell_ci, write_all};
@@ -43,7 +45,7 @@ pub use screen::{Screen, screen, untested_by_run};
 pub use status_line::StatusLine;
 pub use summary::{FILE as SUMMARY, summary};
 pub use summary::{escape as escape_markdown, fenced, percent};
-pub use text::paint;
+pub use text::{opening, paint};
 pub use text::{text, workload_text};
 pub use time::parse as parse_time;
 pub use time::{file_stamp, rfc3339, rfc3339_ms};

@@ -120,6 +120,12 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
             screen.add(Priority::Low, reasons.take(2));
         }
         Conclusion::Anomaly => {
+            if results.verdict_for_gate() == Conclusion::Unknown {
+                screen.add(
+                    Priority::Always,
+                    results.doubts.first().map(|doubt| indented(doubt.sentence.clone())),
+                );
+            }
             add_anomaly(&mut screen, results);
             screen.add_story(&story);
         }
@@ -139,6 +145,7 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
         if story.is_empty() { Priority::High } else { Priority::Detail },
         coverage.into_iter().filter_map(|(label, text)| Some(format!("{label:10}{}", text?))),
     );
+    results.acceptances().iter().for_each(|entry| screen.always(format!("accepted  {entry}")));
     let mut notes = Vec::new();
     let mut tested = Vec::new();
     for note in &results.notes {
@@ -164,6 +171,7 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
             Some(
                 Fact::Rivals { .. }
                 | Fact::NoFailover
+                | Fact::Proposal(_)
                 | Fact::Untested { .. }
                 | Fact::ImpossibleFaults { .. },
             ) => {}

@@ -59,6 +59,12 @@ fn write(out: &mut String, results: &Results) -> fmt::Result {
     if left_out > 0 {
         writeln!(out, "{left_out} more anomalies are in the report.\n")?;
     }
+    for entry in results.acceptances() {
+        writeln!(out, "Accepted as {}\n", escape(&entry.to_string()))?;
+    }
+    if let Some(proposal) = results.proposal() {
+        writeln!(out, "{}\n", fenced(&proposal.to_string()))?;
+    }
     if !results.doubts.is_empty() {
         writeln!(out, "### Doubts\n")?;
         for doubt in &results.doubts {

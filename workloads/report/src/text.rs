@@ -1,6 +1,6 @@
 //! The results of a run as text for the terminal.
 
-use super::inert::inert;
+use super::inert::{inert, line};
 use super::progress::describe;
 use super::proof::proof_text;
 use super::summary::percent;
@@ -85,14 +85,27 @@ fn write(out: &mut String, results: &Results, dir: &Path, colour: bool) -> fmt::
     writeln!(out, "repeat    {}", results.run.command)
 }
 
+/// Begins the first line of a result: the verdict and two spaces. If all anomalies are accepted, their entries follow.
+pub fn opening(results: &Results, colour: bool) -> String {
+    let mut names: Vec<String> = results.acceptances().iter().map(|entry| line(&entry.name)).collect();
+    names.dedup();
+    match results.verdict_for_gate() {
+        _ if names.is_empty() => format!("{}  ", paint(results.verdict, colour)),
+        Conclusion::Valid => format!("accepted  {}; ", names.join(", ")),
+        verdict @ (Conclusion::Unknown | Conclusion::Anomaly) => {
+            format!("{}  accepted: {}; ", paint(verdict, colour), names.join(", "))
+        }
+    }
+}
+
 pub(super) fn verdict_line(results: &Results, colour: bool) -> String {
-    let verdict = paint(results.verdict, colour);
+    let opening = opening(results, colour);
     let total = outcomes(results.total());
     let Run { system, cluster, duration_s, .. } = &results.run;
     let proved = results.faults.iter().filter(|fault| fault.is_proved()).count();
     let faults = counted(proved, "fault");
     let failover = if results.lacks_failover() { ", no failover" } else { "" };
-    format!("{verdict}  {total}, {faults}{failover}, {system} on {cluster}, {duration_s:.1} s")
+    format!("{opening}{total}, {faults}{failover}, {system} on {cluster}, {duration_s:.1} s")
 }
 
 pub(super) fn outcomes(counts: Counts) -> String {

@@ -1,5 +1,6 @@
 //! The ready stores: the folders of `examples/` that have a system file, built into the program.
 
+pub mod case;
 pub mod findings;
 
 use external::SystemFile;

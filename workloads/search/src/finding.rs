@@ -1,11 +1,14 @@
 //! A finding of a search: its anomaly, its runs, and the result of shrinking it.
 
 use super::coverage::proved_faults;
+use crate::earlier::State;
 use crate::shrink::Reliability;
 use checker::AnomalyKind;
 use checker::isolation::levels::STRONGEST;
-use judge::{Fact, Results};
+use judge::{Acceptance, Fact, Proposal, Results};
+use run::ready_stores::case::Case;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// The faults that a search adds to a promise, and that Maelstrom never injects.
@@ -33,6 +36,17 @@ pub(super) struct Finding {
     /// The same if another bug could have left their evidence. It is then treated as a new one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) similar: Vec<String>,
+    /// The entries of the user's `findings.toml` that accept every anomaly of its run.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) accepted: BTreeSet<Acceptance>,
+    /// Otherwise the entry that would, if the store has a system file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) entry: Option<Proposal>,
+    /// Its anomaly with the circumstances in which it first arose, by which later searches know it.
+    #[serde(default)]
+    pub(super) signature: String,
+    #[serde(default)]
+    pub(super) state: State,
     pub(super) rounds: u64,
     /// The end of the first of them, in s from the start of the search; `None` for a calm run.
     #[serde(default)]
@@ -58,14 +72,58 @@ pub(super) struct Finding {
     pub(super) operations: u64,
 }
 
+/// The order in which a search shows its findings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Novelty {
+    New,
+    /// It resembles an accepted finding. It fails the gate, and the search goes on, so that it hides no other bug.
+    NearAccepted,
+    /// The store's catalogue has it.
+    Known,
+    Accepted,
+}
+
 impl Finding {
-    /// Whether the catalogue of the store lacks it.
+    /// Whether it ends a search.
     pub(super) fn is_new(&self) -> bool {
-        self.known.is_empty()
+        self.novelty() == Novelty::New
+    }
+
+    pub(super) fn is_accepted(&self) -> bool {
+        !self.accepted.is_empty()
+    }
+
+    pub(super) fn novelty(&self) -> Novelty {
+        if self.is_accepted() {
+            Novelty::Accepted
+        } else if !self.known.is_empty() {
+            Novelty::Known
+        } else if self.entry.iter().any(|entry| !entry.resembles.is_empty()) {
+            Novelty::NearAccepted
+        } else {
+            Novelty::New
+        }
+    }
+
+    /// Whether one finding may stand for both.
+    pub(super) fn is_like(&self, other: &Finding) -> bool {
+        self.novelty() == other.novelty()
+            && self.known == other.known
+            && self.similar == other.similar
+            && match self.novelty() {
+                Novelty::New => self.kind == other.kind,
+                // Each needs its own entry, and may be a bug of its own.
+                Novelty::NearAccepted => self.signature == other.signature,
+                Novelty::Known => true,
+                Novelty::Accepted => self.accepted == other.accepted,
+            }
     }
 
     pub(super) fn headline(&self) -> String {
-        let known = match (&self.known[..], &self.similar[..]) {
+        let resembled = self.entry.iter().flat_map(|entry| &entry.resembles);
+        let similar: Vec<&str> = self.similar.iter().chain(resembled).map(String::as_str).collect();
+        let known = match (&self.known[..], &similar[..]) {
+            _ if self.is_accepted() => " (accepted)".to_owned(),
             ([], []) => String::new(),
             ([], similar) => format!(" (similar to {})", similar.join(" and ")),
             (known, _) => format!(" (known as {})", known.join(" and ")),
@@ -102,6 +160,10 @@ impl Finding {
     /// Takes the evidence of a smaller run in this folder.
     pub(super) fn shrink_to(&mut self, results: &Results, folder: PathBuf) {
         let Some(small) = Finding::of(results, folder) else { return };
+        // Later searches replay the smaller run, and may meet the first one again.
+        if let Some((entry, small)) = self.entry.as_mut().zip(small.entry) {
+            entry.cases.extend(small.cases);
+        }
         self.kind = small.kind;
         self.sentence = small.sentence;
         self.witness = small.witness;
@@ -139,6 +201,10 @@ impl Finding {
             },
             known,
             similar,
+            accepted: results.acceptances().into_iter().cloned().collect(),
+            entry: results.proposal().cloned(),
+            signature: Case::of(anomaly, &results.faults).to_string(),
+            state: State::New,
             rounds: 1,
             found_s: None,
             first: folder.clone(),

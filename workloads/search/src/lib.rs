@@ -4,12 +4,14 @@
 //! calm run or first round of the tour -> probes and rounds side by side, until a finding or the time limit -> shrink each finding to a scenario
 //! ```
 
+mod accepted;
 mod announce;
 mod budget;
 mod calibration;
 mod capacity;
 mod coverage;
 mod doubt;
+mod earlier;
 mod election;
 mod episode_run;
 mod episodes;
@@ -22,12 +24,14 @@ mod novelty;
 mod outcome;
 mod page;
 mod point;
+mod remembered;
 mod render;
 mod required;
 mod schedule;
 pub mod shrink;
 mod shrink_findings;
 mod situations;
+mod standing;
 mod survey;
 mod time_use;
 mod tour;
@@ -36,9 +40,11 @@ mod variants;
 mod wrapper_type;
 
 use crate::announce::announce;
+use accepted::Accepted;
 use kinds::Kind;
 use message_profile::MessageProfile;
 pub use outcome::Outcome;
+use remembered::Remembered;
 use required::Required;
 use schedule::{Schedule, Setting, Surveyed};
 use std::path::PathBuf;
@@ -48,7 +54,7 @@ use run::failure::Failure;
 use run::request::Request;
 use run::runner::Stop;
 use run::setup::rounds::Space;
-use run::trial::Width;
+use run::trial::{Pool, Width};
 
 use survey::Survey;
 use tour::Tour;
@@ -70,6 +76,8 @@ pub struct Search {
     pub tries_virtual_time: bool,
     pub width: Width,
     pub out: PathBuf,
+    /// The folder of the store's ledger.
+    pub memory: Option<PathBuf>,
     pub stop: Stop,
 }
 
@@ -78,6 +86,14 @@ impl Search {
     /// If the flags or the store's files need a change. Other failures are in the outcome.
     pub fn run(mut self, outcome: &mut Outcome) -> Result<(), Failure> {
         let start = Instant::now();
+        outcome.accepted = Accepted::of(&self.request)?;
+        outcome.accepted.note_gap(&mut self.space);
+        let memory = self.memory.as_deref();
+        let mut remembered =
+            Remembered::open(memory, &self.request, &self.space, &self.out, self.tries_virtual_time);
+        let mut pool = Pool::new(self.width, &self.stop);
+        pool.end_at(start + self.time_limit / 2);
+        remembered.replay_all(pool, outcome);
         let mut tour = Tour::new(&self.space, &self.request);
         let profile = match self.find(outcome, &mut tour, start) {
             Ok(profile) => profile,
@@ -95,7 +111,10 @@ impl Search {
         let has_ended_early = outcome.new_findings() > 0 && !self.keeps_going || self.stop.is_stopped();
         outcome.tour.needs_s.take_if(|_| has_ended_early || outcome.coverage.rounds == 0);
         self.tries_virtual_time &= !outcome.needs_real_time;
+        remembered.save(outcome);
+        outcome.write_early();
         self.shrink_findings(&mut outcome.findings, &profile);
+        remembered.save(outcome);
         self.note_gaps(outcome, &tour);
         outcome.left_out = self.space.left_out;
         Ok(())
@@ -108,6 +127,9 @@ impl Search {
         tour: &mut Tour,
         start: Instant,
     ) -> Result<MessageProfile, Failure> {
+        if outcome.new_findings() > 0 && !self.keeps_going {
+            return Ok(MessageProfile::default());
+        }
         let Search {
             request: user,
             time_limit,

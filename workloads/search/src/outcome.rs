@@ -1,6 +1,8 @@
 //! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
 
+use super::accepted::Accepted;
 use super::coverage::{Coverage, add};
+use super::earlier::Earlier;
 use super::finding::Finding;
 use super::required::Required;
 use super::time_use::TimeAccount;
@@ -36,6 +38,14 @@ pub struct Outcome {
     pub started: String,
     pub duration_s: f64,
     pub(super) findings: Vec<Finding>,
+    /// The findings of earlier searches.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) earlier: Vec<Earlier>,
+    #[serde(default)]
+    pub(super) accepted: Accepted,
+    /// The folder of the search and the name of the program, if each new finding is written at once.
+    #[serde(skip)]
+    early: Option<(PathBuf, String)>,
     pub coverage: Coverage,
     #[serde(default)]
     pub(super) named: Required,
@@ -142,19 +152,44 @@ impl Outcome {
     }
 
     fn group(&mut self, finding: Finding) -> bool {
-        let is_alike = |earlier: &&mut Finding| {
-            earlier.known == finding.known
-                && earlier.similar == finding.similar
-                && (earlier.kind == finding.kind || !finding.is_new())
-        };
-        if let Some(earlier) = self.findings.iter_mut().find(is_alike) {
+        if let Some(earlier) = self.findings.iter_mut().find(|earlier| earlier.is_like(&finding)) {
             earlier.rounds += finding.rounds;
             return false;
         }
-        // The new ones come first.
-        let at = if finding.is_new() { self.new_findings() } else { self.findings.len() };
+        let at = self.findings.partition_point(|earlier| earlier.novelty() <= finding.novelty());
         self.findings.insert(at, finding);
+        self.write_early();
         true
+    }
+
+    /// Has the files for CI written at each new finding, so that a job that is killed keeps them.
+    pub fn write_at_each_finding(&mut self, out: &Path, program: &str) {
+        self.early = Some((out.to_owned(), program.to_owned()));
+    }
+
+    pub(super) fn write_early(&self) {
+        let Some((out, program)) = &self.early else { return };
+        let write = || {
+            let mut copy: Outcome = serde_json::from_value(serde_json::to_value(self)?)?;
+            copy.doubt("this was written before the search had ended");
+            copy.conclude();
+            copy.write(out, program)
+        };
+        if !self.findings.is_empty()
+            && let Err(error) = write()
+        {
+            tracing::warn!(%error, "the early results are not written");
+        }
+    }
+
+    /// The first finding that is not accepted.
+    pub(super) fn failing_finding(&self) -> Option<&Finding> {
+        self.findings.iter().find(|finding| !finding.is_accepted())
+    }
+
+    /// That of the verdict without the accepted findings.
+    pub fn exit_code(&self) -> u8 {
+        self.as_checks().verdict_for_gate().exit_code()
     }
 
     /// The families of the promise that neither a round nor the tour has tested.
@@ -194,6 +229,9 @@ impl Outcome {
     /// Adds the search of a worker, whose folder is `below` this one's.
     pub fn adopt(&mut self, other: Outcome, below: &Path) {
         self.name_store(&other.system, &other.started);
+        let is_in_doubt = other.verdict != Conclusion::Valid && other.failing_finding().is_none();
+        self.accepted.entries.extend(other.accepted.entries);
+        self.earlier.extend(other.earlier);
         for finding in other.findings {
             self.group(Finding {
                 first: below.join(&finding.first),
@@ -207,7 +245,7 @@ impl Outcome {
         }
         // The other reasons follow from the sums: another worker may have given a fault its turn.
         let doubts = other.doubts.unwrap_or(other.reasons);
-        if other.verdict == Conclusion::Unknown && !doubts.is_empty() {
+        if is_in_doubt && !doubts.is_empty() {
             self.doubt(format!("{}: {}", below.display(), doubts.join("; ")));
         }
         self.unmet_promise = self.unmet_promise.take().or(other.unmet_promise);
@@ -245,7 +283,7 @@ impl Outcome {
             self.doubt("no round came to its end; raise --time-limit");
         }
         self.verdict = self.as_checks().verdict;
-        if !self.findings.is_empty() {
+        if self.failing_finding().is_some() {
             self.reasons = self.findings.iter().map(Finding::headline).collect();
         }
     }

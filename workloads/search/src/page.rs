@@ -5,6 +5,7 @@ use super::finding::Finding;
 use super::growth::{FirstTimes, Step};
 use super::outcome::Outcome;
 use super::required::Counts;
+use super::shrink::scenario_name;
 use super::time_use::TimeAccount;
 use super::untested::{self, Untested};
 use checker::render::visible;
@@ -15,7 +16,6 @@ use judge::words::cut;
 use maud::{Markup, html};
 use report::shell::quote;
 use report::{Across, Axis, HEIGHT, Head, Line};
-use run::runner::SCENARIO;
 use std::path::Path;
 
 /// `results.json` has the rest.
@@ -57,7 +57,7 @@ impl Outcome {
             sections,
         };
         head.page(&html! {
-            div #findings { @for finding in &self.findings { (finding.section(out, program)) } }
+            div #findings { @for finding in &self.findings { (finding.section(out, program)) } (self.standing_table()) }
             (self.tested(out))
             (self.not_tested(out))
             @if covered.rounds > 0 { (self.covered()) (self.assertions()) }
@@ -72,6 +72,10 @@ impl Outcome {
     /// The reason for the verdict, in one sentence.
     pub fn main_reason(&self) -> String {
         match (self.verdict, self.reasons.first()) {
+            (Conclusion::Anomaly, doubt) if self.failing_finding().is_none() => {
+                let doubt = doubt.map(|doubt| format!("; {}", in_one_line(doubt))).unwrap_or_default();
+                format!("every finding is accepted in findings.toml{doubt}")
+            }
             (Conclusion::Valid, _) | (_, None) => {
                 format!(
                     "every check passed in {}{}{}",
@@ -236,6 +240,7 @@ impl Finding {
             h2 { (visible(&self.kind)) }
             p.sentence { (visible(&self.sentence)) }
             table.facts {
+                (self.standing_rows())
                 @for name in &self.known { tr { th { "known as" } td { (visible(name)) } } }
                 tr { th { "report" } td { strong { (link(out, &self.smallest)) } } }
                 tr { th { "found" } td {
@@ -259,8 +264,9 @@ impl Finding {
                 tr { th { "repeat" } td { code { (visible(&replay)) } } }
                 @if let Some(why) = &self.no_scenario { tr { th { "scenario" } td { "none: " (visible(why)) } } }
                 @if let Some(tried) = self.scenario {
-                    @let file = Path::new(".").join(&self.first).join(SCENARIO);
-                    tr { th { "scenario" } td { a href=(file.display()) { (SCENARIO) } ", which " (tried.sentence()) } }
+                    @let name = scenario_name(&out.join(&self.first));
+                    @let file = Path::new(".").join(&self.first).join(name);
+                    tr { th { "scenario" } td { a href=(file.display()) { (name) } ", which " (tried.sentence()) } }
                 }
             }
             @if !witness.is_empty() { pre { (cut(&witness, WITNESS_CHARS)) } }

@@ -1,19 +1,20 @@
 //! The results of a search for a terminal and for CI.
 
 use super::coverage::add;
+use super::earlier::State;
 use super::finding::Finding;
 use super::outcome::Outcome;
 use super::required::Counts;
+use super::shrink::scenario_name;
 use super::untested::{self, Untested};
 use checker::render::visible;
 use harness::duration;
 use judge::words::counted;
 use judge::words::cut;
-use judge::{Anomaly, Check, Conclusion, Results, UNTESTED};
+use judge::{Acceptance, Anomaly, Check, Conclusion, Results, UNTESTED};
 use report::shell::quote;
 use report::{Priority, Screen};
 use run::folder::RunFolder;
-use run::runner::SCENARIO;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
@@ -26,7 +27,7 @@ const NAMES_MAX: usize = 8;
 const UNTESTED_LINES: usize = 3;
 const NOT_TESTED: &str = "not tested";
 /// The rows of a finding that name neither a file nor a command nor a condition.
-const DETAILS: [&str; 3] = ["came again", "shrunk to", "faults"];
+const DETAILS: [&str; 4] = ["state", "came again", "shrunk to", "faults"];
 
 type Row = (&'static str, String);
 
@@ -51,9 +52,10 @@ impl Outcome {
         let row = |(label, text): Row| format!("{label:<12}{}", visible(&text));
         let mut screen = Screen::default();
         screen.always("");
-        screen.always(format!("{}  {}", report::paint(self.verdict, colour), self.headline()));
+        screen.always(report::opening(&self.as_checks(), colour) + &self.headline());
         let page = row(("search", out.join(report::PAGE).display().to_string()));
-        let Some((finding, others)) = self.findings.split_first() else {
+        let standing = self.standing().into_iter().map(row);
+        let Some(finding) = self.failing_finding() else {
             let is_new = |reason: &&String| self.unmet_promise.as_ref() != Some(*reason);
             let reasons = self.reasons.iter().filter(is_new).flat_map(|reason| reason.lines());
             let mut reasons = reasons.map(|line| format!("  {}", visible(line)));
@@ -63,6 +65,7 @@ impl Outcome {
                 self.rows(out).into_iter().partition(|(label, _)| *label == NOT_TESTED);
             self.add_untested(&mut screen, &untested);
             screen.always("");
+            screen.add(Priority::High, standing);
             screen.add(Priority::High, covered.into_iter().map(row));
             screen.always(row(("report", out.join(report::PAGE).display().to_string())));
             screen.always(row(("repeat", self.command.clone())));
@@ -75,7 +78,8 @@ impl Outcome {
         let story = RunFolder::at(&run).results().map(|results| report::story(&results, &run));
         screen.add_story(&story.unwrap_or_default());
         screen.always("");
-        screen.add(Priority::High, others.iter().map(|other| row(("also", other.headline()))));
+        let others = self.findings.iter().skip(1).filter(|other| !other.is_accepted());
+        screen.add(Priority::High, others.map(|other| row(("also", other.headline()))).chain(standing));
         screen.always(page);
         screen.add(Priority::Detail, [row(("time", self.time.sum.shares()))]);
         for (label, text) in finding.rows(out, program) {
@@ -97,12 +101,14 @@ impl Outcome {
 
     pub fn summary(&self, out: &Path, program: &str) -> String {
         let escape = |text: &str| report::escape_markdown(&visible(text));
-        let mut page = format!("## Assay, search: {}\n\n{}\n\n", self.verdict, self.headline());
+        let opening = escape(report::opening(&self.as_checks(), false).trim_end_matches([';', ' ']));
+        let mut page = format!("## Assay, search: {opening}\n\n{}\n\n", self.headline());
         page.extend(self.reasons.iter().map(|reason| format!("- {}\n", escape(reason))));
         page += "\n| | |\n|---|---|\n";
         let of_findings = self.findings.iter().flat_map(|finding| finding.rows(out, program));
         page.extend(
             of_findings
+                .chain(self.standing())
                 .chain(self.rows(out))
                 .chain([
                     ("results", out.join(report::RESULTS).display().to_string()),
@@ -110,12 +116,15 @@ impl Outcome {
                 ])
                 .map(|(label, text)| format!("| {label} | {} |\n", escape(&text))),
         );
-        page
+        page + &self.entries_in_markdown()
     }
 
     /// The first line of the result, after the verdict.
     pub(super) fn headline(&self) -> String {
-        match self.findings.first() {
+        match self.failing_finding() {
+            Some(Finding { found_s: None, state: State::Ongoing, .. }) => {
+                format!("{}; an earlier finding is still there", self.totals())
+            }
             Some(Finding { found_s: None, faults_at_first: 0, .. }) => {
                 format!("{}; a calm run has found it", self.totals())
             }
@@ -210,21 +219,27 @@ impl Outcome {
         rows
     }
 
-    /// A check for each finding, or else one for the search.
+    /// A check for each finding, and one for the search unless a finding fails it.
     pub(super) fn as_checks(&self) -> Results {
-        let check = |Finding { kind, sentence, witness, .. }: &Finding| Check {
-            name: kind.clone(),
-            verdict: Conclusion::Anomaly,
-            anomalies: vec![Anomaly {
-                kind: kind.clone(),
-                sentence: sentence.clone(),
-                text: witness.clone(),
-                ..Anomaly::default()
-            }],
-            ..Check::default()
-        };
-        let mut results = Results { checks: self.findings.iter().map(check).collect(), ..Results::default() };
-        if results.checks.is_empty() {
+        let check =
+            |Finding { kind, sentence, witness, .. }: &Finding, accepted: Option<&Acceptance>| Check {
+                name: kind.clone(),
+                verdict: Conclusion::Anomaly,
+                anomalies: vec![Anomaly {
+                    kind: kind.clone(),
+                    sentence: sentence.clone(),
+                    text: witness.clone(),
+                    accepted: accepted.cloned(),
+                    ..Anomaly::default()
+                }],
+                ..Check::default()
+            };
+        let mut results = Results::default();
+        for finding in &self.findings {
+            results.checks.extend((!finding.is_accepted()).then(|| check(finding, None)));
+            results.checks.extend(finding.accepted.iter().map(|entry| check(finding, Some(entry))));
+        }
+        if self.failing_finding().is_none() {
             results.checks.push(Check {
                 name: "search".into(),
                 verdict: if self.reasons.is_empty() { Conclusion::Valid } else { Conclusion::Unknown },
@@ -233,7 +248,7 @@ impl Outcome {
             });
         }
         results.left_out.extend(self.tour.left_out().chain(self.coverage.left_out.keys().cloned()));
-        if self.findings.is_empty() && self.coverage.rounds > 0 {
+        if self.failing_finding().is_none() && self.coverage.rounds > 0 {
             let explain = |family| format!("{family}: no such fault took effect; raise --time-limit");
             results.left_out.extend(self.untested_families().into_iter().map(explain));
         }
@@ -254,6 +269,7 @@ impl Finding {
         let later =
             if self.rounds > 1 { format!(" and {} later rounds", self.rounds - 1) } else { String::new() };
         let mut rows = vec![("found in", format!("{}{later}", out.join(&self.first).display()))];
+        rows.push(("state", self.state.word().to_owned()));
         if self.replays > 0 {
             rows.push(("came again", format!("in {} of {} replays", self.came_again, self.replays)));
         }
@@ -278,7 +294,8 @@ impl Finding {
                 .filter(|run| **run != self.smallest)
                 .map(|run| ("exactly", replay(&out.join(run)))),
         );
-        let scenario = out.join(&self.first).join(SCENARIO);
+        let first = out.join(&self.first);
+        let scenario = first.join(scenario_name(&first));
         rows.extend(
             self.scenario
                 .map(|tried| ("scenario", format!("{}, which {}", scenario.display(), tried.sentence()))),

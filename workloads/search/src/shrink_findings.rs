@@ -1,7 +1,7 @@
 //! Shrinks the new findings of a search.
 
 use super::Search;
-use super::finding::Finding;
+use super::finding::{Finding, Novelty};
 use super::kinds::Planner;
 use super::message_profile::MessageProfile;
 use crate::announce::announce;
@@ -22,7 +22,8 @@ impl Search {
         if self.shrink_time.is_zero() {
             return;
         }
-        let mut new: Vec<_> = findings.iter_mut().filter(|finding| finding.is_new()).collect();
+        let mut new: Vec<_> =
+            findings.iter_mut().filter(|finding| finding.novelty() < Novelty::Known).collect();
         let are_waiting = self.width.has_servers && self.width.runs != Some(1);
         let batches = new.chunks_mut(if are_waiting { SIDE_BY_SIDE } else { 1 });
         let budget = self.shrink_time / batches.len().max(1) as u32;

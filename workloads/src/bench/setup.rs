@@ -44,7 +44,7 @@ impl Setup {
     pub(crate) async fn start(&self, dir: &Path, stop: &Stop) -> Result<Started, Failure> {
         Started::new(
             Arc::clone(&self.store),
-            RunSpec { out: dir.to_owned(), ..self.spec.clone() },
+            RunSpec { out: dir.to_owned(), own_findings: None, ..self.spec.clone() },
             self.calm,
             stop,
         )

@@ -8,7 +8,7 @@ use report::{Priority, Screen};
 use run::failure::Failure;
 use run::folder::RunFolder;
 use run::output::print;
-use run::runner::{SCENARIO, Stop};
+use run::runner::Stop;
 use run::trial::Width;
 use search::shrink;
 use search::shrink::{Effort, Shrunk};
@@ -91,7 +91,11 @@ fn describe(shrunk: &Shrunk, whole: &Results, dir: &Path) -> String {
         format!("report      {}", folder.join(report::PAGE).display()),
         format!("repeat      assay run --replay {}", quote(&folder.to_string_lossy())),
         match &shrunk.scenario {
-            Ok(tried) => format!("scenario    {}, which {}", dir.join(SCENARIO).display(), tried.sentence()),
+            Ok(tried) => format!(
+                "scenario    {}, which {}",
+                dir.join(shrink::scenario_name(dir)).display(),
+                tried.sentence()
+            ),
             Err(why) => format!("scenario    none: {why}"),
         },
     ]);

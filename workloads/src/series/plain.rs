@@ -40,11 +40,11 @@ pub(crate) fn repeated(request: &Request, setting: &Setting, seed: u64) -> Resul
             out.push(number.to_string());
         }
         all.add_run(once(&one, setting, seed.wrapping_add(number - 1))?);
-        if all.verdict != Conclusion::Valid {
+        if all.verdict_for_gate() != Conclusion::Valid {
             break;
         }
     }
-    Ok(all.verdict.exit_code())
+    Ok(all.verdict_for_gate().exit_code())
 }
 
 /// Does the run, or one for each workload if the store takes one at a time.
@@ -101,6 +101,9 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
                 carry_out(run, stop.clone(), request.output.keep_cluster.map(|_| &mut kept)).await?
             };
             tell_ci(&report::summary(&results));
+            if !request.series.is_child && !request.is_driven_by_test() {
+                results.proposal().into_iter().for_each(report::print_entry);
+            }
             print_results(request, &results, &dir)?;
             recaps += &series::recap(&name, &results);
             verdicts.push((name, results.verdict));
@@ -114,7 +117,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
     });
     match ended {
         // A later failure must not hide an anomaly.
-        Err(failure) if all.verdict == Conclusion::Anomaly => {
+        Err(failure) if all.verdict_for_gate() == Conclusion::Anomaly => {
             let _ = writeln!(
                 secrets::stderr(),
                 "{}{}",

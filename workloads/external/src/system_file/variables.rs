@@ -10,6 +10,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 impl SystemFile {
+    /// The value of a variable of the file's `environment`.
+    pub fn variable(&self, name: &str) -> Option<&String> {
+        self.environment.get(name)
+    }
+
     /// Replaces a variable of the file's `environment`.
     ///
     /// # Errors

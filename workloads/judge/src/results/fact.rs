@@ -1,5 +1,6 @@
 //! The facts about a run on which other commands decide. `results.json` has them under `facts`, and as sentences among the notes.
 
+use super::entry::Proposal;
 use crate::words::counted;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -26,6 +27,8 @@ pub enum Fact {
     Known { name: String },
     /// The same if another bug could have left this evidence.
     Similar { name: String },
+    /// The entry of the user's `findings.toml` that would accept the anomalies that no other entry accepts.
+    Proposal(Proposal),
     /// Most answers came after the deadline.
     MostlyLate { late: u64, answers: u64, deadline: String },
     /// The families of `faults` that hit the leader, and the time of each failover. If no leader is known, they hit some node, and
@@ -54,9 +57,9 @@ pub enum Fact {
 }
 
 impl Fact {
-    /// The other facts are told in `left_out`.
+    /// The other facts are told in `left_out`, or beside the anomalies.
     pub(super) fn has_note(&self) -> bool {
-        !matches!(self, Fact::NoFailover | Fact::ImpossibleFaults { .. })
+        !matches!(self, Fact::NoFailover | Fact::ImpossibleFaults { .. } | Fact::Proposal(_))
     }
 }
 
@@ -86,6 +89,7 @@ impl fmt::Display for Fact {
             Fact::Failovers { faults, is_leader_known, times_ms, stalled } => {
                 write!(f, "failovers: {}", failovers(&faults.join(", "), *is_leader_known, times_ms, stalled))
             }
+            Fact::Proposal(entry) => entry.fmt(f),
             Fact::NoFailover => f.write_str("no failover"),
             Fact::Untested { what } => write!(f, "{UNTESTED}{what}"),
             Fact::ImpossibleFaults { names } => write!(f, "{UNTESTED}{}", names.join(", ")),

@@ -1,7 +1,9 @@
 //! The result of a run: the judge's output, and the input of every report.
 
+mod accepted;
 mod availability;
 mod doubt;
+mod entry;
 mod fact;
 mod latency;
 mod measure;
@@ -11,6 +13,7 @@ mod weigh;
 pub(crate) use availability::Service;
 pub use availability::{Availability, Impact, load_span, set_impacts};
 pub use doubt::{Doubt, DoubtKind};
+pub use entry::{Acceptance, Proposal};
 pub use fact::{Fact, UNTESTED};
 pub use latency::Percentiles;
 pub(crate) use measure::faults as recorded_faults;

@@ -2,6 +2,7 @@
 
 use super::availability::{Availability, Impact};
 use super::doubt::{Doubt, DoubtKind};
+use super::entry::Acceptance;
 use super::fact::Fact;
 use super::latency::Percentiles;
 use schemars::JsonSchema;
@@ -231,6 +232,9 @@ pub struct Anomaly {
     /// Time of the witness's first invocation and of its last response, in s from the start of the run.
     #[serde(default)]
     pub span_s: Option<[f64; 2]>,
+    /// The entry of the user's `findings.toml` that accepts it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Acceptance>,
 }
 
 /// The families whose faults can also take older writes.
@@ -370,9 +374,19 @@ impl Results {
         self.run.cluster == VIRTUAL
     }
 
-    /// Whether both have an anomaly of the same kind.
+    /// Whether both have an anomaly of the same kind. An accepted one never stands for another.
     pub fn shares_anomaly(&self, other: &Results) -> bool {
-        self.anomalies().any(|(.., own)| other.anomalies().any(|(.., anomaly)| anomaly.kind == own.kind))
+        self.decisive_anomalies().any(|(.., own)| {
+            other
+                .decisive_anomalies()
+                .any(|(.., anomaly)| anomaly.kind == own.kind && anomaly.accepted == own.accepted)
+        })
+    }
+
+    /// The anomalies that are not accepted, or else all.
+    pub fn decisive_anomalies(&self) -> impl Iterator<Item = (&str, &Check, &Anomaly)> {
+        let are_all_accepted = self.anomalies().all(|(.., anomaly)| anomaly.accepted.is_some());
+        self.anomalies().filter(move |(.., anomaly)| are_all_accepted || anomaly.accepted.is_none())
     }
 
     /// Makes the verdict `unknown`, because the harness may have caused the anomalies. `why` follows the clearest one.
@@ -396,9 +410,10 @@ impl Results {
 
     /// Of the anomalies like the first one, that with the smallest witness.
     pub fn clearest_anomaly(&self) -> Option<(&str, &Check, &Anomaly)> {
-        let (workload, _, first) = self.anomalies().next()?;
-        let like =
-            self.anomalies().filter(|(other, _, anomaly)| *other == workload && anomaly.kind == first.kind);
+        let (workload, _, first) = self.decisive_anomalies().next()?;
+        let like = self
+            .decisive_anomalies()
+            .filter(|(other, _, anomaly)| *other == workload && anomaly.kind == first.kind);
         like.min_by_key(|(.., anomaly)| anomaly.size())
     }
 

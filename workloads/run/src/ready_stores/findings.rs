@@ -1,8 +1,9 @@
 //! The `findings.toml` of a store.
 
+use super::case::Case;
 use serde::{Deserialize, Serialize};
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Findings {
     pub finding: Vec<ListedFinding>,
@@ -17,7 +18,7 @@ impl Findings {
     }
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct ListedFinding {
     pub name: String,
@@ -35,6 +36,9 @@ pub struct ListedFinding {
     pub shown_by: Vec<String>,
     /// A finding without it is never recognised.
     pub evidence: Option<Evidence>,
+    /// In the user's file: the link to the ticket of a bug, and the cases that do not fail a gate meanwhile.
+    pub(crate) ticket: String,
+    pub(crate) accepts: Vec<Case>,
 }
 
 /// How a finding relates to its source.
@@ -57,7 +61,7 @@ pub struct RareCrash {
 }
 
 /// All conditions must hold.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Evidence {
     /// The run has one of these settings, as `NAME=VALUE`.

@@ -211,6 +211,7 @@ fn evidence(anomaly: &checker::Anomaly) -> Anomaly {
         sentence: anomaly.sentence.clone(),
         text,
         drawing: None,
+        accepted: None,
         operations: operations.iter().map(|operation| operation.id.0).collect(),
         span_s: span.map(|(from, to)| [seconds(from), seconds(to)]),
     }

@@ -15,6 +15,9 @@ use std::path::Path;
 /// The variables of a ready store that choose its server.
 const BUILD: [&str; 3] = ["VERSION", "SUITE", "PROGRAMS"];
 
+/// The name of the check that runs during the load.
+pub(super) const ONLINE: &str = "online";
+
 /// An anomaly with its run.
 struct Case<'a> {
     anomaly: &'a Anomaly,
@@ -27,9 +30,21 @@ struct Case<'a> {
 /// Names the findings, if they fit every anomaly of the run. They are only similar unless all the evidence is specific, and the run has
 /// tested the build in which they were found.
 pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut Results) {
-    let findings = explain(store, folder, results).unwrap_or_default();
-    let is_known = findings.values().all(|is_specific| *is_specific) && has_default_build(store, results);
-    for name in findings.keys().map(|name| format!("{}/{name}", store.name)) {
+    let is_same_build = has_default_build(store, results);
+    state(&Findings::parse(store.findings), &format!("{}/", store.name), is_same_build, folder, results);
+}
+
+/// The same for the catalogue of the user's own store, which describes today's build.
+pub(super) fn recognise_own(catalogue: &Findings, folder: &Path, results: &mut Results) {
+    if catalogue.finding.iter().chain(&catalogue.rare).any(|known| known.evidence.is_some()) {
+        state(catalogue, "", true, folder, results);
+    }
+}
+
+fn state(catalogue: &Findings, prefix: &str, is_same_build: bool, folder: &Path, results: &mut Results) {
+    let findings = explain(catalogue, folder, results).unwrap_or_default();
+    let is_known = findings.values().all(|is_specific| *is_specific) && is_same_build;
+    for name in findings.keys().map(|name| format!("{prefix}{name}")) {
         results.state(if is_known { Fact::Known { name } } else { Fact::Similar { name } });
     }
 }
@@ -43,7 +58,7 @@ fn has_default_build(store: &Entry, results: &Results) -> bool {
 }
 
 /// Each as `NAME=VALUE`.
-fn settings(results: &Results) -> impl Iterator<Item = &String> {
+pub(super) fn settings(results: &Results) -> impl Iterator<Item = &String> {
     results.facts.iter().flat_map(|fact| match fact {
         Fact::Tested { part, values } if part == "settings" => &values[..],
         _ => &[],
@@ -51,8 +66,8 @@ fn settings(results: &Results) -> impl Iterator<Item = &String> {
 }
 
 /// Returns the name of each finding, and whether its evidence is specific.
-fn explain(store: &Entry, folder: &Path, results: &Results) -> Option<BTreeMap<String, bool>> {
-    let Findings { finding, rare, .. } = Findings::parse(store.findings);
+fn explain(catalogue: &Findings, folder: &Path, results: &Results) -> Option<BTreeMap<String, bool>> {
+    let Findings { finding, rare, .. } = catalogue;
     let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
     let mut names = BTreeMap::new();
     for (checks, history) in of_workloads.chain([(&results.checks, None)]) {
@@ -62,13 +77,13 @@ fn explain(store: &Entry, folder: &Path, results: &Results) -> Option<BTreeMap<S
         }
         if failed.len() > 1 {
             // It sees the same anomalies as the others, but does not tell their kinds apart.
-            failed.retain(|check| check.name != "online");
+            failed.retain(|check| check.name != ONLINE);
         }
         let history = history.map(|file| History::load(&folder.join(file))).transpose().ok()?;
         let operations = history.as_ref().map_or(&[][..], History::operations);
         for anomaly in failed.iter().flat_map(|check| &check.anomalies) {
             let case = Case { anomaly, operations, results, folder };
-            let fitting = finding.iter().chain(&rare).filter(|known| case.shows(known));
+            let fitting = finding.iter().chain(rare).filter(|known| case.shows(known));
             let (name, is_specific) = fitting
                 .map(|known| (&known.name, known.evidence.as_ref().is_some_and(Evidence::is_specific)))
                 .min_by_key(|(_, is_specific)| !is_specific)?;
@@ -239,7 +254,10 @@ mod tests {
     #[test]
     fn all_evidence_is_well_formed() {
         for store in STORES {
-            assert_eq!(explain(store, Path::new("."), &Results::default()), Some(BTreeMap::new()));
+            assert_eq!(
+                explain(&Findings::parse(store.findings), Path::new("."), &Results::default()),
+                Some(BTreeMap::new())
+            );
         }
     }
 

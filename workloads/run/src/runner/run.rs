@@ -169,6 +169,7 @@ fn write_failed_start(
 
 /// Writes the results, and the report if there is something to see. A failure becomes a doubt, so that the terminal still gets them.
 pub(crate) fn write_results(spec: &RunSpec, results: &mut Results, stop: &Stop) {
+    spec.own_findings.iter().for_each(|own| own.judge(&spec.out, results));
     let Err(error) = write_files(spec, results, stop) else { return };
     // A search learns only this line from a round that has left no results.
     let message = RunError::Report(io::Error::new(error.kind(), with_anomaly(&error, results)));

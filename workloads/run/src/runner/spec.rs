@@ -1,5 +1,6 @@
 //! The settings of a run that apply to every store.
 
+use super::own_findings::OwnFindings;
 use super::steps::Steps;
 use crate::ready_stores::Entry;
 use crate::request::DiskModel;
@@ -56,6 +57,8 @@ pub struct RunSpec {
     pub has_failover: bool,
     /// The ready store, whose catalogued findings the run recognises.
     pub ready_store: Option<&'static Entry>,
+    /// The findings beside the user's system file, if there is one.
+    pub own_findings: Option<OwnFindings>,
     /// Fault plan of an earlier run to repeat, instead of a new plan.
     pub replay: Option<PlanFile>,
     /// Time under load, shared by all phases. A phase lasts longer if its faults do.

@@ -401,6 +401,7 @@ impl<'a> Schedule<'a> {
             round.candidate = self.tried.choose(draw);
         }
         let mut request = draw(round.candidate);
+        self.outcome.accepted.keep_apart(&mut request);
         // The first round gives the search a result, however little time it has.
         if ordinal > 1 && ease == 0 && due.is_empty() {
             round.kind = self.planner.specialise(self.space, &mut request, self.budget.left());

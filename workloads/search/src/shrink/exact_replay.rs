@@ -43,7 +43,7 @@ pub(super) fn find(
             continue;
         }
         let results = trial.inspect_err(|_| trial::remove(&order.out))?.results;
-        if results.anomalies().any(|(.., anomaly)| anomaly.kind == kind)
+        if results.anomalies().any(|(.., anomaly)| anomaly.kind == kind && anomaly.accepted.is_none())
             && let Some((true, note)) = results.exactness()
         {
             return Ok(Found { folder: Some(order.out), sentence: Some(format!("on virtual time, {note}")) });

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use judge::Results;
 use run::failure::Failure;
 use run::folder::RunFolder;
-use run::runner::Stop;
+use run::runner::{OwnFindings, Stop};
 use run::trial;
 use run::trial::{Pool, Width};
 
@@ -69,10 +69,12 @@ pub struct Shrunk {
 pub fn shrink(folder: &Path, effort: Effort<'_>) -> Result<Shrunk, Failure> {
     let end = Instant::now() + effort.budget;
     let stored = RunFolder::at(folder);
-    let results = stored.results()?;
+    let mut results = stored.results()?;
     let scratch = folder.join("shrink/0");
     let limit = Duration::from_secs_f64(results.run.time_limit_s) + trial::OVERHEAD;
     let plan = stored.plan_with_faults(&scratch, |request| trial::run(request, &scratch, limit).map(drop))?;
+    // The tries get today's entries, which the run may not have had.
+    OwnFindings::of(&plan.request)?.iter().for_each(|own| own.judge(folder, &mut results));
     let shrunk = Shrunk {
         smallest: None,
         scenario: Err(String::new()),

@@ -11,6 +11,7 @@ mod scenario;
 mod starts;
 mod steps;
 
+pub use failing::scenario_name;
 pub(crate) use methods::FromSearch;
 pub use methods::{Effort, Shrunk, shrink};
 pub(crate) use scenario::Reliability;

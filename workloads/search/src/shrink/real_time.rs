@@ -6,7 +6,7 @@
 //! ```
 
 use super::draft::{Draft, REPEATS};
-use super::failing::FailingRun;
+use super::failing::{FailingRun, write_scenario};
 use super::scenario::{self, Reliability, obstacle};
 use super::starts;
 use crate::episode_run::EpisodeRun;
@@ -18,7 +18,7 @@ use judge::Results;
 use report::StatusLine;
 use run::failure::Failure;
 use run::folder::RunFolder;
-use run::runner::{SCENARIO, Stop};
+use run::runner::Stop;
 use run::trial;
 use run::trial::{Order, Pool, Width};
 use std::fs;
@@ -261,7 +261,7 @@ impl Shrinker<'_> {
                 let (folder, results) = failing.unwrap_or_else(|| (hit.folder.clone(), hit.results.clone()));
                 let about = results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
                 reliability.make_up(&mut draft);
-                fs::write(self.task.failing.folder.join(SCENARIO), draft.text(about))?;
+                write_scenario(self.task.failing.folder, &draft.text(about))?;
                 return Ok(Shrunk {
                     folder,
                     results,

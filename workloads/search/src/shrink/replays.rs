@@ -9,7 +9,7 @@ use crate::episodes::{Episode, episodes_of, forget_unused_rate, set_episodes};
 use cluster::faults::{PlanFile, PlanLine};
 use generator::Rate;
 use harness::duration;
-use judge::{Conclusion, DoubtKind, Results, WorkloadResult};
+use judge::{Acceptance, Conclusion, DoubtKind, Results, WorkloadResult};
 use run::failure::Failure;
 use run::folder::{RecordedPlan, RunFolder};
 use run::request::Concurrency;
@@ -80,11 +80,12 @@ fn whole(results: &Results, RecordedPlan { request, file }: &RecordedPlan) -> Ca
     }
 }
 
-/// The kinds of anomaly found.
-fn kinds(results: &Results) -> BTreeSet<String> {
-    let of_workloads = results.workloads.iter().flat_map(|workload| &workload.checks);
-    let anomalies = of_workloads.chain(&results.checks).flat_map(|check| &check.anomalies);
-    anomalies.map(|anomaly| anomaly.kind.clone()).collect()
+/// The kinds of anomaly found. An accepted one never stands for another.
+fn kinds(results: &Results) -> BTreeSet<(String, Option<Acceptance>)> {
+    results
+        .decisive_anomalies()
+        .map(|(.., anomaly)| (anomaly.kind.clone(), anomaly.accepted.clone()))
+        .collect()
 }
 
 /// The run with a single workload, at that workload's rate, with the duration and the faults of its phase.
@@ -119,7 +120,7 @@ pub struct Shrinker {
     pub(super) on_smaller: Option<fn(&Path)>,
     folder: PathBuf,
     header: Vec<String>,
-    kinds: BTreeSet<String>,
+    kinds: BTreeSet<(String, Option<Acceptance>)>,
     end: Instant,
     pub(super) trials: u32,
     /// Each run is tagged with the index of its candidate.

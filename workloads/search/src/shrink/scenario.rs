@@ -4,6 +4,7 @@
 //! situation after a change. If the failure needs luck besides, the scenario repeats its steps.
 
 use super::draft::{Draft, REPEATS};
+use super::failing::write_scenario;
 use super::steps;
 use crate::episodes::{Episode, episodes_of, forget_unused_rate};
 use harness::scenario::Step;
@@ -11,7 +12,6 @@ use judge::{DoubtKind, Results};
 use run::failure::Failure;
 use run::folder::{RecordedPlan, RunFolder};
 use run::request::Request;
-use run::runner::SCENARIO;
 use run::trial;
 use run::trial::{Order, Pool};
 use serde::{Deserialize, Serialize};
@@ -115,7 +115,7 @@ pub(crate) fn write(
     if best.0.failures == 0 {
         return Err(Failure::Unknown("no steps showed the anomaly within the time for shrinking".to_owned()));
     }
-    fs::write(folder.join(SCENARIO), best.1)?;
+    write_scenario(folder, &best.1)?;
     Ok(best.0)
 }
 

@@ -137,6 +137,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         })?;
         out = out::make(request.output.out.as_deref(), "search")?;
         let _ = writeln!(secrets::stderr(), "seed {seed}, results in {}", out.display());
+        outcome.write_at_each_finding(&out, program);
         let time_limit = request.load.time_limit.unwrap_or(TIME_LIMIT);
         Search {
             request: request.clone(),
@@ -149,6 +150,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
                 && cluster::netns::allows_virtual_time(),
             width,
             out: out.clone(),
+            memory: Some("store/ledger/store".into()),
             stop,
         }
         .run(&mut outcome)?;
@@ -160,10 +162,11 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     outcome.conclude();
     let written = outcome.write(&out, program);
     tell_ci(&outcome.summary(&out, program));
+    outcome.print_entries();
     match request.output.format {
         Format::Text => print(&outcome.screen(&out, program, colour()).text(request.output.verbose))?,
         Format::Json => print_json(&outcome)?,
     }
     written?;
-    Ok(outcome.verdict.exit_code())
+    Ok(outcome.exit_code())
 }

@@ -9,7 +9,7 @@ mod reduce;
 mod trials;
 
 use super::draft::{Draft, REPEATS};
-use super::failing::FailingRun;
+use super::failing::{FailingRun, write_scenario};
 use super::scenario::{Reliability, obstacle};
 use super::starts;
 use crate::episodes::forget_unused_rate;
@@ -20,9 +20,8 @@ use report::StatusLine;
 use run::failure::Failure;
 use run::folder::RecordedPlan;
 use run::request::Request;
-use run::runner::{SCENARIO, Stop};
+use run::runner::Stop;
 use run::trial::{Pool, Width};
-use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use trials::{Run, Trials};
@@ -176,7 +175,7 @@ impl Task<'_> {
             || Instant::now() + real_time > self.end
             || !(1..=REAL_RUNS).all(fails_on_real_time);
         let about = run.results.clearest_anomaly().map_or("", |(.., anomaly)| &anomaly.sentence);
-        fs::write(self.failing.folder.join(SCENARIO), draft.text(about))?;
+        write_scenario(self.failing.folder, &draft.text(about))?;
         Ok(Some(Shrunk {
             folder: run.folder.clone(),
             results: run.results.clone(),

@@ -1,0 +1,48 @@
+//! Entries of the user's `findings.toml`, as the results of a run name them.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// An entry of the user's `findings.toml`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct Acceptance {
+    /// Name of the entry.
+    pub name: String,
+    /// Link to the user's ticket.
+    pub ticket: String,
+}
+
+/// The entry of `findings.toml` that would accept the remaining anomalies of a run. It is displayed as TOML.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Proposal {
+    /// A name for the entry.
+    pub name: String,
+    /// The items of its key `accepts`, as inline tables of TOML.
+    pub cases: BTreeSet<String>,
+    /// The entries that accept such anomalies in other circumstances. Empty unless each anomaly has one.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub resembles: BTreeSet<String>,
+}
+
+impl fmt::Display for Acceptance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.name, self.ticket)
+    }
+}
+
+impl fmt::Display for Proposal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "# To accept this finding, add these lines to findings.toml beside the system file.")?;
+        for name in &self.resembles {
+            writeln!(
+                f,
+                "# It resembles {name:?}, but arose in other circumstances, so it may be another bug."
+            )?;
+        }
+        writeln!(f, "[[finding]]\nname = \"{}\"\nticket = \"LINK TO YOUR TICKET\"\naccepts = [", self.name)?;
+        self.cases.iter().try_for_each(|case| writeln!(f, "  {case},"))?;
+        f.write_str("]")
+    }
+}

@@ -1,0 +1,300 @@
+//! Keeps the findings of a store between searches, and replays them against today's build.
+//!
+//! ```text
+//! open -> next_order and add, until no replay is left -> save, before the shrinking and after it
+//! ```
+//!
+//! A replay takes the store, its promise and its checks from today's request. So a record can cost time, but cannot cause a false alarm.
+
+mod record;
+#[cfg(test)]
+mod tests;
+
+use crate::announce::announce;
+use crate::doubt::NoVerdict;
+use crate::earlier::{Earlier, SEARCHES, State, TRIES};
+use crate::finding::Finding;
+use crate::outcome::Outcome;
+use cluster::faults::PlanFile;
+use judge::words::counted;
+use judge::{Conclusion, Fact, Results};
+use record::Record;
+use run::failure::Failure;
+use run::folder::RunFolder;
+use run::request::{Load, Nodes, Request};
+use run::setup::rounds::{Choice, Space};
+use run::trial::{self, Order, Pool, Trial};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+use std::{fs, io};
+
+/// The subfolder of a store's ledger.
+const FOLDER: &str = "findings";
+
+pub(super) struct Remembered {
+    /// The file of this search; `None` if it remembers nothing.
+    file: Option<PathBuf>,
+    /// The files that it replaces.
+    replaced: Vec<PathBuf>,
+    now_ms: u64,
+    /// The folder of the search.
+    out: PathBuf,
+    user: Request,
+    may_use_virtual_time: bool,
+    /// The choices of the search before its probes narrow them.
+    space: Space,
+    tests: Vec<Test>,
+}
+
+/// An earlier finding, and its replays in this search.
+#[derive(Default)]
+struct Test {
+    record: Record,
+    begun: u32,
+    ended: u32,
+    passed: u32,
+    has_failed: bool,
+    has_same_build: bool,
+}
+
+/// The tag of an order.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Replay {
+    finding: usize,
+    attempt: u32,
+}
+
+impl Remembered {
+    /// `memory` is the store's ledger, and `out` the folder of the search.
+    pub(super) fn open(
+        memory: Option<&Path>,
+        user: &Request,
+        space: &Space,
+        out: &Path,
+        tries_virtual_time: bool,
+    ) -> Remembered {
+        // The user's own steps may break the store in ways that other searches must not.
+        let folder = if user.has_steps() { None } else { memory.map(|memory| memory.join(FOLDER)) };
+        let (records, replaced) = folder.as_deref().map(record::read_all).unwrap_or_default();
+        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+        Remembered {
+            file: folder.map(|folder| folder.join(format!("{now_ms}-{}.json", std::process::id()))),
+            replaced,
+            now_ms,
+            out: out.to_owned(),
+            user: user.clone(),
+            may_use_virtual_time: tries_virtual_time || user.clock.virtual_time,
+            space: space.clone(),
+            tests: records.into_iter().map(|record| Test { record, ..Test::default() }).collect(),
+        }
+    }
+
+    /// Plays all replays in a pool of their own.
+    pub(super) fn replay_all(&mut self, mut pool: Pool<Replay>, outcome: &mut Outcome) {
+        if !self.tests.is_empty() {
+            announce(&format!("replaying {}", counted(self.tests.len(), "earlier finding")));
+        }
+        while let Some((order, trial)) = pool.next(|| self.next_order()) {
+            if !self.add(order.tag, &order.request, trial, &order.out, pool.is_overloaded(), outcome) {
+                trial::remove(&order.out);
+            }
+        }
+    }
+
+    /// Each finding gets one replay, and further ones if that does not show it. So `None` is final only when no replay is running.
+    pub(super) fn next_order(&mut self) -> Option<Order<Replay>> {
+        let is_due = |test: &Test| {
+            !test.has_failed
+                && test.begun < TRIES
+                && (test.begun == 0 || test.ended > 0)
+                && self.allows(&test.record)
+        };
+        let due = self.tests.iter().enumerate().filter(|(_, test)| is_due(test));
+        let (finding, _) =
+            due.min_by_key(|(_, test)| (test.begun, !test.record.finding.accepted.is_empty()))?;
+        let test = &mut self.tests[finding];
+        let replay = Replay { finding, attempt: test.begun };
+        test.begun += 1;
+        self.order(replay).inspect_err(|error| tracing::warn!(%error, "a finding is not replayed")).ok()
+    }
+
+    fn allows(&self, record: &Record) -> bool {
+        let allowed = self.space.faults.names();
+        let Request { load, hosts, .. } = &record.drawn;
+        let nodes = hosts.nodes.as_ref().map(Nodes::count);
+        record.promise.iter().all(|fault| allowed.contains(fault))
+            && self.space.workloads.iter().any(|workload| Some(&workload.name) == load.workload.as_ref())
+            && nodes.is_none_or(|count| self.space.sizes.contains(&count))
+    }
+
+    fn order(&self, replay: Replay) -> io::Result<Order<Replay>> {
+        let Record { drawn, faults, .. } = &self.tests[replay.finding].record;
+        let mut request = self.with_drawn(&self.user, drawn);
+        // A seed reaches its situation only by luck after the store has changed.
+        request.seed = Some(drawn.seed.unwrap_or_default().wrapping_add(replay.attempt.into()));
+        request.series.is_of_search = true;
+        if !faults.is_empty() {
+            let folder = self.plan_folder(replay);
+            fs::create_dir_all(&folder)?;
+            PlanFile { lines: faults.clone(), ..PlanFile::new(secrets::conceal(&request.command())) }
+                .write(&folder)?;
+            request.replay = Some(folder);
+        }
+        let out = self.out.join(format!("earlier-{}-{}", replay.finding + 1, replay.attempt + 1));
+        Ok(Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: replay })
+    }
+
+    fn plan_folder(&self, replay: Replay) -> PathBuf {
+        self.out.join(format!("earlier-{}-{}-plan", replay.finding + 1, replay.attempt + 1))
+    }
+
+    /// The request `base` with the parts of `round` that a search draws. The flags of `base` take precedence.
+    fn with_drawn(&self, base: &Request, round: &Request) -> Request {
+        base.with(|run| {
+            run.seed = round.seed;
+            run.load = Load {
+                workload_file: base.load.workload_file.clone(),
+                deadline: base.load.deadline.or(round.load.deadline),
+                concurrency: base.load.concurrency.or(round.load.concurrency),
+                ..round.load.clone()
+            };
+            run.faults = round.faults.clone();
+            run.checks.must_recover |= round.checks.must_recover;
+            run.network.latency = base.network.latency.clone().or(round.network.latency.clone());
+            run.server.settings = base.server.settings.clone().or(round.server.settings.clone());
+            if round.hosts.nodes.as_ref().is_some_and(|nodes| self.space.sizes.contains(&nodes.count())) {
+                run.hosts.nodes.clone_from(&round.hosts.nodes);
+            }
+            if round.clock.virtual_time && self.may_use_virtual_time {
+                run.clock.virtual_time = true;
+                run.clock.schedule = round.clock.schedule;
+            }
+            for choice in self.space.choices.iter().flatten() {
+                if let Choice::Variable(name, value) = choice
+                    && round.store.env.contains(&(name.clone(), value.clone()))
+                {
+                    choice.apply(base, run);
+                }
+            }
+        })
+    }
+
+    /// Adds the result of an order. Returns whether its folder is needed.
+    pub(super) fn add(
+        &mut self,
+        replay: Replay,
+        request: &Request,
+        trial: Result<Trial, Failure>,
+        out: &Path,
+        is_overloaded: bool,
+        outcome: &mut Outcome,
+    ) -> bool {
+        trial::remove(&self.plan_folder(replay));
+        let test = &mut self.tests[replay.finding];
+        test.ended += 1;
+        let Ok(Trial { results, .. }) = trial else { return false };
+        if NoVerdict::of(request, &results, is_overloaded).is_some() {
+            return false;
+        }
+        if results.verdict == Conclusion::Valid {
+            test.passed += 1;
+            test.has_same_build |= build_of(&results) == test.record.build;
+            return false;
+        }
+        let is_same = results.anomalies().any(|(.., anomaly)| anomaly.kind == test.record.finding.kind);
+        test.has_failed |= is_same;
+        let is_kept = outcome.add_finding(&results, out);
+        if is_same
+            && let Some(finding) = outcome.findings.iter_mut().find(|finding| out.ends_with(&finding.first))
+        {
+            finding.signature.clone_from(&test.record.signature);
+        }
+        is_kept
+    }
+
+    /// Gives each finding of the outcome its state, adds the earlier ones, and stores all. A failure to store them is only a warning.
+    pub(super) fn save(&mut self, outcome: &mut Outcome) {
+        let mut records = Vec::new();
+        for finding in &mut outcome.findings {
+            let earlier = self.tests.iter_mut().find(|test| test.record.signature == finding.signature);
+            let has_recurred = earlier.as_ref().is_some_and(|test| test.has_failed);
+            if let Some(test) = earlier {
+                test.has_failed = true;
+                finding.state = State::Ongoing;
+            }
+            records.extend(self.record(finding, has_recurred));
+        }
+        outcome.earlier = self.tests.iter().map(Test::conclusion).collect();
+        for (Test { record, .. }, finding) in self.tests.iter().zip(&outcome.earlier) {
+            if finding.passed_searches < SEARCHES
+                && records.iter().all(|new| new.signature != record.signature)
+            {
+                let updated_ms =
+                    if finding.state == State::Unchecked { record.updated_ms } else { self.now_ms };
+                records.push(Record { finding: finding.clone(), updated_ms, ..record.clone() });
+            }
+        }
+        let Some(file) = &self.file else { return };
+        if !records.is_empty()
+            && let Err(error) = record::write(file, records)
+        {
+            tracing::warn!(file = %file.display(), %error, "the next search will not replay these findings");
+            return;
+        }
+        for replaced in self.replaced.drain(..) {
+            // A parallel search may have replaced it too.
+            let _ = fs::remove_file(replaced);
+        }
+    }
+
+    fn record(&self, finding: &Finding, has_recurred: bool) -> Option<Record> {
+        let folder = self.out.join(&finding.smallest);
+        let plan = RunFolder::at(&folder).plan().ok()?;
+        let results = RunFolder::at(&folder).results().ok()?;
+        let family = |fault: &str| fault.split('-').next().map(str::to_owned);
+        let planned = plan.file.lines.iter().map(|line| line.planned.fault.to_string());
+        let families: BTreeSet<_> =
+            planned.chain(finding.faults.iter().cloned()).map(|fault| family(&fault)).collect();
+        let promised = self.space.faults.names().into_iter();
+        Some(Record {
+            signature: finding.signature.clone(),
+            finding: Earlier {
+                state: finding.state,
+                kind: finding.kind.clone(),
+                sentence: finding.sentence.clone(),
+                accepted: finding.accepted.iter().map(|entry| entry.name.clone()).collect(),
+                has_recurred: has_recurred || finding.came_again > 0 || finding.smallest != finding.first,
+                ..Earlier::default()
+            },
+            updated_ms: self.now_ms,
+            build: build_of(&results),
+            promise: promised.filter(|fault| families.contains(&family(fault))).collect(),
+            drawn: self.with_drawn(&Request::default(), &plan.request),
+            faults: plan.file.lines,
+        })
+    }
+}
+
+impl Test {
+    fn conclusion(&self) -> Earlier {
+        let earlier = &self.record.finding;
+        let (state, passed_searches) = match self.passed {
+            _ if self.has_failed => (State::Ongoing, 0),
+            TRIES.. if self.has_same_build => (State::Dormant, earlier.passed_searches.saturating_add(1)),
+            TRIES.. => (State::Gone, earlier.passed_searches.saturating_add(1)),
+            _ => (State::Unchecked, earlier.passed_searches),
+        };
+        let has_recurred = earlier.has_recurred || self.has_failed;
+        Earlier { state, has_recurred, passed_replays: self.passed, passed_searches, ..earlier.clone() }
+    }
+}
+
+fn build_of(results: &Results) -> Vec<String> {
+    let parts = results.facts.iter().flat_map(|fact| match fact {
+        Fact::Tested { values, .. } => values.clone(),
+        Fact::Files { files } => files.iter().map(|(_, fingerprint)| fingerprint.clone()).collect(),
+        _ => Vec::new(),
+    });
+    parts.collect()
+}
