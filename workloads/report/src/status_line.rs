@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 /// The pause between two lines in a log doubles from the first value to the second. Some CI services end a job that has been
 /// silent for ten minutes.
 const PAUSES: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(300)];
+const STEADY_PAUSE: Duration = Duration::from_secs(15);
 /// Width if the terminal does not report one, in columns.
 const WIDTH_DEFAULT: usize = 100;
 
@@ -18,6 +19,15 @@ pub struct StatusLine {
 
 impl StatusLine {
     pub fn show(&mut self, line: &str) {
+        self.show_within(line, PAUSES[1]);
+    }
+
+    /// For work that a person waits for in the log of a job.
+    pub fn show_steadily(&mut self, line: &str) {
+        self.show_within(line, STEADY_PAUSE);
+    }
+
+    fn show_within(&mut self, line: &str, pause_max: Duration) {
         if io::stderr().is_terminal() {
             // A line that wraps could not be cleared.
             let width =
@@ -25,7 +35,7 @@ impl StatusLine {
             let line: String = secrets::masked(line).chars().take(width.saturating_sub(1)).collect();
             StatusLine::clear();
             let _ = write!(secrets::stderr(), "{line}");
-        } else if self.is_due(Instant::now()) {
+        } else if self.is_due(Instant::now(), pause_max) {
             let _ = writeln!(secrets::stderr(), "{line}");
         }
     }
@@ -35,10 +45,10 @@ impl StatusLine {
         secrets::control("\r\x1b[K");
     }
 
-    fn is_due(&mut self, now: Instant) -> bool {
+    fn is_due(&mut self, now: Instant, pause_max: Duration) -> bool {
         let pause = match self.printed {
             None => PAUSES[0],
-            Some((at, pause)) if now >= at + pause => PAUSES[1].min(pause * 2),
+            Some((at, pause)) if now >= at + pause => pause_max.min(pause * 2),
             Some(_) => return false,
         };
         self.printed = Some((now, pause));
@@ -55,7 +65,7 @@ mod tests {
         let mut status = StatusLine::default();
         let start = Instant::now();
         let printed: Vec<u64> =
-            (0..1000).filter(|s| status.is_due(start + Duration::from_secs(*s))).collect();
+            (0..1000).filter(|s| status.is_due(start + Duration::from_secs(*s), PAUSES[1])).collect();
         assert_eq!(printed, [0, 5, 15, 35, 75, 155, 315, 615, 915]);
     }
 }

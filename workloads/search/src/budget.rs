@@ -11,21 +11,16 @@ const LENGTH_MIN: Duration = Duration::from_secs(4);
 const SMOOTHING: f64 = 0.3;
 /// The limits of the time to which rounds are lengthened.
 const LENGTHENED: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(80)];
-/// The most situations in a round, and the first guess of the real time of each in s: on real time, and on virtual time.
-const SITUATIONS: [(usize, f64); 2] = [(8, 4.0), (20, 0.7)];
 
-/// Where starts are dear, a round lasts as long as this number of starts, up to these limits of its load and its situations.
+/// Where starts are dear, a round lasts as long as this number of starts, up to this limit of its load.
 const STARTS: u32 = 3;
 const LOAD_MAX: Duration = Duration::from_secs(180);
-const SITUATIONS_MAX: usize = 40;
 
 pub(super) struct Budget {
     end: Instant,
     /// The time of a start of servers.
     start_up: Duration,
     pace: Pace,
-    /// The real time of a situation in s, with its share of the start and the checks of its round.
-    situation_s: Option<f64>,
     /// The least time of load for the workloads that have needed more than they got, such as for a lease to expire.
     needs: BTreeMap<String, Duration>,
 }
@@ -51,7 +46,7 @@ impl Pace {
 
 impl Budget {
     pub(super) fn new(end: Instant, pace: Pace) -> Budget {
-        Budget { end, start_up: Duration::ZERO, pace, situation_s: None, needs: BTreeMap::new() }
+        Budget { end, start_up: Duration::ZERO, pace, needs: BTreeMap::new() }
     }
 
     pub(super) fn note_start_up(&mut self, start_up: Duration) {
@@ -79,23 +74,12 @@ impl Budget {
         (longest >= LENGTH_MIN || is_first).then_some(longest.max(LENGTH_MIN))
     }
 
-    /// The number of situations for a round that starts now; `None` if there is no time for one.
-    pub(super) fn situations(&self, is_virtual: bool) -> Option<usize> {
-        let (most, guess_s) = SITUATIONS[usize::from(is_virtual)];
-        let start_s = match self.pace {
-            Pace::Plus(extra_s) => extra_s,
-            Pace::Times(_) => 0.0,
-        };
-        let each_s = self.situation_s.unwrap_or(guess_s);
-        let fitting = ((self.left().as_secs_f64() - start_s) / each_s) as usize;
-        let worth_the_start = ((self.start_up * STARTS).as_secs_f64() / each_s) as usize;
-        (fitting > 0).then_some(fitting.min(worth_the_start.clamp(most, SITUATIONS_MAX)))
-    }
-
-    pub(super) fn note_situations(&mut self, took: Duration, count: usize) {
-        let latest = took.as_secs_f64() / count as f64;
-        let mean = self.situation_s.get_or_insert(latest);
-        *mean += (latest - *mean) * SMOOTHING;
+    /// The time that is left for the steps of a round that starts now.
+    pub(super) fn time_for_steps(&self) -> Duration {
+        match self.pace {
+            Pace::Plus(extra_s) => self.left().saturating_sub(Duration::from_secs_f64(extra_s)),
+            Pace::Times(_) => self.left(),
+        }
     }
 
     /// Gives a round the time that its workload needs, as far as `longest` allows. Random faults also last as long as the rest of the round,
@@ -152,12 +136,12 @@ mod tests {
     }
 
     #[test]
-    fn dear_start_is_shared_by_a_longer_load_and_more_situations() {
+    fn dear_start_is_shared_by_a_longer_load() {
         let mut budget = Budget::new(Instant::now() + Duration::from_secs(3600), Pace::Plus(0.0));
-        for (start_s, load_s, situations) in [(1, 3, 8), (40, 120, 30), (100, 180, 40)] {
+        for (start_s, load_s) in [(1, 3), (40, 120), (100, 180)] {
             budget.note_start_up(Duration::from_secs(start_s));
             let round = Request::default().with(|round| budget.lengthen(round, Duration::MAX));
-            assert_eq!((round.time_limit().as_secs(), budget.situations(false)), (load_s, Some(situations)));
+            assert_eq!(round.time_limit().as_secs(), load_s);
         }
     }
 

@@ -2,7 +2,6 @@
 
 use super::growth::{Growth, Step};
 use super::required::Counts;
-use super::situations;
 use harness::scenario::SOME_SKIPPED;
 use judge::Results;
 use report::figures;
@@ -18,7 +17,7 @@ const NAMES_MAX: usize = 10_000;
 pub struct Coverage {
     pub(super) rounds: u64,
     pub operations: u64,
-    /// The situations that were played, and those among them that reached every step.
+    /// The situations that were played, and those among them that arose.
     #[serde(default)]
     pub(super) situations: u64,
     #[serde(default)]
@@ -32,9 +31,9 @@ pub struct Coverage {
     pub(super) kinds: Counts,
     /// Proved faults.
     pub faults: Counts,
-    /// The faults that the tour has played, and that `faults` counts under the names of their steps.
-    #[serde(default)]
-    pub(super) toured: BTreeSet<String>,
+    /// The faults that cells have played, and that `faults` counts under the names of their steps. Release 0.1.0 wrote the alias.
+    #[serde(default, alias = "toured")]
+    pub(super) stood_for: BTreeSet<String>,
     /// For each family with a fault that missed the store, the first such observation.
     #[serde(default)]
     pub(super) misses: BTreeMap<String, String>,
@@ -56,13 +55,7 @@ pub struct Coverage {
 
 impl Coverage {
     pub(super) fn has(&self, name: &str) -> bool {
-        self.faults.contains_key(name) || self.toured.contains(name) || self.workloads.contains_key(name)
-    }
-
-    pub(super) fn add_situations(&mut self, results: &Results) {
-        let [played, reached] = situations::counts(results);
-        self.situations += played;
-        self.reached_situations += reached;
+        self.faults.contains_key(name) || self.stood_for.contains(name) || self.workloads.contains_key(name)
     }
 
     pub(super) fn add_round(&mut self, results: &Results, at_s: f64) {
@@ -108,7 +101,7 @@ impl Coverage {
         self.situations += other.situations;
         self.reached_situations += other.reached_situations;
         self.misses.extend(other.misses);
-        self.toured.extend(other.toured);
+        self.stood_for.extend(other.stood_for);
         self.operations += other.operations;
         self.leader_changes += other.leader_changes;
         add(&mut self.workloads, other.workloads);

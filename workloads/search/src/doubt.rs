@@ -8,6 +8,8 @@ use run::setup::rounds::VALUE_BYTES;
 
 /// Far below the time limit of a check.
 const QUICK_MS: u64 = 5000;
+/// The store did not recover, and the machine was too busy to blame it. No gentler run can tell more.
+pub(super) const OVERLOADED_MACHINE: &str = "overloaded-machine";
 
 pub(super) struct NoVerdict {
     pub(super) kind: &'static str,
@@ -29,7 +31,13 @@ impl NoVerdict {
         let may_be_slow = !results.is_virtual() && only_timed_out && malformed.is_none();
         let kind = match results.verdict {
             Conclusion::Valid => return None,
-            _ if may_be_slow && is_overloaded => "overloaded-machine",
+            _ if may_be_slow && is_overloaded => {
+                return Some(NoVerdict {
+                    kind: OVERLOADED_MACHINE,
+                    sentence: results.sentence(),
+                    may_repeat: false,
+                });
+            }
             // A store that is stuck does not answer at all.
             _ if may_be_slow && results.facts.iter().any(|fact| matches!(fact, Fact::MostlyLate { .. })) => {
                 "overloaded-store"
@@ -65,6 +73,15 @@ pub(super) fn lacks_evidence(results: &Results) -> bool {
         && checks
             .filter(|check| check.verdict == Conclusion::Unknown)
             .any(|check| check.elapsed_ms < QUICK_MS)
+}
+
+/// Whether nothing is wrong with a run but that a node has ended, and has come back. A full disk allows that.
+pub(super) fn only_crashed(results: &Results) -> bool {
+    let is_stuck =
+        [DoubtKind::NotHealed, DoubtKind::NotSettled].into_iter().any(|kind| has_doubt(results, kind));
+    results.verdict != Conclusion::Valid
+        && !is_stuck
+        && results.anomalies().all(|(.., anomaly)| anomaly.kind == "crash")
 }
 
 pub(super) fn has_doubt(results: &Results, kind: DoubtKind) -> bool {

@@ -38,7 +38,9 @@ impl EpisodeRun {
             let Some(episode) = episodes.get(&step.line) else { continue };
             let episode_run = &mut all[*episode];
             let Some(end_s) = step.ended_s else {
-                episode_run.missed.push(episodes.range(..step.line).filter(|(_, other)| *other == episode).count());
+                episode_run
+                    .missed
+                    .push(episodes.range(..step.line).filter(|(_, other)| *other == episode).count());
                 continue;
             };
             episode_run.played.push((end_s - now_s.replace(end_s).unwrap_or(end_s), step.result));
@@ -100,8 +102,10 @@ mod tests {
         let executed =
             |((line, result), end_s): (_, u8)| Executed { line, ended_s: Some(end_s.into()), result };
         let all = EpisodeRun::of_trail(&request, &lines.map(executed).collect::<Vec<_>>());
-        let states: Vec<_> =
-            all.iter().map(|one| [one.has_begun(), one.is_complete(), one.has_reached(0) && one.has_reached(1)]).collect();
+        let states: Vec<_> = all
+            .iter()
+            .map(|one| [one.has_begun(), one.is_complete(), one.has_reached(0) && one.has_reached(1)])
+            .collect();
         assert_eq!(states, [[true; 3], [true, true, false], [true, false, false], [false; 3]]);
         for (span_s, episode) in
             [(Some([1.5, 3.5]), 1), (Some([1.5, 9.0]), 0), (Some([8.0, 9.0]), 2), (None, 2)]

@@ -47,6 +47,9 @@ pub(super) struct Finding {
     pub(super) signature: String,
     #[serde(default)]
     pub(super) state: State,
+    /// The situation in which it came, if its round had cells.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) cell: Option<String>,
     pub(super) rounds: u64,
     /// The end of the first of them, in s from the start of the search; `None` for a calm run.
     #[serde(default)]
@@ -111,7 +114,7 @@ impl Finding {
             && self.known == other.known
             && self.similar == other.similar
             && match self.novelty() {
-                Novelty::New => self.kind == other.kind,
+                Novelty::New => self.kind == other.kind && self.cell == other.cell,
                 // Each needs its own entry, and may be a bug of its own.
                 Novelty::NearAccepted => self.signature == other.signature,
                 Novelty::Known => true,
@@ -205,6 +208,7 @@ impl Finding {
             entry: results.proposal().cloned(),
             signature: Case::of(anomaly, &results.faults).to_string(),
             state: State::New,
+            cell: None,
             rounds: 1,
             found_s: None,
             first: folder.clone(),

@@ -1,14 +1,16 @@
 //! A search for bugs: many short and rough runs, each drawn from its seed.
 //!
 //! ```text
-//! calm run or first round of the tour -> probes and rounds side by side, until a finding or the time limit -> shrink each finding to a scenario
+//! calm run or first round of cells -> probes and rounds side by side, until a finding or the time limit -> shrink each finding to a scenario
 //! ```
 
 mod accepted;
+mod acts;
 mod announce;
 mod budget;
 mod calibration;
 mod capacity;
+mod cells;
 mod coverage;
 mod doubt;
 mod earlier;
@@ -19,6 +21,7 @@ pub mod events;
 mod finding;
 mod growth;
 mod kinds;
+mod memory;
 mod message_profile;
 mod novelty;
 mod outcome;
@@ -30,23 +33,23 @@ mod required;
 mod schedule;
 pub mod shrink;
 mod shrink_findings;
-mod situations;
 mod standing;
 mod survey;
 mod time_use;
-mod tour;
 mod untested;
 mod variants;
 mod wrapper_type;
 
 use crate::announce::announce;
 use accepted::Accepted;
-use kinds::Kind;
+use cells::Cells;
+use kinds::{Kind, has_own_pace, were_futile};
+pub use memory::ledger_folder;
 use message_profile::MessageProfile;
 pub use outcome::Outcome;
 use remembered::Remembered;
 use required::Required;
-use schedule::{Schedule, Setting, Surveyed};
+use schedule::{CELLS_FIRST_MIN, Schedule, Setting, Surveyed};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -57,12 +60,6 @@ use run::setup::rounds::Space;
 use run::trial::{Pool, Width};
 
 use survey::Survey;
-use tour::Tour;
-
-/// In a shorter search, the tour would leave no time for the faults that the verdict needs.
-const TOUR_TIME_MIN: Duration = Duration::from_secs(45);
-/// A guess at the number of clusters side by side, for the time that a tour needs.
-const LANES: u32 = 3;
 
 pub struct Search {
     /// The user's settings, which hold for every round.
@@ -94,8 +91,8 @@ impl Search {
         let mut pool = Pool::new(self.width, &self.stop);
         pool.end_at(start + self.time_limit / 2);
         remembered.replay_all(pool, outcome);
-        let mut tour = Tour::new(&self.space, &self.request);
-        let profile = match self.find(outcome, &mut tour, start) {
+        let mut cells = Cells::resume(outcome.seed, self.memory.as_deref(), &mut self.space);
+        let profile = match self.find(outcome, &mut cells, start) {
             Ok(profile) => profile,
             Err(Failure::Unknown(why)) => {
                 outcome.doubt(why);
@@ -106,16 +103,24 @@ impl Search {
         // A probe may have shown that the store cannot get a family.
         outcome.named = Required::of(&self.space);
         outcome.learnt = profile.describe();
-        outcome.tour =
-            tour.checklist(&self.space, start.elapsed(), if self.width.runs == Some(1) { 1 } else { LANES });
-        let has_ended_early = outcome.new_findings() > 0 && !self.keeps_going || self.stop.is_stopped();
-        outcome.tour.needs_s.take_if(|_| has_ended_early || outcome.coverage.rounds == 0);
+        let breadth_needs_s = outcome.cells.breadth_needs_s;
+        outcome.cells = cells.take_map(&self.space, &profile);
+        outcome.cells.breadth_needs_s = breadth_needs_s;
+        if let Some(folder) = &self.memory
+            && outcome.coverage.situations > 0
+            && let Err(error) = cells.save(folder, &format!("{}-{}", outcome.seed, std::process::id()))
+        {
+            announce(&format!(
+                "{}: {error}; so the next search cannot go on from this one",
+                folder.display()
+            ));
+        }
         self.tries_virtual_time &= !outcome.needs_real_time;
         remembered.save(outcome);
         outcome.write_early();
-        self.shrink_findings(&mut outcome.findings, &profile);
+        self.shrink_findings(&mut outcome.findings, &cells, &profile);
         remembered.save(outcome);
-        self.note_gaps(outcome, &tour);
+        self.note_gaps(outcome, &cells);
         outcome.left_out = self.space.left_out;
         Ok(())
     }
@@ -124,7 +129,7 @@ impl Search {
     fn find(
         &mut self,
         outcome: &mut Outcome,
-        tour: &mut Tour,
+        cells: &mut Cells,
         start: Instant,
     ) -> Result<MessageProfile, Failure> {
         if outcome.new_findings() > 0 && !self.keeps_going {
@@ -141,10 +146,13 @@ impl Search {
             space,
             ..
         } = self;
-        let tour = (tour.is_open() && *time_limit >= TOUR_TIME_MIN).then_some(tour);
+        let opens_with_cells = !space.shows_messages
+            && !space.faults.is_empty()
+            && !has_own_pace(user)
+            && *time_limit >= CELLS_FIRST_MIN;
         let mut surveyed = Surveyed::default();
         // On virtual time, only a calm run tells how long a round will take.
-        if tour.is_none() || user.clock.virtual_time {
+        if !opens_with_cells || user.clock.virtual_time {
             announce("trying the store without faults");
             let capacity = &mut surveyed.capacity;
             let end = start + *time_limit;
@@ -153,7 +161,7 @@ impl Search {
             surveyed.calm = Some(calm);
             surveyed.profile = profile;
         } else {
-            announce("starting the store for the tour");
+            announce("starting the store");
         }
         space.demand_restart();
         outcome.named = Required::of(space);
@@ -170,12 +178,11 @@ impl Search {
             tries_virtual_time: *tries_virtual_time,
             width: *width,
         };
-        Schedule::new(setting, space, outcome, tour, surveyed).run()
+        Schedule::new(setting, space, outcome, cells, surveyed).run()
     }
 
     /// Names the faults and workloads that the store could have got, and did not.
-    fn note_gaps(&mut self, outcome: &mut Outcome, tour: &Tour) {
-        outcome.coverage.toured = tour.faults();
+    fn note_gaps(&mut self, outcome: &mut Outcome, cells: &Cells) {
         let mut missed: Vec<String> = self.space.workload_names().chain(self.space.faults.names()).collect();
         missed.retain(|name| !outcome.coverage.has(name));
 
@@ -186,14 +193,14 @@ impl Search {
         let covered = &mut outcome.coverage;
         covered.left_out.extend(self.space.gaps_of_promise.iter().map(|gap| (gap.clone(), covered.rounds)));
         covered.impossible_faults.extend(self.space.impossible_faults.iter().cloned());
-        if situations::were_futile([covered.situations, covered.reached_situations]) {
+        if were_futile([covered.situations, covered.reached_situations]) {
             let gap = "faults in a chosen order: nearly all situations waited in vain for the store; write a scenario, see docs/scenarios.md";
             covered.left_out.insert(gap.to_owned(), 1);
         }
         let has_own_length = self.request.faults.fault_time.or(self.request.faults.rough).is_some();
         if !has_own_length
             && !self.space.faults.is_empty()
-            && !tour.has_outlasted_timers()
+            && !cells.has_outlasted_timers
             && !outcome.coverage.kinds.contains_key(Kind::Long.name())
         {
             self.space.leave_out(

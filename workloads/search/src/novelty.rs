@@ -50,11 +50,6 @@ impl Tried {
         counts.map(|[rounds, findings]| 10 * findings / (rounds + 1)).max().unwrap_or(0)
     }
 
-    /// The first of the least suspect candidates.
-    pub(super) fn avoid_findings(&self, draw: impl Fn(u64) -> Request) -> u64 {
-        (0..CANDIDATES).min_by_key(|candidate| self.suspicion(&draw(*candidate))).unwrap_or_default()
-    }
-
     /// The first of the most novel candidates.
     pub(super) fn choose(&self, draw: impl Fn(u64) -> Request) -> u64 {
         (0..CANDIDATES).rev().max_by_key(|candidate| self.novelty(&draw(*candidate))).unwrap_or_default()

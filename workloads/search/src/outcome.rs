@@ -1,12 +1,13 @@
 //! The results of a search, as stored in its `results.json`. Their size does not grow with the number of rounds.
 
 use super::accepted::Accepted;
+use super::cells::{CellMap, StoredTour};
 use super::coverage::{Coverage, add};
 use super::earlier::Earlier;
 use super::finding::Finding;
+use super::kinds::Kind;
 use super::required::Required;
 use super::time_use::TimeAccount;
-use super::tour::Checklist;
 use judge::{Conclusion, Results};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 const VERSION: u32 = 1;
+const FINDINGS_APART_MAX: usize = 40;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Outcome {
@@ -50,7 +52,9 @@ pub struct Outcome {
     #[serde(default)]
     pub(super) named: Required,
     #[serde(default)]
-    pub(super) tour: Checklist,
+    pub(super) cells: CellMap,
+    #[serde(default, skip_serializing)]
+    tour: StoredTour,
     /// A program's election and the causes of its messages, as a sentence.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) learnt: String,
@@ -85,7 +89,8 @@ impl Outcome {
     }
 
     pub fn read(folder: &Path) -> io::Result<Outcome> {
-        let outcome: Outcome = serde_json::from_slice(&fs::read(folder.join(report::RESULTS))?)?;
+        let mut outcome: Outcome = serde_json::from_slice(&fs::read(folder.join(report::RESULTS))?)?;
+        outcome.cells.add_tour(std::mem::take(&mut outcome.tour));
         match outcome.v {
             VERSION => Ok(outcome),
             other => {
@@ -116,6 +121,26 @@ impl Outcome {
 
     /// Adds a round with a verdict that has just ended. Returns whether it has the first anomaly of its kind.
     pub(super) fn add_round(&mut self, results: &Results, run: &Path, kind: &str) -> bool {
+        self.add_round_at(results, run, kind, None)
+    }
+
+    /// The same for a round of cells, whose anomaly came in this situation. Only kills, pauses and cuts must reach a store in the short
+    /// time of a cell.
+    pub(super) fn add_round_of_cells(
+        &mut self,
+        results: &Results,
+        run: &Path,
+        cell: Option<String>,
+        is_wound_up: bool,
+    ) -> bool {
+        let earlier = self.coverage.misses.clone();
+        let is_first = self.add_round_at(results, run, Kind::Cells.name(), cell);
+        let must_reach = |family: &str| !is_wound_up && ["kill", "pause", "partition"].contains(&family);
+        self.coverage.misses.retain(|family, _| earlier.contains_key(family) || must_reach(family));
+        is_first
+    }
+
+    fn add_round_at(&mut self, results: &Results, run: &Path, kind: &str, cell: Option<String>) -> bool {
         self.coverage.add_round(results, self.duration_s);
         if !self.lacks_leader {
             let leaders: Vec<&str> =
@@ -126,7 +151,13 @@ impl Outcome {
         add(&mut self.coverage.kinds, [(kind.to_owned(), 1)]);
         let found_s = Some(self.duration_s);
         self.name_store(&results.run.system, &results.run.started);
-        Finding::of(results, name(run)).is_some_and(|finding| self.group(Finding { found_s, ..finding }))
+        // A frequent bug shows in many cells, and each finding keeps a folder.
+        let cell = cell.filter(|cell| {
+            self.findings.len() < FINDINGS_APART_MAX
+                || self.findings.iter().any(|other| other.cell.as_ref() == Some(cell))
+        });
+        Finding::of(results, name(run))
+            .is_some_and(|finding| self.group(Finding { found_s, cell, ..finding }))
     }
 
     /// The same for a round that the time limit has ended. Its last faults may have had no time to reach the store, so their misses do
@@ -192,10 +223,10 @@ impl Outcome {
         self.as_checks().verdict_for_gate().exit_code()
     }
 
-    /// The families of the promise that neither a round nor the tour has tested.
+    /// The families of the promise that no round has tested.
     pub(super) fn untested_families(&self) -> Vec<&str> {
         let mut families = self.named.missing_families(&self.coverage.faults);
-        families.retain(|family| self.named.families[*family].is_disjoint(&self.coverage.toured));
+        families.retain(|family| self.named.families[*family].is_disjoint(&self.coverage.stood_for));
         families
     }
 
@@ -251,7 +282,7 @@ impl Outcome {
         self.unmet_promise = self.unmet_promise.take().or(other.unmet_promise);
         self.coverage.add(other.coverage);
         self.named.add(other.named);
-        self.tour.add(other.tour);
+        self.cells.add(other.cells);
         if self.learnt.is_empty() {
             self.learnt = other.learnt;
         }
@@ -340,6 +371,18 @@ mod tests {
         });
         assert_eq!(are_new, [true, true, false]);
         assert_eq!(outcome.findings[0].rounds, 2);
+    }
+
+    #[test]
+    fn findings_of_different_cells_stay_apart() {
+        let mut outcome = Outcome::default();
+        let are_kept = ["a write", "an election", "a write"].map(|cell| {
+            let anomalies = vec![Anomaly { kind: "lost-write".into(), ..Anomaly::default() }];
+            let results =
+                Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
+            outcome.add_round_of_cells(&results, Path::new("round"), Some(cell.to_owned()), false)
+        });
+        assert_eq!(are_kept, [true, true, false]);
     }
 
     #[test]

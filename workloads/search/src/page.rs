@@ -39,7 +39,7 @@ impl Outcome {
             ("proved faults", covered.faults.values().sum::<u64>().to_string()),
         ];
         facts.extend((covered.situations > 0).then(|| {
-            ("situations reached", format!("{} of {}", covered.reached_situations, covered.situations))
+            ("situations that arose", format!("{} of {}", covered.reached_situations, covered.situations))
         }));
         facts.extend(
             (covered.leader_changes > 0).then(|| ("leader changes", covered.leader_changes.to_string())),
@@ -80,7 +80,7 @@ impl Outcome {
                 format!(
                     "every check passed in {}{}{}",
                     counted(self.coverage.rounds, "round"),
-                    self.tour.shortcomings(),
+                    self.cells.shortcomings(),
                     self.missing_families()
                 )
             }
@@ -95,7 +95,7 @@ impl Outcome {
         let TimeAccount { sum, runs } = &self.time;
         html! { section #tested {
             h2 { "Tested" }
-            (self.tour.table())
+            (self.cells.table())
             @if !self.learnt.is_empty() { p { "Learnt from the messages: " (visible(&self.learnt)) "." } }
             @if !runs.is_empty() {
                 h3 { "The runs" }

@@ -131,10 +131,10 @@ impl Outcome {
             Some(Finding { found_s: None, .. }) => {
                 format!("{}; it was found before the first round", self.totals())
             }
-            Some(_) => self.totals() + &self.tour.shortcomings(),
+            Some(_) => self.totals() + &self.cells.shortcomings(),
             None => {
                 let unmet = self.unmet_promise.as_ref().map(|reason| format!("; {}", visible(reason)));
-                self.totals() + &self.tour.shortcomings() + &unmet.unwrap_or_else(|| self.missing_families())
+                self.totals() + &self.cells.shortcomings() + &unmet.unwrap_or_else(|| self.missing_families())
             }
         }
     }
@@ -175,7 +175,7 @@ impl Outcome {
         );
         let mut rows = vec![
             ("rounds", list(&covered.kinds)),
-            ("tour", self.tour.summary()),
+            ("covered", self.cells.summary()),
             ("time", self.time.sum.shares()),
             ("workloads", list(&covered.workloads)),
             ("faults", list(&families)),
@@ -183,8 +183,7 @@ impl Outcome {
             ("learnt", cut(&self.learnt, LINE_CHARS_MAX)),
         ];
         if covered.situations > 0 {
-            let text =
-                format!("{}, of which {} reached every step", covered.situations, covered.reached_situations);
+            let text = format!("{}, of which {} arose", covered.situations, covered.reached_situations);
             rows.insert(1, ("situations", text));
         }
         if covered.leader_changes > 0 {
@@ -247,7 +246,7 @@ impl Outcome {
                 ..Check::default()
             });
         }
-        results.left_out.extend(self.tour.left_out().chain(self.coverage.left_out.keys().cloned()));
+        results.left_out.extend(self.cells.left_out().chain(self.coverage.left_out.keys().cloned()));
         if self.failing_finding().is_none() && self.coverage.rounds > 0 {
             let explain = |family| format!("{family}: no such fault took effect; raise --time-limit");
             results.left_out.extend(self.untested_families().into_iter().map(explain));
@@ -270,6 +269,7 @@ impl Finding {
             if self.rounds > 1 { format!(" and {} later rounds", self.rounds - 1) } else { String::new() };
         let mut rows = vec![("found in", format!("{}{later}", out.join(&self.first).display()))];
         rows.push(("state", self.state.word().to_owned()));
+        rows.extend(self.cell.clone().map(|cell| ("situation", cell)));
         if self.replays > 0 {
             rows.push(("came again", format!("in {} of {} replays", self.came_again, self.replays)));
         }

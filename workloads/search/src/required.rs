@@ -36,14 +36,6 @@ impl Required {
         for fault in space.faults.iter() {
             named.families.entry(fault.family().to_string()).or_default().insert(fault.to_string());
         }
-        // Steps record a fault on the leader as one on a node. If the promise has no other, only the tour can have injected it.
-        for faults in named.faults.values_mut().chain(named.families.values_mut()) {
-            let on_nodes =
-                faults.iter().filter_map(|fault| Some(format!("{}-one", fault.strip_suffix("-leader")?)));
-            let of_tour: Vec<String> =
-                on_nodes.filter(|fault| !space.faults.names().contains(fault)).collect();
-            faults.extend(of_tour);
-        }
         if space.names_workloads {
             named.workloads.extend(space.workload_names());
         }
@@ -68,6 +60,12 @@ impl Required {
             due.extend(self.missing_families(proved));
         }
         due
+    }
+
+    /// For each name and each family that has had no turn, the faults that would give it one.
+    pub(super) fn without_turn(&self, proved: &Counts) -> Vec<&BTreeSet<String>> {
+        let all = self.faults.values().chain(self.families.values());
+        all.filter(|faults| !faults.iter().any(|fault| proved.contains_key(fault))).collect()
     }
 
     pub(super) fn missing_faults(&self, proved: &Counts) -> Vec<&str> {
@@ -112,17 +110,6 @@ fn missing<'a>(names: &'a BTreeMap<String, BTreeSet<String>>, proved: &Counts) -
 mod tests {
     use super::*;
     use cluster::faults::FaultSet;
-
-    #[test]
-    fn step_on_the_leader_counts_only_if_no_step_hits_other_nodes() {
-        let parse = |names| FaultSet::parse(names, &[], |_| None).unwrap();
-        for (promise, has_had_turn) in [("kill-leader", true), ("kill-leader,kill-one", false)] {
-            let named_faults = [("kill-leader".to_owned(), parse("kill-leader"))].into();
-            let named = Required::of(&Space { faults: parse(promise), named_faults, ..Space::default() });
-            let doubts = named.doubts(&[("kill-one".to_owned(), 1)].into(), &Counts::new());
-            assert_eq!(doubts.is_empty(), has_had_turn, "{promise}");
-        }
-    }
 
     #[test]
     fn any_fault_of_a_family_gives_it_its_turn() {

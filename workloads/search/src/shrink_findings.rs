@@ -1,11 +1,12 @@
 //! Shrinks the new findings of a search.
 
 use super::Search;
+use super::cells::Cells;
 use super::finding::{Finding, Novelty};
-use super::kinds::Planner;
 use super::message_profile::MessageProfile;
 use crate::announce::announce;
 use crate::shrink::{Effort, FromSearch, Shrunk, shrink};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
@@ -15,41 +16,54 @@ use run::request::Request;
 /// A try on servers mostly waits, and may need a minute. So this number of findings share their time, in place of dividing it.
 const SIDE_BY_SIDE: usize = 4;
 /// The number of situations in each round that looks for a shorter way to a finding.
-const SITUATIONS: usize = 8;
+const SITUATIONS: u32 = 8;
 
 impl Search {
-    pub(super) fn shrink_findings(&self, findings: &mut [Finding], profile: &MessageProfile) {
+    pub(super) fn shrink_findings(&self, findings: &mut [Finding], cells: &Cells, profile: &MessageProfile) {
         if self.shrink_time.is_zero() {
             return;
         }
         let mut new: Vec<_> =
             findings.iter_mut().filter(|finding| finding.novelty() < Novelty::Known).collect();
+        // One bug may show in many cells, so the first finding of each kind comes before the others.
+        let mut kinds = BTreeSet::new();
+        let is_repeat: Vec<bool> = new.iter().map(|finding| !kinds.insert(finding.kind.clone())).collect();
+        let mut repeats = is_repeat.into_iter();
+        let further: Vec<_> = new.extract_if(.., |_| repeats.next() == Some(true)).collect();
+        let room = SIDE_BY_SIDE.saturating_sub(new.len());
+        new.extend(further.into_iter().take(room));
         let are_waiting = self.width.has_servers && self.width.runs != Some(1);
         let batches = new.chunks_mut(if are_waiting { SIDE_BY_SIDE } else { 1 });
         let budget = self.shrink_time / batches.len().max(1) as u32;
         for batch in batches {
             thread::scope(|scope| {
                 for finding in batch {
-                    scope.spawn(move || self.shrink_finding(finding, profile, budget));
+                    scope.spawn(move || self.shrink_finding(finding, cells, profile, budget));
                 }
             });
         }
     }
 
-    fn shrink_finding(&self, finding: &mut Finding, profile: &MessageProfile, budget: Duration) {
+    fn shrink_finding(
+        &self,
+        finding: &mut Finding,
+        cells: &Cells,
+        profile: &MessageProfile,
+        budget: Duration,
+    ) {
         let first = self.out.join(&finding.first);
         announce(&format!(
             "found {} in {}; shrinking it, which Ctrl-C cuts short",
             finding.kind,
             first.display()
         ));
-        let mut planner = Planner::new(&self.request, profile.clone());
+        let mut cells = cells.untried();
         let mut seeds = 1..;
         let situations = &mut |found: &Request| {
             let mut round = found.clone();
             round.seed = found.seed.zip(seeds.next()).map(|(seed, offset)| seed.wrapping_add(offset));
             round.series.is_of_search = true;
-            planner.set_situations(&self.space, &mut round, SITUATIONS).map(|_| round)
+            cells.refill(&self.space, profile, &mut round, SITUATIONS).map(|()| round)
         };
         let search = Some(FromSearch {
             may_use_virtual_time: self.tries_virtual_time,

@@ -159,7 +159,9 @@ pub(crate) enum Stop {
 impl Stop {
     pub(crate) fn event(&self) -> Option<&Event> {
         match self {
-            Stop::Before(event) | Stop::After(event) | Stop::Stall(event) | Stop::Freeze(event) => Some(event),
+            Stop::Before(event) | Stop::After(event) | Stop::Stall(event) | Stop::Freeze(event) => {
+                Some(event)
+            }
             Stop::AtEnd | Stop::AfterAnswers(_) | Stop::Watch => None,
             Stop::Hold(_) | Stop::Copy(_) | Stop::Switch(_) => None,
         }

@@ -103,13 +103,17 @@ impl<'a> Script<'a> {
         if nodes == self.isolated {
             return Ok(());
         }
-        let spared = self.held_link.clone().filter(|ends| matches!(&nodes[..], [node] if ends.contains(node)));
+        let spared =
+            self.held_link.clone().filter(|ends| matches!(&nodes[..], [node] if ends.contains(node)));
         if !std::mem::take(&mut self.isolated).is_empty() {
             if std::mem::take(&mut self.is_cut_by_links) {
                 self.step(Step::heal(CUT));
                 self.step(Step::heal(MUTED));
             // The partitions of Maelstrom follow each other at once too.
-            } else if nodes.is_empty() || spared.is_some() || !self.may_overlap() && !self.stage.space.shows_messages {
+            } else if nodes.is_empty()
+                || spared.is_some()
+                || !self.may_overlap() && !self.stage.space.shows_messages
+            {
                 self.step(Step::heal(CUT));
             } else {
                 self.is_recovering = false;

@@ -120,7 +120,8 @@ impl Stage<'_> {
     /// Whether an act ends in an election, before any request.
     pub(crate) fn is_campaign(&self, act: &Act) -> bool {
         act.stop.event().is_some_and(|event| event.is_electoral)
-            || !matches!(act.stop, Stop::Switch(_)) && self.awaited(act).is_some_and(|kind| kind.is_electoral())
+            || !matches!(act.stop, Stop::Switch(_))
+                && self.awaited(act).is_some_and(|kind| kind.is_electoral())
     }
 
     /// The damage of files that the store must survive.
@@ -151,7 +152,8 @@ impl Stage<'_> {
     /// The time in which an election should pass.
     pub(crate) fn election_ms(&self) -> u64 {
         let took = self.election.map(|election| election.took).or(self.space.failover);
-        took.map_or(ELECTION_GUESS, |took| took * 2).min(self.patience()).as_millis() as u64 + self.moment_ms()
+        took.map_or(ELECTION_GUESS, |took| took * 2).min(self.patience()).as_millis() as u64
+            + self.moment_ms()
     }
 
     /// The time in which a node that has come back should have caught up.

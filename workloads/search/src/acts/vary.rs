@@ -71,7 +71,13 @@ impl Variations {
     }
 }
 
-fn vary(stage: &Stage<'_>, events: &[Event], mut situation: Vec<Act>, changes: usize, rng: &mut ChaCha8Rng) -> Vec<Act> {
+fn vary(
+    stage: &Stage<'_>,
+    events: &[Event],
+    mut situation: Vec<Act>,
+    changes: usize,
+    rng: &mut ChaCha8Rng,
+) -> Vec<Act> {
     for _ in 0..changes {
         situation.choose_mut(rng).expect("a situation has acts").set(part(stage, events, rng));
     }

@@ -233,7 +233,8 @@ impl Writer<'_> {
 
     /// Makes the first node that stands for election the actor, and ends the act at an event of that election.
     fn stop_candidate(&mut self, act: &Act, event: &Event) -> Written {
-        let candidacy = self.stage.candidacy.as_ref().filter(|_| self.stage.has_leader()).ok_or(BeyondPromise)?;
+        let candidacy =
+            self.stage.candidacy.as_ref().filter(|_| self.stage.has_leader()).ok_or(BeyondPromise)?;
         let is_first = event.point == *candidacy && event.at == Role::Actor;
         let stands = candidacy.step(is_first && matches!(act.stop, Stop::After(_)));
         let stands = stands.at(self.cast.company(act.side, act.company)).within(self.stage.patience());
@@ -252,7 +253,11 @@ impl Writer<'_> {
     }
 
     fn freeze(&mut self, act: &Act) -> Written {
-        if matches!(act.stop, Stop::Freeze(_)) { self.script.pause(self.cast.actor(act.side)) } else { Ok(()) }
+        if matches!(act.stop, Stop::Freeze(_)) {
+            self.script.pause(self.cast.actor(act.side))
+        } else {
+            Ok(())
+        }
     }
 
     /// Lets a majority elect any of its nodes, and ends the act at a message of that election. Its sender becomes the actor.

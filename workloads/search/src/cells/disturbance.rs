@@ -54,7 +54,9 @@ impl Moment {
         let crashes = |victims: &'static [Victim]| {
             victims.iter().flat_map(|victim| {
                 let has_power_loss = stage.crash(*victim) != Mishap::Restart(*victim);
-                [Disturbance::Crash(*victim)].into_iter().chain(has_power_loss.then_some(Disturbance::Kill(*victim)))
+                [Disturbance::Crash(*victim)]
+                    .into_iter()
+                    .chain(has_power_loss.then_some(Disturbance::Kill(*victim)))
             })
         };
         let mut all = vec![Disturbance::None];
@@ -109,7 +111,11 @@ impl Disturbance {
             Disturbance::Stall => stage.crash(Victim::Stopped),
             Disturbance::Damage(fault) => Mishap::Damage(fault),
             Disturbance::Pause { has_crash } | Disturbance::Hold { has_crash } => {
-                if has_crash { stage.crash(Victim::Shared) } else { Mishap::None }
+                if has_crash {
+                    stage.crash(Victim::Shared)
+                } else {
+                    Mishap::None
+                }
             }
             Disturbance::None | Disturbance::Watch | Disturbance::Copy | Disturbance::Switch => Mishap::None,
         }

@@ -139,7 +139,9 @@ impl Edge {
             _ if stage.space.shows_messages => false,
             Course::Asked => is_aimed || is_custom || is_outage,
             Course::Reads | Course::Leads => true,
-            Course::First { is_conditional, .. } => is_conditional && self.fault.family() == Family::Partition,
+            Course::First { is_conditional, .. } => {
+                is_conditional && self.fault.family() == Family::Partition
+            }
             Course::CutLink => is_custom,
             Course::Outlast => self.fault.family() != Family::Pause,
             Course::Minute { .. } => self.fault.family() == Family::Kill || !stage.allows("kill-one"),
@@ -195,7 +197,11 @@ impl Edge {
 fn has_edges(fault: Fault) -> bool {
     let needs_moment = matches!(
         fault,
-        Fault::KillAt(_) | Fault::Syscall(_) | Fault::PowerLossAt(_) | Fault::Lag(_) | Fault::Power(PowerLoss::TornWrite)
+        Fault::KillAt(_)
+            | Fault::Syscall(_)
+            | Fault::PowerLossAt(_)
+            | Fault::Lag(_)
+            | Fault::Power(PowerLoss::TornWrite)
     );
     !needs_moment && !fault.compacts() && fault != FULL_DISK
 }
@@ -306,7 +312,11 @@ impl Writer<'_> {
             Asked::Successor => &[SUCCESSOR],
             Asked::Bystander => &["any", "!victim", "!successor"],
         };
-        self.step(if is_conditional { self.stage.conditional(self.key, to) } else { self.stage.read(self.key, to) });
+        self.step(if is_conditional {
+            self.stage.conditional(self.key, to)
+        } else {
+            self.stage.read(self.key, to)
+        });
         self.step(self.stage.conditional(self.key, "all").burst());
     }
 
@@ -349,7 +359,8 @@ impl Writer<'_> {
 
     fn leads(&mut self) {
         let stage = self.stage;
-        let [first, last] = [stage.members.first(), stage.members.last()].map(|node| node.map_or("any", |node| node));
+        let [first, last] =
+            [stage.members.first(), stage.members.last()].map(|node| node.map_or("any", |node| node));
         let [leader, victim] = if stage.has_leader() { [VICTIM, "full"] } else { [first, last] };
         if stage.has_leader() {
             self.step(Await::leader().named(leader).other(victim).within(PATIENCE));

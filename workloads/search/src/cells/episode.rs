@@ -99,9 +99,11 @@ impl Episode {
         match self {
             Episode::Write | Episode::Read => own(false).collect(),
             // A leader gets answers only in a minority of several nodes.
-            Episode::StrandedRequests if stage.minority() > 1 => {
-                stage.own_messages().into_iter().filter(|kind| kind.direction != Direction::FromActor).collect()
-            }
+            Episode::StrandedRequests if stage.minority() > 1 => stage
+                .own_messages()
+                .into_iter()
+                .filter(|kind| kind.direction != Direction::FromActor)
+                .collect(),
             Episode::RelayedWrite | Episode::ConditionalWrite => of_requests(),
             Episode::Election if !stage.space.shows_messages => Vec::new(),
             Episode::Election => own(true).chain(stage.further_messages(&[Cause::Election])).collect(),
@@ -137,7 +139,9 @@ impl Episode {
             }
             Episode::Rivals => rivals(stage, &stop)?,
             // The step that waits for such a message restarts a node itself.
-            Episode::Restart if stage.awaited(&opening().until(stop.clone())).is_some() => vec![opening(), opening()],
+            Episode::Restart if stage.awaited(&opening().until(stop.clone())).is_some() => {
+                vec![opening(), opening()]
+            }
             Episode::Restart => {
                 vec![opening(), Act::new(First, Survivors, Work::None), Act::new(First, All, Work::Recovery)]
             }
@@ -149,7 +153,11 @@ impl Episode {
             Episode::Return => vec![
                 Act::new(First, All, Work::Burst),
                 Act::new(First, Minority, Work::Assorted),
-                elected(Second, Majority, if stage.space.shows_messages { Work::Burst } else { Work::ManyWrites }),
+                elected(
+                    Second,
+                    Majority,
+                    if stage.space.shows_messages { Work::Burst } else { Work::ManyWrites },
+                ),
                 Act::new(First, All, Work::None),
             ],
             Episode::SecondReign => vec![
@@ -182,7 +190,11 @@ fn rivals(stage: &Stage<'_>, stop: &Stop) -> Option<Vec<Act>> {
     if stop.event().is_some_and(|event| event.is_electoral) {
         let stands = Event { point: stage.candidacy.clone()?, at: Role::Actor, is_electoral: true };
         let first = Act::new(Second, All, Work::None).after(Mishap::Restart(Victim::Rival));
-        return Some(vec![opening(), first.until(Stop::Freeze(stands)), Act::new(First, Majority, Work::None)]);
+        return Some(vec![
+            opening(),
+            first.until(Stop::Freeze(stands)),
+            Act::new(First, Majority, Work::None),
+        ]);
     }
     let (Stop::Hold(messages) | Stop::Switch(messages)) = stop else { return None };
     let older = stage.election.map_or_else(|| messages.clone(), |election| stage.of_type(&election.campaign));

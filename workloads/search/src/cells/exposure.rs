@@ -82,7 +82,11 @@ impl Exposure {
             Exposure::Deposed => !has_crash,
             Exposure::Woken => !has_crash && !matches!(disturbance, Disturbance::Pause { .. }),
             Exposure::Overtaken => {
-                keeps || matches!(disturbance, Disturbance::Pause { .. } | Disturbance::Switch | Disturbance::None)
+                keeps
+                    || matches!(
+                        disturbance,
+                        Disturbance::Pause { .. } | Disturbance::Switch | Disturbance::None
+                    )
             }
             Exposure::Overwritten | Exposure::Stranded => keeps && !has_crash,
             Exposure::Compacted | Exposure::Reelected => keeps && !has_crash && can_force,
@@ -91,7 +95,13 @@ impl Exposure {
     }
 
     /// The acts after an episode, at whose end the side `own` leads.
-    pub(super) fn acts(self, stage: &Stage<'_>, episode: Episode, own: Side, disturbance: Disturbance) -> Vec<Act> {
+    pub(super) fn acts(
+        self,
+        stage: &Stage<'_>,
+        episode: Episode,
+        own: Side,
+        disturbance: Disturbance,
+    ) -> Vec<Act> {
         let other = own.other();
         let mishap = disturbance.mishap(stage);
         let rival = |work| Act::new(other, Majority, work).leading(Takeover::Elected);
@@ -111,7 +121,8 @@ impl Exposure {
                 vec![first, write, late(rival(Work::Read))]
             }
             Exposure::RestartsAgain => match mishap {
-                Mishap::Restart(Victim::All | Victim::Actor) | Mishap::PowerLoss(Victim::All | Victim::Actor) => {
+                Mishap::Restart(Victim::All | Victim::Actor)
+                | Mishap::PowerLoss(Victim::All | Victim::Actor) => {
                     vec![Act::new(own, All, Work::Write), Act::new(own, All, Work::Read).after(mishap)]
                 }
                 _ if stage.has_witnesses() => {
@@ -153,7 +164,9 @@ impl Exposure {
             ],
             Exposure::Compacted => vec![
                 Act::new(own, All, Work::ManyWrites),
-                Act::new(own, All, Work::Write).after(Mishap::Restart(Victim::Actor)).leading(Takeover::CaughtUp),
+                Act::new(own, All, Work::Write)
+                    .after(Mishap::Restart(Victim::Actor))
+                    .leading(Takeover::CaughtUp),
                 late(Act::new(own, All, Work::Read)),
             ],
             Exposure::Stranded => vec![
@@ -163,7 +176,9 @@ impl Exposure {
             ],
             Exposure::Reelected => vec![
                 rival(Work::Write),
-                Act::new(own, OtherMinority, Work::Write).leading(Takeover::CaughtUp).releasing(Late::AfterWork),
+                Act::new(own, OtherMinority, Work::Write)
+                    .leading(Takeover::CaughtUp)
+                    .releasing(Late::AfterWork),
             ],
             Exposure::StaleCandidate => vec![rival(Work::Read).leading(Takeover::Forced)],
             Exposure::CaughtUpCandidate => {

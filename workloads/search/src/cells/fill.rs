@@ -8,12 +8,15 @@ use super::settings::Settings;
 use super::situation::{Events, Situation};
 use super::turns::{Cells, Entry, Playing, Setup};
 use crate::acts::Stage;
+use crate::coverage::Coverage;
 use crate::episodes::{Episode, set_episodes};
 use crate::message_profile::MessageProfile;
 use crate::point::{Event, Point};
+use crate::required::Required;
 use checker::sort::SharedSort;
 use generator::Rate;
 use harness::scenario::Step;
+use judge::words::counted;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -102,6 +105,30 @@ impl Cells {
         Some(round)
     }
 
+    /// Whether the round of this seed has a named fault or workload that has had no turn.
+    pub(crate) fn gives_turn(&self, seed: u64, named: &Required, covered: &Coverage) -> bool {
+        let Some(Playing { setup, entries }) = self.playing.get(&seed) else { return false };
+        let missing = named.missing_faults(&covered.faults);
+        let mut faults = entries.iter().filter_map(|entry| fault_of(entry.situation.as_ref()?));
+        if missing.is_empty() {
+            !covered.workloads.contains_key(&setup.workload)
+        } else {
+            faults.any(|fault| missing.iter().any(|name| named.faults[*name].contains(&fault)))
+        }
+    }
+
+    /// The round of this seed in a few words.
+    pub(crate) fn describe(&self, seed: u64) -> Option<String> {
+        let Playing { setup, entries } = self.playing.get(&seed)?;
+        Some(format!(
+            "{} of {}, {}, from \"{}\"",
+            counted(entries.len(), "cell"),
+            setup.workload,
+            setup.turn,
+            entries[0].name
+        ))
+    }
+
     /// Replaces the steps of a request by this number of further situations. Returns `None` if the store gets none.
     pub(crate) fn refill(
         &mut self,
@@ -148,13 +175,15 @@ impl Cells {
         let events = self.ledger.watched.events(Some(&setup.settings));
         let stage = self.stage(order.space, order.profile, setup, &events);
         let queue = self.queue(order, setup, &stage, &events);
-        let basics: Vec<&Situation> = queue.iter().map(|(situation, _)| situation).filter(|one| one.is_basic(&stage)).collect();
+        let basics: Vec<&Situation> =
+            queue.iter().map(|(situation, _)| situation).filter(|one| one.is_basic(&stage)).collect();
         let varied_share = VARIED_SHARE[usize::from(order.space.shows_messages)];
         let mut entries: Vec<Entry> = Vec::new();
         let mut took = Duration::ZERO;
         let mut bytes = 0;
         for (situation, is_urgent) in &queue {
-            let waits = if let Situation::Edge(edge) = situation { edge.waits(&stage) } else { Duration::ZERO };
+            let waits =
+                if let Situation::Edge(edge) = situation { edge.waits(&stage) } else { Duration::ZERO };
             let is_needed = !entries.iter().any(has_fault) || *is_urgent && fault_of(situation).is_some();
             let is_full = took + order.each + waits > order.length[usize::from(is_needed)];
             if entries.len() == SITUATIONS_MAX || bytes > ROUND_BYTES || is_full && waits.is_zero() {
@@ -163,7 +192,8 @@ impl Cells {
             let key = format!("k{}", entries.len() + 1);
             let is_varied = !is_urgent && order.pace == Pace::Short && rng.random_bool(varied_share);
             let varied = if is_varied { self.variation(&stage, &basics, &events, &key, rng) } else { None };
-            let entry = if is_full { None } else { varied.or_else(|| Entry::of(situation, &stage, &key, rng)) };
+            let entry =
+                if is_full { None } else { varied.or_else(|| Entry::of(situation, &stage, &key, rng)) };
             if let Some(entry) = entry {
                 took += order.each + if entry.situation.is_some() { waits } else { Duration::ZERO };
                 bytes += entry.steps.steps().iter().map(|step| step.to_string().len()).sum::<usize>();
@@ -178,7 +208,13 @@ impl Cells {
     }
 
     /// The situations of a pace in the order of their turns, each with whether it must not make room for a variation.
-    fn queue(&self, order: &Order<'_>, setup: &Setup, stage: &Stage<'_>, events: &Events) -> Vec<(Situation, bool)> {
+    fn queue(
+        &self,
+        order: &Order<'_>,
+        setup: &Setup,
+        stage: &Stage<'_>,
+        events: &Events,
+    ) -> Vec<(Situation, bool)> {
         let setup_name = setup.name();
         let mut all = Situation::all(stage, events);
         all.retain(|situation| pace_of(situation) == order.pace);
@@ -190,17 +226,24 @@ impl Cells {
                 // Settings mostly add the calls of snapshots and compactions.
                 let depends_on_settings = matches!(episode, Of::ManyWrites | Of::CatchUpBySnapshot);
                 let settings = if depends_on_settings { &setup.settings } else { &Settings::default() };
-                let is_watched = self.ledger.watched.has(settings, episode) || self.is_watching(settings, episode);
+                let is_watched =
+                    self.ledger.watched.has(settings, episode) || self.is_watching(settings, episode);
                 !is_watched && standing.here.tries < 2 && (depends_on_settings || setup.settings.is_default())
             });
-            scored.push((if lacks_events { 0.0 } else { standing.score() }, situation, is_new || lacks_events));
+            scored.push((
+                if lacks_events { 0.0 } else { standing.score() },
+                situation,
+                is_new || lacks_events,
+            ));
         }
         scored.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
-        let mut queue: Vec<(Situation, bool)> = scored.into_iter().map(|(_, situation, is_urgent)| (situation, is_urgent)).collect();
+        let mut queue: Vec<(Situation, bool)> =
+            scored.into_iter().map(|(_, situation, is_urgent)| (situation, is_urgent)).collect();
 
         let mut front = 0;
-        for faults in &order.due {
-            let gives_turn = |situation: &Situation| fault_of(situation).is_some_and(|fault| faults.contains(&fault));
+        for faults in order.due.iter().take_while(|_| order.pace == Pace::Short) {
+            let gives_turn =
+                |situation: &Situation| fault_of(situation).is_some_and(|fault| faults.contains(&fault));
             let under_way = self.playing.values().flat_map(|round| &round.entries);
             if !under_way.filter_map(|entry| entry.situation.as_ref()).any(gives_turn)
                 && let Some(at) = queue.iter().position(|(situation, _)| gives_turn(situation))
@@ -216,16 +259,24 @@ impl Cells {
 
     fn is_watching(&self, settings: &Settings, episode: Of) -> bool {
         let rounds = self.playing.values().filter(|round| round.setup.settings == *settings);
-        let mut situations = rounds.flat_map(|round| &round.entries).filter_map(|entry| entry.situation.as_ref());
+        let mut situations =
+            rounds.flat_map(|round| &round.entries).filter_map(|entry| entry.situation.as_ref());
         situations.any(|situation| situation.watches() == Some(episode))
     }
 
     fn standing(&self, situation: &Situation, setup: &str, stage: &Stage<'_>, usual: Duration) -> Standing {
         let name = situation.to_string();
         let mut tallies = self.ledger.tallies(&name, setup);
-        for round in self.playing.values().filter(|round| round.entries.iter().any(|entry| entry.name == name)) {
+        for round in
+            self.playing.values().filter(|round| round.entries.iter().any(|entry| entry.name == name))
+        {
             let took_ms = usual.as_millis() as u32;
-            tallies[usize::from(round.setup.name() != setup)].add(Tally { tries: 1, arose: 1, findings: 0, took_ms });
+            tallies[usize::from(round.setup.name() != setup)].add(Tally {
+                tries: 1,
+                arose: 1,
+                findings: 0,
+                took_ms,
+            });
         }
         let mut hasher = DefaultHasher::new();
         (self.seed, &name).hash(&mut hasher);
@@ -249,13 +300,15 @@ impl Cells {
         key: &str,
         rng: &mut ChaCha8Rng,
     ) -> Option<Entry> {
-        let of_messages = stage.message_types.iter().map(|name| Event::anywhere(Point::Send(Some(name.clone()))));
+        let of_messages =
+            stage.message_types.iter().map(|name| Event::anywhere(Point::Send(Some(name.clone()))));
         let watched = events.values().flatten().cloned();
         let events: Vec<Event> = watched.chain(of_messages).collect::<BTreeSet<_>>().into_iter().collect();
         (0..DRAWS_MAX).find_map(|_| {
             let base = basics.choose(rng).filter(|base| base.watches().is_none())?;
             let Situation::Protocol(base) = base else { return None };
-            let mut candidates = self.variations.candidates(stage, &base.acts(stage)?, &events, rng).into_iter().rev();
+            let mut candidates =
+                self.variations.candidates(stage, &base.acts(stage)?, &events, rng).into_iter().rev();
             candidates.find_map(|acts| Entry::of_acts(acts, stage, key, rng).filter(has_fault))
         })
     }

@@ -26,7 +26,8 @@ pub(crate) struct Lesson {
 /// Whether all that the steps demand has happened.
 fn has_arisen(entry: &Entry, run: &EpisodeRun) -> bool {
     let is_met = |(at, step): (usize, &Step)| {
-        let is_optional = matches!(step, Step::Await(_) | Step::Break(_)) && shrink::as_optional(step) == *step;
+        let is_optional =
+            matches!(step, Step::Await(_) | Step::Break(_)) && shrink::as_optional(step) == *step;
         is_optional || run.has_reached(at)
     };
     entry.steps.steps().iter().enumerate().all(is_met)
@@ -36,6 +37,15 @@ impl Cells {
     /// Forgets a round that the search itself has cut off.
     pub(crate) fn take_back(&mut self, seed: u64) {
         self.playing.remove(&seed);
+    }
+
+    /// Takes note of a round whose lack of a verdict says nothing against the store.
+    pub(crate) fn note_tolerated(&mut self, seed: u64) {
+        if let Some(Playing { setup, entries }) = self.playing.remove(&seed) {
+            entries
+                .iter()
+                .for_each(|entry| self.count(&setup, entry, Tally { tries: 1, ..Tally::default() }));
+        }
     }
 
     /// Takes note of a round without a verdict. Returns whether its settings get no further one.
@@ -77,7 +87,11 @@ impl Cells {
             }
             let arose = is_finding || has_arisen(entry, run);
             let took_ms = (run.took_s() * 1e3) as u32;
-            self.count(&setup, entry, Tally { tries: 1, arose: arose.into(), findings: is_finding.into(), took_ms });
+            self.count(
+                &setup,
+                entry,
+                Tally { tries: 1, arose: arose.into(), findings: is_finding.into(), took_ms },
+            );
             self.variations.note_play(&entry.acts, arose);
             lesson.played += 1;
             lesson.arose += u64::from(arose);
@@ -91,7 +105,8 @@ impl Cells {
             let takeover = takeover(&stage);
             if arose {
                 self.stood_for.extend(situation.stands_for(&stage));
-                self.has_outlasted_timers |= matches!(situation, Situation::Edge(edge) if edge.outlasts_timers());
+                self.has_outlasted_timers |=
+                    matches!(situation, Situation::Edge(edge) if edge.outlasts_timers());
             }
             if let Some(episode) = situation.watches().filter(|_| arose) {
                 let events = events_of(episode, &run.events, entry.cast.each_ref().map(String::as_str));

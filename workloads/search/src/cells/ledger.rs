@@ -58,7 +58,8 @@ impl Ledger {
     pub(super) fn read(folder: &Path) -> Ledger {
         let mut ledger = Ledger::default();
         let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-        let is_own = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PREFIX));
+        let is_own =
+            |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PREFIX));
         for path in files.filter(is_own).collect::<std::collections::BTreeSet<_>>() {
             let stored = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice::<Ledger>(&bytes).ok());
             if let Some(stored) = stored.filter(|stored| stored.v == VERSION) {

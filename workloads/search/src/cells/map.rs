@@ -7,8 +7,19 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The order of the columns. Those of stored searches follow.
-const COLUMNS: [&str; 11] =
-    ["watch", "cut", "crash", "stall", "crash all", "pause", "hold", "repeat", "image", "fault", "long fault"];
+const COLUMNS: [&str; 11] = [
+    "watch",
+    "cut",
+    "crash",
+    "stall",
+    "crash all",
+    "pause",
+    "hold",
+    "repeat",
+    "image",
+    "fault",
+    "long fault",
+];
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -85,8 +96,11 @@ impl CellMap {
 
     /// Adds the cells of another worker.
     pub(crate) fn add(&mut self, other: CellMap) {
-        self.breadth_needs_s =
-            if self.areas.is_empty() { other.breadth_needs_s } else { self.breadth_needs_s.min(other.breadth_needs_s) };
+        self.breadth_needs_s = if self.areas.is_empty() {
+            other.breadth_needs_s
+        } else {
+            self.breadth_needs_s.min(other.breadth_needs_s)
+        };
         self.searches = self.searches.max(other.searches);
         self.has_seen_failover = self.has_seen_failover.max(other.has_seen_failover);
         for (row, columns) in other.areas {
@@ -149,7 +163,8 @@ impl CellMap {
     pub(crate) fn table(&self) -> Markup {
         let used: BTreeSet<&str> = self.areas.values().flat_map(BTreeMap::keys).map(String::as_str).collect();
         let usual = COLUMNS.into_iter().filter(|column| used.contains(column));
-        let columns: Vec<&str> = usual.chain(used.iter().copied().filter(|column| !COLUMNS.contains(column))).collect();
+        let columns: Vec<&str> =
+            usual.chain(used.iter().copied().filter(|column| !COLUMNS.contains(column))).collect();
         html! { @if !self.areas.is_empty() {
             h3 { "The cells" }
             p { "Covered: " (self.summary()) (self.shortcomings()) "." }

@@ -37,7 +37,11 @@ impl Standing {
         let of_tries = |tally: Tally| {
             f64::from(tally.arose) * AROSE + f64::from(tally.tries.saturating_sub(tally.arose)) * IN_VAIN
         };
-        let rank = if self.is_basic { BASIC + self.lot / 2.0 } else { OTHERS[0] + (OTHERS[1] - OTHERS[0]) * self.lot };
+        let rank = if self.is_basic {
+            BASIC + self.lot / 2.0
+        } else {
+            OTHERS[0] + (OTHERS[1] - OTHERS[0]) * self.lot
+        };
         let mut all = self.here;
         all.add(self.elsewhere);
         let is_futile = self.here.arose == 0 && self.here.tries >= TRIES_MAX;
@@ -45,7 +49,12 @@ impl Standing {
         // A wait costs no CPU time, so the cost grows more slowly than the time.
         let relative_time = f64::from(all.took_ms) / f64::from(all.tries) / self.usual_ms;
         let cost = if relative_time.is_normal() { relative_time.sqrt().clamp(0.7, 2.0) } else { 1.0 };
-        (rank + of_tries(self.here) + of_tries(self.elsewhere) * ELSEWHERE + self.suspicion * SUSPICION + penalty) * cost
+        (rank
+            + of_tries(self.here)
+            + of_tries(self.elsewhere) * ELSEWHERE
+            + self.suspicion * SUSPICION
+            + penalty)
+            * cost
     }
 }
 
@@ -57,7 +66,15 @@ mod tests {
     fn untried_basics_come_first_and_cells_with_findings_last() {
         let score = |is_basic, [tries, arose, findings]: [u32; 3]| {
             let here = Tally { tries, arose, findings, took_ms: tries * 1000 };
-            Standing { is_basic, lot: 0.5, here, elsewhere: Tally::default(), suspicion: 0.0, usual_ms: 1000.0 }.score()
+            Standing {
+                is_basic,
+                lot: 0.5,
+                here,
+                elsewhere: Tally::default(),
+                suspicion: 0.0,
+                usual_ms: 1000.0,
+            }
+            .score()
         };
         let in_order = [
             score(true, [0, 0, 0]),

@@ -39,7 +39,13 @@ impl Situation {
                 let is_usual = |event: &Event| of_write.iter().any(|usual| usual.point == event.point);
                 let is_special = !moment.event().is_some_and(is_usual);
                 let moment = moment.clone();
-                all.push(Situation::Protocol(Protocol { episode, moment, disturbance, exposure, is_special }));
+                all.push(Situation::Protocol(Protocol {
+                    episode,
+                    moment,
+                    disturbance,
+                    exposure,
+                    is_special,
+                }));
             };
             if episode.watched_as() == Some(episode) && stage.space.shows_calls {
                 add(&Moment::End, Disturbance::Watch, Exposure::Reads);
@@ -78,7 +84,9 @@ impl Situation {
     /// Its row and its column in the map of a search.
     pub(super) fn place(&self) -> [String; 2] {
         match self {
-            Situation::Protocol(protocol) => [protocol.episode.name(), protocol.disturbance.kind()].map(String::from),
+            Situation::Protocol(protocol) => {
+                [protocol.episode.name(), protocol.disturbance.kind()].map(String::from)
+            }
             Situation::Edge(edge) => edge.place(),
         }
     }
@@ -135,7 +143,8 @@ impl Protocol {
 
     fn is_basic(&self, stage: &Stage<'_>) -> bool {
         // The larger cluster adds only what a minority of two can do.
-        if stage.minority() > 1 && stage.space.sizes.contains(&3) && self.episode != Episode::StrandedRequests {
+        if stage.minority() > 1 && stage.space.sizes.contains(&3) && self.episode != Episode::StrandedRequests
+        {
             return false;
         }
         match &self.moment {
@@ -149,7 +158,8 @@ impl Protocol {
     fn is_exposed_by(&self, exposure: Exposure, stage: &Stage<'_>) -> bool {
         let needs_witness = matches!(exposure, Exposure::Witness | Exposure::LeadsNext);
         let has_crash = self.disturbance.mishap(stage) != Mishap::None;
-        self.exposure == if needs_witness && has_crash && !stage.has_witnesses() { Exposure::Reads } else { exposure }
+        self.exposure
+            == if needs_witness && has_crash && !stage.has_witnesses() { Exposure::Reads } else { exposure }
     }
 
     fn is_basic_at_end(&self, stage: &Stage<'_>) -> bool {
@@ -165,7 +175,9 @@ impl Protocol {
             (Episode::StrandedRequests, None) => &[Exposure::Deposed, Exposure::Woken],
             (Episode::CatchUpByLog, None) => &[Exposure::Witness],
             (Episode::CatchUpBySnapshot, None | Crash(Shared)) => &[Exposure::LeadsNext],
-            (Episode::Return, None) => &[Exposure::Reads, Exposure::CaughtUpCandidate, Exposure::StaleCandidate],
+            (Episode::Return, None) => {
+                &[Exposure::Reads, Exposure::CaughtUpCandidate, Exposure::StaleCandidate]
+            }
             (Episode::Return, Crash(Rival)) => &[Exposure::CaughtUpCandidate, Exposure::StaleCandidate],
             (Episode::SecondReign, None) if self.moment != Moment::End => &[Exposure::Deposed],
             _ => &[],
@@ -181,7 +193,8 @@ impl Protocol {
         // A kill keeps all that was written, which is the harder case unless a sync is missing.
         let has_power_loss = stage.crash(Victim::Stopped) != Mishap::Restart(Victim::Stopped);
         let is_kill = has_power_loss && stage.allows("kill-one") && !point.is_call(&["sync", "write"]);
-        let crash = if is_kill { Disturbance::Kill(Victim::Stopped) } else { Disturbance::Crash(Victim::Stopped) };
+        let crash =
+            if is_kill { Disturbance::Kill(Victim::Stopped) } else { Disturbance::Crash(Victim::Stopped) };
         let is_crash = self.disturbance == crash;
         let is_cut = self.disturbance == Disturbance::None;
         let replaces_files = self.is_special && point.is_call(&["rename", "unlink", "truncate", "sync"]);
@@ -195,18 +208,26 @@ impl Protocol {
             }
             _ if !is_telling => return false,
             Episode::Write if is_sync && self.disturbance == Disturbance::Stall => Exposure::Witness,
-            Episode::Write if is_crash && (point.is_of_disk() || !stage.space.shows_messages) => Exposure::Witness,
+            Episode::Write if is_crash && (point.is_of_disk() || !stage.space.shows_messages) => {
+                Exposure::Witness
+            }
             Episode::ConditionalWrite if is_sync && event.at == Role::Actor && (is_cut || is_crash) => {
                 Exposure::Witness
             }
             Episode::Requests if is_crash && !stage.has_leader() => Exposure::Reads,
-            Episode::ManyWrites if replaces_files && event.at == Role::Shared && (is_crash || is_cut && is_after) => {
+            Episode::ManyWrites
+                if replaces_files && event.at == Role::Shared && (is_crash || is_cut && is_after) =>
+            {
                 Exposure::Witness
             }
             Episode::Election if replaces_files && is_after && is_crash => Exposure::Reads,
             Episode::CatchUpByLog if is_cut && matches!(point, Point::Send(Some(_))) => Exposure::Witness,
-            Episode::CatchUpByLog if is_crash && is_sync && event.at == Role::Shared => Exposure::RestartsAgain,
-            Episode::CatchUpBySnapshot if is_crash && event.at == Role::Shared && (replaces_files || is_after) => {
+            Episode::CatchUpByLog if is_crash && is_sync && event.at == Role::Shared => {
+                Exposure::RestartsAgain
+            }
+            Episode::CatchUpBySnapshot
+                if is_crash && event.at == Role::Shared && (replaces_files || is_after) =>
+            {
                 Exposure::RestartsAgain
             }
             Episode::Restart | Episode::Return if is_crash && replaces_files => Exposure::RestartsAgain,
@@ -219,13 +240,17 @@ impl Protocol {
         use Disturbance::{Copy, Hold, Switch};
         let is_program = stage.space.shows_messages;
         let exposures: &[Exposure] = match (self.episode, self.disturbance) {
-            (Episode::Read, Hold { has_crash: false }) if direction == Direction::ToActor => &[Exposure::Woken],
+            (Episode::Read, Hold { has_crash: false }) if direction == Direction::ToActor => {
+                &[Exposure::Woken]
+            }
             (Episode::Write, Hold { has_crash: false } | Copy) if is_program => {
                 &[Exposure::Deposed, Exposure::Stranded]
             }
             (Episode::RelayedWrite, Hold { has_crash: false }) => &[Exposure::Overwritten],
             (Episode::RelayedWrite, Copy) => &[Exposure::Overwritten, Exposure::Compacted],
-            (Episode::Election, Hold { has_crash: false }) if is_program => &[Exposure::Deposed, Exposure::Overtaken],
+            (Episode::Election, Hold { has_crash: false }) if is_program => {
+                &[Exposure::Deposed, Exposure::Overtaken]
+            }
             (Episode::Election, Hold { has_crash: true }) if is_program => &[Exposure::Overtaken],
             (Episode::Election, Copy) => &[Exposure::Deposed, Exposure::LeadsNext],
             (Episode::Rivals, Hold { .. } | Switch) => &[Exposure::Overtaken],

@@ -17,8 +17,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-const TYPES: [&str; 9] =
-    ["campaign\"", "ballot", "heartbeat", "acknowledgement", "forward", "victory", "fetch", "recover", "query"];
+const TYPES: [&str; 9] = [
+    "campaign\"",
+    "ballot",
+    "heartbeat",
+    "acknowledgement",
+    "forward",
+    "victory",
+    "fetch",
+    "recover",
+    "query",
+];
 const EVERYTHING: &str = "kill-*,pause-*,partition-*,message,disk-power-loss,disk-power-loss-all,file-*";
 
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +58,8 @@ struct Store {
 impl Store {
     fn new(kind: Kind, promise: &str, overlap_max: usize) -> Store {
         let Kind { shows_messages, has_leader, nodes } = kind;
-        let lacks = move |need| need == Need::Messages && !shows_messages || need == Need::Leader && !has_leader;
+        let lacks =
+            move |need| need == Need::Messages && !shows_messages || need == Need::Leader && !has_leader;
         let promised = FaultSet::parse(promise, &[], |_| None).unwrap();
         let members: Vec<String> = (1..=nodes).map(|number| format!("n{number}")).collect();
         let space = Space {
@@ -75,7 +85,9 @@ impl Store {
             let calls = DiskCall::ALL.map(|call| Point::Disk { call, file: format!("{episode:?}.*") });
             let points = calls.into_iter().chain((!self.kind.shows_messages).then_some(Point::Send(None)));
             let is_electoral = episode == Of::Election;
-            let of_roles = |point: Point| [Role::Actor, Role::Shared].map(|at| Event { point: point.clone(), at, is_electoral });
+            let of_roles = |point: Point| {
+                [Role::Actor, Role::Shared].map(|at| Event { point: point.clone(), at, is_electoral })
+            };
             self.cells.ledger.watched.add(Settings::default(), episode, points.flat_map(of_roles).collect());
         }
         self
@@ -85,7 +97,16 @@ impl Store {
     fn round(&mut self, seed: u64, pace: Pace, due: Vec<&BTreeSet<String>>) -> Vec<(String, Episode)> {
         let Store { kind, space, profile, vocabulary, cells } = self;
         let each = Duration::from_secs(1);
-        let order = Order { space, profile, user: &Request::default(), seed, pace, length: [each * 200; 2], each, due };
+        let order = Order {
+            space,
+            profile,
+            user: &Request::default(),
+            seed,
+            pace,
+            length: [each * 200; 2],
+            each,
+            due,
+        };
         let Some(round) = cells.next_round(&order) else { return Vec::new() };
         let playing = cells.playing.remove(&seed).unwrap();
         let mut situations = Vec::new();
@@ -94,10 +115,19 @@ impl Store {
             // Each one alone, since shrinking leaves out the others.
             let mut check = Check::new(vocabulary);
             for step in printed.steps() {
-                check.step(step).unwrap_or_else(|why| panic!("{kind:?}, seed {seed}, {}: {step}: {why:?}", entry.name));
+                check
+                    .step(step)
+                    .unwrap_or_else(|why| panic!("{kind:?}, seed {seed}, {}: {step}: {why:?}", entry.name));
             }
-            assert!(check.faults.iter().all(|fault| space.faults.contains(fault)), "{kind:?}, seed {seed}: {printed:?}");
-            cells.ledger.add(&entry.name, &playing.setup.name(), Tally { tries: 1, arose: 1, ..Tally::default() });
+            assert!(
+                check.faults.iter().all(|fault| space.faults.contains(fault)),
+                "{kind:?}, seed {seed}: {printed:?}"
+            );
+            cells.ledger.add(
+                &entry.name,
+                &playing.setup.name(),
+                Tally { tries: 1, arose: 1, ..Tally::default() },
+            );
             situations.push((entry.name, entry.steps));
         }
         situations
@@ -110,7 +140,8 @@ impl Store {
 
 fn profile(has_leader: bool) -> MessageProfile {
     let [campaign, ballot, heartbeat, acknowledgement, ..] = TYPES.map(String::from);
-    let election = Election { campaign, ballot, heartbeat, acknowledgement, keep_alive: None, took: Duration::ZERO };
+    let election =
+        Election { campaign, ballot, heartbeat, acknowledgement, keep_alive: None, took: Duration::ZERO };
     let learnt = |(name, cause): (&&str, Cause)| {
         ((*name).to_owned(), Learnt { cause, is_of_winner: cause == Cause::Election })
     };
@@ -156,7 +187,8 @@ fn families_without_a_turn_come_first_and_then_the_watches() {
 
 #[test]
 fn events_of_the_store_add_cells() {
-    let aims_at_file = |mut store: Store| store.rounds(2).iter().any(|(name, _)| name.contains("`unlink Restart.*`"));
+    let aims_at_file =
+        |mut store: Store| store.rounds(2).iter().any(|(name, _)| name.contains("`unlink Restart.*`"));
     assert!(!aims_at_file(Store::new(SERVER, EVERYTHING, 3)));
     assert!(aims_at_file(Store::new(SERVER, EVERYTHING, 3).with_events()));
 }

@@ -9,6 +9,7 @@ use super::watched::candidacy;
 use crate::acts::{Act, Stage, Variations};
 use crate::episodes::Episode;
 use crate::message_profile::MessageProfile;
+use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use run::setup::rounds::Space;
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,8 +145,11 @@ impl Cells {
         let is_large = pace == Pace::Short
             && space.sizes.contains(&5)
             && (rounds + 1).is_multiple_of(LARGE_EVERY[usize::from(space.shows_messages)]);
-        let members =
-            if is_large { (1..=5).map(|number| format!("n{number}")).collect() } else { space.members.clone() };
+        let members = if is_large {
+            (1..=5).map(|number| format!("n{number}")).collect()
+        } else {
+            space.members.clone()
+        };
         Some(Setup { settings, turn, workload, members })
     }
 
@@ -179,7 +183,8 @@ impl Cells {
             if self.ledger.watched.added_by(settings) > 0 { usual * WITH_NEW_EVENTS } else { usual }
         };
         let groups = Settings::groups(space);
-        let mixture = (groups.len() > 3).then(|| (MIXTURES.to_owned(), SHARE_OF_MIXTURES, Settings::draw(space, rng)));
+        let mixture =
+            (groups.len() > 3).then(|| (MIXTURES.to_owned(), SHARE_OF_MIXTURES, Settings::draw(space, rng)));
         let few = groups.len() <= 3;
         let of_group = |settings: Settings| {
             (settings.to_string(), if few { SHARE_OF_DEFAULTS } else { share(&settings) }, settings)
@@ -192,11 +197,13 @@ impl Cells {
         };
         let turns = groups.into_iter().map(of_group).chain(mixture);
         let open = turns.filter(|(turn, ..)| count(&self.failures, turn) < FAILURES_MAX);
-        open.min_by(|one, other| waited(one).total_cmp(&waited(other))).map(|(turn, _, settings)| (turn, settings))
+        open.min_by(|one, other| waited(one).total_cmp(&waited(other)))
+            .map(|(turn, _, settings)| (turn, settings))
     }
 
     /// Counts the situations that the store allows, and returns the map of the search.
-    pub(crate) fn take_map(&mut self, space: &Space, profile: &MessageProfile, rng: &mut ChaCha8Rng) -> CellMap {
+    pub(crate) fn take_map(&mut self, space: &Space, profile: &MessageProfile) -> CellMap {
+        let rng = &mut ChaCha8Rng::seed_from_u64(self.seed);
         if !self.of_rows.is_empty()
             && let Some(mut setup) = self.next_setup(space, Pace::Quiet, rng)
         {
@@ -219,16 +226,31 @@ impl Cells {
 
 impl Entry {
     /// `None` if the situation is beyond the store's promise. `key` is a new name for its key.
-    pub(super) fn of(situation: &Situation, stage: &Stage<'_>, key: &str, rng: &mut ChaCha8Rng) -> Option<Entry> {
+    pub(super) fn of(
+        situation: &Situation,
+        stage: &Stage<'_>,
+        key: &str,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Entry> {
         let entry = match situation {
             Situation::Protocol(protocol) => Entry::of_acts(protocol.acts(stage)?, stage, key, rng)?,
             Situation::Edge(edge) => Entry::of_steps(edge.steps(stage, key)),
         };
-        Some(Entry { name: situation.to_string(), place: situation.place(), situation: Some(situation.clone()), ..entry })
+        Some(Entry {
+            name: situation.to_string(),
+            place: situation.place(),
+            situation: Some(situation.clone()),
+            ..entry
+        })
     }
 
     /// A variation.
-    pub(super) fn of_acts(acts: Vec<Act>, stage: &Stage<'_>, key: &str, rng: &mut ChaCha8Rng) -> Option<Entry> {
+    pub(super) fn of_acts(
+        acts: Vec<Act>,
+        stage: &Stage<'_>,
+        key: &str,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Entry> {
         let staged = crate::acts::steps(stage, &acts, key, rng)?;
         Some(Entry { acts, cast: [staged.first_actor, staged.shared], ..Entry::of_steps(staged.steps) })
     }

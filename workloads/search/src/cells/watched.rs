@@ -28,7 +28,11 @@ fn is_usable(event: &Event) -> bool {
 }
 
 /// Gives the events of an episode their roles. `first_actor` and `shared` are the words that its steps have for these nodes.
-pub(super) fn events_of(episode: Episode, seen: &[SeenEvent], [first_actor, shared]: [&str; 2]) -> Vec<Event> {
+pub(super) fn events_of(
+    episode: Episode,
+    seen: &[SeenEvent],
+    [first_actor, shared]: [&str; 2],
+) -> Vec<Event> {
     let is = |node: &SeenNode, word: &str| node.name == word || node.roles.iter().any(|role| role == word);
     let is_electoral = episode == Episode::Election;
     let is_call = |event: &&SeenEvent| matches!(event.kind, SeenKind::Disk { .. });
@@ -79,7 +83,8 @@ impl Watched {
         let mut all = Events::new();
         for watch in self.0.iter().filter(|watch| settings.is_none_or(|own| own.includes(&watch.settings))) {
             let events = all.entry(watch.episode).or_default();
-            let new: Vec<Event> = watch.events.iter().filter(|event| !events.contains(event)).cloned().collect();
+            let new: Vec<Event> =
+                watch.events.iter().filter(|event| !events.contains(event)).cloned().collect();
             events.extend(new);
         }
         all
@@ -89,7 +94,8 @@ impl Watched {
     pub(super) fn added_by(&self, settings: &Settings) -> usize {
         let points = |settings: &Settings| {
             let events = self.events(Some(settings)).into_iter();
-            let points = events.flat_map(|(episode, events)| events.into_iter().map(move |event| (episode, event.point)));
+            let points = events
+                .flat_map(|(episode, events)| events.into_iter().map(move |event| (episode, event.point)));
             points.collect::<std::collections::BTreeSet<_>>().len()
         };
         points(settings).saturating_sub(points(&Settings::default()))
@@ -99,5 +105,7 @@ impl Watched {
 /// The first call to the disk of a node that stands for election.
 pub(super) fn candidacy(events: &Events) -> Option<Point> {
     let mut of_election = events.get(&Episode::Election)?.iter();
-    of_election.find(|event| event.at == Role::Actor && event.point.is_of_disk()).map(|event| event.point.clone())
+    of_election
+        .find(|event| event.at == Role::Actor && event.point.is_of_disk())
+        .map(|event| event.point.clone())
 }

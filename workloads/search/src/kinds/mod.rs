@@ -106,7 +106,9 @@ impl<'a> Planner<'a> {
     /// Situations find their leader by the messages that it sent under load. If hardly any arose, the next ones use the messages of an
     /// idle leader, or else no leader.
     pub(super) fn revise_election(&mut self, seed: u64, counts: [u64; 2], results: &Results, folder: &Path) {
-        if counts[0] < SITUATIONS_TO_JUDGE || !self.unconfirmed.as_ref().is_some_and(|seeds| seeds.contains(&seed)) {
+        if counts[0] < SITUATIONS_TO_JUDGE
+            || !self.unconfirmed.as_ref().is_some_and(|seeds| seeds.contains(&seed))
+        {
             return;
         }
         self.unconfirmed = None;

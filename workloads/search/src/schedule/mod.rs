@@ -1,21 +1,26 @@
 //! Starts the probes and rounds of a search side by side, and adds their results to its outcome.
 
+mod cell_rounds;
+mod clocks;
 mod probes;
-mod touring;
+mod progress;
+mod shares;
 
 use super::budget::Budget;
 use super::capacity::Capacity;
-use super::doubt::{NoVerdict, has_doubt, lacks_evidence};
-use super::kinds::{Kind, Planner};
+use super::cells::Cells;
+use super::doubt::{NoVerdict, OVERLOADED_MACHINE, has_doubt, lacks_evidence};
+use super::kinds::{Kind, Planner, has_own_pace};
 use super::message_profile::MessageProfile;
 use super::novelty::Tried;
 use super::outcome::Outcome;
 use super::survey::{CALM, Calm};
-use super::tour::Tour;
 use super::variants::{self, Variant};
+use clocks::Clocks;
+use shares::{Lane, Shares};
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::thread;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use judge::{Conclusion, DoubtKind, Results};
@@ -25,22 +30,22 @@ use run::request::Request;
 use run::runner::Stop;
 use run::setup::rounds::{Draw, Space};
 use run::trial;
-use run::trial::{Order, Pool, Trial, Width};
+use run::trial::{Ended, Order, Pool, Trial, Width};
 
+/// A shorter search of servers opens with a calm run and with random faults, which give a verdict sooner.
+pub(super) const CELLS_FIRST_MIN: Duration = Duration::from_secs(25);
 /// A round without a verdict is run again so often, each time more gently.
 const EASE_MAX: u32 = 3;
 /// The search gives up after this number of rounds in a row without a verdict.
 const UNKNOWN_MAX: u32 = 5;
 /// The share of the time limit by which rounds may exceed it.
-const OVERTIME: f64 = 0.05;
+const OVERTIME: f64 = 0.02;
+/// The time between two updates of the progress.
+const TICK: Duration = Duration::from_secs(1);
 /// A shorter search would not win back the time of the probe: for a program, and for a server.
 const VIRTUAL_TIME_MIN: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(100)];
-/// A round under load begins at least so often, however slow the store is on virtual time.
-const LOAD_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// With less time left, several rounds at once may get the missing faults.
 const LAST_CHANCE: Duration = Duration::from_secs(60);
-/// Rounds of situations have consecutive seeds of their own, so that they too get each workload in turn.
-const SEEDS_OF_SITUATIONS: u64 = 500_000;
 
 pub(super) struct Schedule<'a> {
     setting: Setting<'a>,
@@ -50,8 +55,9 @@ pub(super) struct Schedule<'a> {
     budget: Budget,
     tried: Tried,
     capacity: Capacity,
-    /// `None` if the search is too short for it.
-    tour: Option<&'a mut Tour>,
+    cells: &'a mut Cells,
+    shares: Shares,
+    clocks: Clocks,
     calm: Calm,
     /// Whether any run has had answers. Until then, the folder and the beginning of the run whose cluster is starting.
     has_served: bool,
@@ -63,15 +69,17 @@ pub(super) struct Schedule<'a> {
     rare_probes: u64,
     running: Vec<Job>,
     /// The numbers of rounds that have begun, without their retries.
-    toured: u64,
-    of_situations: u64,
+    of_cells: u64,
+    of_long_cells: u64,
     under_load: u64,
     rounds_for_named: usize,
-    last_under_load: Instant,
     has_drawn_verdict: bool,
     /// Whether the time is over, so that the rounds end early.
     is_winding_up: bool,
     again: Vec<Round>,
+    /// Rounds after which the store did not recover on a busy machine.
+    unconfirmed: Vec<Order<Job>>,
+    has_warned: bool,
     unknown_in_a_row: u32,
 }
 
@@ -114,8 +122,10 @@ struct Round {
     /// Whether an earlier attempt had no fault at all. The same seed would draw the same futile ones first.
     met_no_fault: bool,
     kind: Kind,
-    situations: usize,
-    is_textbook: bool,
+    lane: Lane,
+    is_virtual: bool,
+    /// Whether it repeats an earlier round, with no other beside it.
+    is_confirmation: bool,
     /// Whether it has the named faults that were still missing at its start.
     has_due_faults: bool,
 }
@@ -125,7 +135,7 @@ impl<'a> Schedule<'a> {
         setting: Setting<'a>,
         space: &'a mut Space,
         outcome: &'a mut Outcome,
-        tour: Option<&'a mut Tour>,
+        cells: &'a mut Cells,
         Surveyed { calm, profile, capacity }: Surveyed,
     ) -> Schedule<'a> {
         let has_served = calm.is_some();
@@ -145,7 +155,9 @@ impl<'a> Schedule<'a> {
             budget,
             tried: Tried::default(),
             capacity,
-            tour,
+            cells,
+            shares: Shares::default(),
+            clocks: Clocks::default(),
             calm,
             has_served,
             first_start: None,
@@ -154,14 +166,15 @@ impl<'a> Schedule<'a> {
             probes: 0,
             rare_probes: 0,
             running: Vec::new(),
-            toured: 0,
-            of_situations: 0,
+            of_cells: 0,
+            of_long_cells: 0,
             under_load: 0,
             rounds_for_named: 0,
-            last_under_load: Instant::now(),
             has_drawn_verdict: false,
             is_winding_up: false,
             again: Vec::new(),
+            unconfirmed: Vec::new(),
+            has_warned: false,
             unknown_in_a_row: 0,
         }
     }
@@ -175,46 +188,21 @@ impl<'a> Schedule<'a> {
         let mut pool = Pool::new(width, stop);
         pool.wind_up_late(|job| matches!(job, Job::Round(_)));
         let mut has_unchecked_round = false;
-        let mut lacks_textbook = false;
         let mut status = StatusLine::default();
-        while let Some((Order { request, out, tag: job, .. }, trial)) = pool.next(|| self.next_order()) {
-            self.running.retain(|other| *other != job);
-            self.outcome.duration_s = start.elapsed().as_secs_f64();
-            if let Ok(trial) = &trial {
-                self.account(job, &request, trial, &out);
-                if has_doubt(&trial.results, DoubtKind::StoreFull) {
-                    self.failure = Some(Failure::Unknown(trial.results.sentence()));
+        loop {
+            match pool.next_within(TICK, || self.next_order()) {
+                Poll::Pending => {}
+                Poll::Ready(None) => break,
+                Poll::Ready(Some(ended)) => {
+                    self.is_winding_up = pool.is_stopped();
+                    has_unchecked_round |= self.add(ended, pool.is_overloaded());
+                    self.check_breadth();
                 }
-            }
-            self.is_winding_up = pool.is_stopped();
-            let is_cut_off = self.is_winding_up
-                && trial.as_ref().ok().is_none_or(|Trial { results, .. }| {
-                    results.verdict != Conclusion::Anomaly && has_doubt(results, DoubtKind::Interrupted)
-                });
-            let is_kept = match job {
-                Job::Probe(variant) if is_cut_off => {
-                    self.unprobed.push_back(variant);
-                    false
-                }
-                Job::Round(round) if is_cut_off => {
-                    lacks_textbook |= round.is_textbook;
-                    has_unchecked_round |= trial.is_ok_and(|trial| !trial.results.faults.is_empty());
-                    self.tour.iter_mut().for_each(|tour| tour.take_back(round.number));
-                    false
-                }
-                Job::Probe(variant) => self.add_probe(variant, trial, &out),
-                Job::Round(round) if round.kind == Kind::Tour => {
-                    self.add_tour_round(round, &request, trial, &out, pool.is_overloaded())
-                }
-                Job::Round(round) => self.add_round(round, &request, trial, &out, pool.is_overloaded()),
-            };
-            if !is_kept {
-                trial::remove(&out);
             }
             if !self.owes_round() && !self.running.iter().any(|job| matches!(job, Job::Probe(_))) {
                 pool.wind_up_at(start + time_limit.mul_f64(1.0 + OVERTIME));
             }
-            status.show(&format!("{}; findings: {}", self.outcome.totals(), self.outcome.findings.len()));
+            status.show_steadily(&self.progress());
             if self.failure.is_some()
                 || self.unknown_in_a_row == UNKNOWN_MAX
                 || !keeps_going && self.outcome.new_findings() > 0
@@ -225,13 +213,69 @@ impl<'a> Schedule<'a> {
         StatusLine::clear();
         let reason = "there was no time for that; raise --time-limit";
         self.unprobed.iter().for_each(|variant| variant.leave_out(self.space, reason, None));
-        if lacks_textbook || self.planner.is_textbook_open(self.space) {
-            self.space.leave_out("some basic situations", reason);
-        }
         if has_unchecked_round {
             self.space.leave_out("the answers of the last rounds", "time ran out before their checks");
         }
-        self.failure.map_or(Ok(self.planner.into_profile()), Err)
+        if self.has_warned
+            && !self.breadth_needs().is_zero()
+            && self.outcome.findings.is_empty()
+            && !stop.is_stopped()
+        {
+            self.outcome.cells.breadth_needs_s = Some((start.elapsed() + self.breadth_needs()).as_secs());
+        }
+        self.failure.map_or(Ok(self.planner.profile), Err)
+    }
+
+    /// Takes the results of a run. Returns whether the time limit has kept its faults from being judged.
+    fn add(
+        &mut self,
+        (Order { request, out, tag: job, .. }, trial): Ended<Job>,
+        is_overloaded: bool,
+    ) -> bool {
+        self.running.retain(|other| *other != job);
+        self.outcome.duration_s = self.setting.start.elapsed().as_secs_f64();
+        if let Job::Round(round) = job {
+            let cost = trial.as_ref().map(|trial| self.cost(trial)).unwrap_or_default();
+            self.shares.end(round.lane, cost);
+        }
+        if let Ok(trial) = &trial {
+            self.account(job, &request, trial, &out);
+            if has_doubt(&trial.results, DoubtKind::StoreFull) {
+                self.failure = Some(Failure::Unknown(trial.results.sentence()));
+            }
+        }
+        let is_cut_off = self.is_winding_up
+            && trial.as_ref().ok().is_none_or(|Trial { results, .. }| {
+                results.verdict != Conclusion::Anomaly && has_doubt(results, DoubtKind::Interrupted)
+            });
+        let had_faults = trial.as_ref().is_ok_and(|trial| !trial.results.faults.is_empty());
+        let is_kept = match job {
+            Job::Probe(variant) if is_cut_off => {
+                self.unprobed.push_back(variant);
+                false
+            }
+            Job::Round(round) if is_cut_off => {
+                self.cells.take_back(round.seed);
+                false
+            }
+            Job::Probe(variant) => self.add_probe(variant, trial, &out),
+            Job::Round(round) if round.is_confirmation => trial.is_ok_and(|Trial { results, .. }| {
+                results.verdict == Conclusion::Anomaly && self.add_verdict(round, &request, &results, &out)
+            }),
+            Job::Round(round) if round.kind == Kind::Cells => {
+                self.add_round_of_cells(round, &request, trial, &out, is_overloaded)
+            }
+            Job::Round(round) => self.add_round(round, &request, trial, &out, is_overloaded),
+        };
+        if !is_kept {
+            trial::remove(&out);
+        }
+        is_cut_off && had_faults && matches!(job, Job::Round(_))
+    }
+
+    /// Runs side by side compete for CPU time, and runs in turn for real time.
+    fn cost(&self, trial: &Trial) -> Duration {
+        if self.setting.width.runs == Some(1) { trial.took } else { trial.cpu }
     }
 
     /// Takes note of the time and the speed of any run.
@@ -271,8 +315,10 @@ impl<'a> Schedule<'a> {
         let Outcome { named, coverage, .. } = &*self.outcome;
         let lacks_fault = !named.missing_faults(&coverage.faults).is_empty();
         let may_have_it = |job: &Job| match job {
-            Job::Round(round) if lacks_fault => round.has_due_faults,
-            Job::Round(round) => !matches!(round.kind, Kind::Tour | Kind::Situations),
+            Job::Round(round) if round.kind == Kind::Cells => {
+                self.cells.gives_turn(round.seed, named, coverage)
+            }
+            Job::Round(round) => round.has_due_faults || !lacks_fault,
             Job::Probe(_) => false,
         };
         self.lacks_named()
@@ -289,97 +335,78 @@ impl<'a> Schedule<'a> {
         if self.awaits_first_start() {
             return None;
         }
-        let is_touring = self.tour.as_ref().is_some_and(|tour| tour.is_open());
-        let mut order = if self.is_tour_due() { self.round_of_tour() } else { None };
-        let is_probe_due = !is_touring || !self.is_named_due() && self.probes < self.under_load;
-        if order.is_none() && is_probe_due {
-            order = self.probe();
+        let order = self.unconfirmed.pop().or_else(|| self.opening()).or_else(|| self.next_in_turn())?;
+        if let Job::Round(round) = order.tag {
+            self.shares.begin(round.lane);
         }
-        let order = order.or_else(|| self.round(is_touring)).or_else(|| self.round_of_tour())?;
         self.running.push(order.tag);
         Some(order)
     }
 
-    fn round(&mut self, is_touring: bool) -> Option<Order<Job>> {
+    /// The runs that come before the shares: breadth first, on as few starts as possible.
+    fn opening(&mut self) -> Option<Order<Job>> {
+        let opens_with_cells = !self.space.shows_messages && self.setting.time_limit >= CELLS_FIRST_MIN;
+        if opens_with_cells
+            && self.cells.lacks_workload(self.space)
+            && let Some(order) = self.round_of_cells(Lane::Cells)
+        {
+            return Some(order);
+        }
+        // A probe injects no fault, so servers get one only for every second round.
+        let is_probe_due = !opens_with_cells
+            || !self.is_named_due() && 2 * self.probes + 2 < self.of_cells + self.under_load;
+        let probe = if is_probe_due { self.probe() } else { None };
+        // The first round gives the search a result, however little time it has.
+        let needs_load =
+            !self.again.is_empty() || self.is_named_due() || self.under_load + self.of_cells == 0;
+        probe.or_else(|| if needs_load { self.round() } else { None })
+    }
+
+    fn next_in_turn(&mut self) -> Option<Order<Job>> {
+        for lane in self.shares.in_order() {
+            let order = match lane {
+                Lane::Load => self.round(),
+                Lane::Cells if self.must_cells_wait() && !has_own_pace(self.setting.user) => return None,
+                Lane::Cells | Lane::LongCells | Lane::FullDisk => self.round_of_cells(lane),
+            };
+            if order.is_some() {
+                return order;
+            }
+        }
+        None
+    }
+
+    fn round(&mut self) -> Option<Order<Job>> {
         // Until a round has a verdict, the time limit holds back no retry.
         let is_needed = self.owes_round() && !self.again.is_empty();
         let longest = if is_needed {
-            Some(Duration::MAX)
+            Duration::MAX
         } else {
-            self.budget.longest_round(self.under_load == 0 && self.owes_round())
+            self.budget.longest_round(self.under_load == 0 && self.owes_round())?
         };
-        if let Some(longest) = longest
-            && let Some(retry) = self.again.pop()
-        {
+        if let Some(retry) = self.again.pop() {
             return Some(self.round_under_load(retry, longest));
         }
         let is_for_named = self.is_named_due();
-        if longest.is_none() || !is_touring && !is_for_named && self.are_situations_due() {
-            if self.must_situations_wait() {
-                return None;
-            }
-            if let Some(order) = self.round_of_situations() {
-                return Some(order);
-            }
-        }
-        let longest = longest?;
         let round = Round { has_due_faults: is_for_named, ..self.new_round(self.under_load + 1) };
         self.under_load += 1;
         self.rounds_for_named += usize::from(is_for_named);
-        self.last_under_load = Instant::now();
         Some(self.round_under_load(round, longest))
-    }
-
-    /// On virtual time, situations get three of five rounds, and the textbook comes first. On real time each takes seconds, and they get
-    /// every third round after the textbook.
-    fn are_situations_due(&self) -> bool {
-        let [situations, others] =
-            match (self.planner.has_virtual_situations(), self.planner.is_textbook_open(self.space)) {
-                (true, _) if self.last_under_load.elapsed() >= LOAD_PAUSE_MAX => return false,
-                (true, true) => [3, 1],
-                (true, false) => [3, 2],
-                (false, true) => [1, 1],
-                (false, false) => [1, 2],
-            };
-        self.of_situations * others < self.under_load * situations
-    }
-
-    /// A round on virtual time never waits, so two on one core would only delay each other.
-    fn must_situations_wait(&self) -> bool {
-        let cores = thread::available_parallelism().map_or(1, usize::from);
-        let running =
-            self.running.iter().filter(|job| matches!(job, Job::Round(round) if round.situations > 0));
-        self.space.shows_messages && self.running.contains(&Job::Probe(Variant::VirtualTime))
-            || self.planner.has_virtual_situations() && running.count() >= cores
     }
 
     fn new_round(&self, seed_offset: u64) -> Round {
         Round {
-            number: self.toured + self.of_situations + self.under_load + 1,
+            number: self.of_cells + self.under_load + 1,
             seed: self.outcome.seed.wrapping_add(seed_offset),
             candidate: 0,
             ease: 0,
             met_no_fault: false,
             kind: Kind::Mixed,
-            situations: 0,
-            is_textbook: false,
+            lane: Lane::Load,
+            is_virtual: false,
+            is_confirmation: false,
             has_due_faults: false,
         }
-    }
-
-    fn round_of_situations(&mut self) -> Option<Order<Job>> {
-        let most = self.budget.situations(self.planner.has_virtual_situations())?;
-        let round = self.new_round(SEEDS_OF_SITUATIONS + self.of_situations);
-        let draw = |candidate| self.space.draw(self.setting.user, Draw { candidate, ..Draw::of(round.seed) });
-        // The steps take the place of the drawn faults.
-        let mut request = draw(
-            self.tried.avoid_findings(|candidate| draw(candidate).with(|round| round.faults.names = None)),
-        );
-        let is_textbook = self.planner.is_textbook_open(self.space);
-        let situations = self.planner.set_situations(self.space, &mut request, most)?;
-        self.of_situations += 1;
-        self.budget.lengthen(&mut request, self.budget.left());
-        Some(self.order(Round { kind: Kind::Situations, situations, is_textbook, ..round }, request))
     }
 
     fn round_under_load(&mut self, mut round: Round, longest: Duration) -> Order<Job> {
@@ -439,15 +466,13 @@ impl<'a> Schedule<'a> {
         self.has_served |= results.total().ok > 0;
         if round.kind == Kind::Mixed {
             self.budget.note(took, request.time_limit());
-        } else if round.kind == Kind::Situations {
-            self.budget.note_situations(took, round.situations);
-            self.planner.revise_election(round.seed, &results, out);
         }
-        self.planner.learn(request, &results, out);
+        self.planner.profile.add_types(&results);
         if lacks_evidence(&results) {
             self.budget.note_too_short(request);
         }
         if let Some(why) = NoVerdict::of(request, &results, is_overloaded) {
+            self.confirm_alone(round, request, &why, took);
             let met_no_fault =
                 results.faults.is_empty() && has_doubt(&results, DoubtKind::FaultWithoutEffect);
             return self.add_unknown(
@@ -460,12 +485,19 @@ impl<'a> Schedule<'a> {
         self.add_verdict(round, request, &results, out)
     }
 
+    /// Repeats a round alone if a busy machine may have kept its store from recovering. Its doubt stays unless that shows a finding.
+    fn confirm_alone(&mut self, round: Round, request: &Request, why: &NoVerdict, took: Duration) {
+        if why.kind == OVERLOADED_MACHINE && took < self.budget.left() {
+            let mut order = self.order(Round { is_confirmation: true, ..round }, request.clone());
+            order.out.as_mut_os_string().push("-alone");
+            order.limit += took;
+            self.unconfirmed.push(Order { is_alone: true, ..order });
+        }
+    }
+
     fn add_verdict(&mut self, round: Round, request: &Request, results: &Results, out: &Path) -> bool {
         self.unknown_in_a_row = 0;
         self.tried.add_verdict(request, results.verdict == Conclusion::Anomaly);
-        if matches!(round.kind, Kind::Situations | Kind::Tour) {
-            self.outcome.coverage.add_situations(results);
-        }
         if self.is_winding_up {
             self.outcome.add_wound_up_round(results, out, round.kind.name())
         } else {
@@ -485,8 +517,8 @@ impl<'a> Schedule<'a> {
         let is_last = !may_repeat || round.ease == EASE_MAX;
         if is_last {
             self.unknown_in_a_row += 1;
-        } else if round.kind != Kind::Tour {
-            self.again.push(Round { ease: round.ease + 1, kind: Kind::Mixed, situations: 0, ..round });
+        } else {
+            self.again.push(Round { ease: round.ease + 1, kind: Kind::Mixed, ..round });
         }
         self.outcome.add_unknown(kind, sentence, out, is_last)
     }

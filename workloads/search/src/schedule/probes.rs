@@ -48,11 +48,8 @@ impl Schedule<'_> {
     /// Returns whether the folder of the run is needed.
     pub(super) fn add_probe(&mut self, variant: Variant, trial: Result<Trial, Failure>, out: &Path) -> bool {
         match trial {
-            Ok(Trial { results, took, .. }) if results.verdict == Conclusion::Valid => {
-                if variant == Variant::VirtualTime {
-                    // The supervisor costs a server more than its waits, unless even this run was faster.
-                    self.planner.allow_virtual_time(self.space.shows_messages || took < self.calm.took);
-                }
+            Ok(Trial { results, .. }) if results.verdict == Conclusion::Valid => {
+                self.planner.runs_on_virtual_time |= variant == Variant::VirtualTime;
                 variant.allow(self.space);
                 return false;
             }

@@ -1,0 +1,177 @@
+//! The rounds of cells. For servers, the first of them takes the place of a calm run, so that the first faults need only one start.
+
+use super::shares::Lane;
+use super::{Job, Round, Schedule};
+use crate::announce::announce;
+use crate::cells::{self, Pace};
+use crate::doubt::{NoVerdict, lacks_evidence, malformed, only_crashed};
+use crate::kinds::{Kind, has_own_pace};
+use crate::variants::Variant;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use judge::Conclusion;
+use run::failure::Failure;
+use run::request::Request;
+use run::trial;
+use run::trial::{Order, Trial};
+
+/// Rounds of cells have seeds of their own, so that those of the other rounds do not depend on them.
+const SEEDS: u64 = 500_000;
+/// A round lasts half as long as the search has run, within these limits: the first ones must soon tell the store's events.
+const LENGTH: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(60)];
+/// But at least as long as this number of starts.
+const STARTS: u32 = 6;
+/// The most situations in a round on virtual time, which cannot be wound up. The first of servers is only a trial.
+const VIRTUAL_SITUATIONS: u32 = 20;
+const TRIAL_SITUATIONS: u32 = 4;
+
+impl Schedule<'_> {
+    /// Whether the first cluster is still starting. Its start tells how long the rounds should be.
+    pub(super) fn awaits_first_start(&mut self) -> bool {
+        if let Some((_, begun)) = self.first_start.take_if(|(out, _)| trial::has_started(out)) {
+            let start_up = begun.elapsed();
+            announce(&format!("the store has started in {} s; its faults begin now", start_up.as_secs()));
+            self.note_start_up(start_up);
+            self.check_breadth();
+        }
+        self.first_start.is_some()
+    }
+
+    /// A round on virtual time never waits, so two on one core would only delay each other.
+    pub(super) fn must_cells_wait(&self) -> bool {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        let is_virtual =
+            |job: &&Job| matches!(job, Job::Round(round) if round.kind == Kind::Cells && round.is_virtual);
+        self.space.shows_messages
+            && (self.running.contains(&Job::Probe(Variant::VirtualTime))
+                || self.running.iter().filter(is_virtual).count() >= cores)
+    }
+
+    pub(super) fn round_of_cells(&mut self, lane: Lane) -> Option<Order<Job>> {
+        if has_own_pace(self.setting.user) {
+            return None;
+        }
+        let paces: &[Pace] = match lane {
+            Lane::Cells => &[Pace::Short],
+            Lane::LongCells if self.of_long_cells % 3 == 1 => &[Pace::Loaded, Pace::Quiet],
+            Lane::LongCells => &[Pace::Quiet],
+            Lane::FullDisk => &[Pace::FullDisk],
+            Lane::Load => &[],
+        };
+        let order = paces.iter().find_map(|pace| self.round_of_pace(lane, *pace))?;
+        self.of_long_cells += u64::from(lane == Lane::LongCells);
+        Some(order)
+    }
+
+    fn round_of_pace(&mut self, lane: Lane, pace: Pace) -> Option<Order<Job>> {
+        let is_virtual = self.setting.user.clock.virtual_time
+            || self.planner.runs_on_virtual_time
+                && (self.space.shows_messages || pace == Pace::Short && self.clocks.choose_virtual_time());
+        let each = self.clocks.each(is_virtual);
+        let left = self.budget.left();
+        let most = if self.has_served { self.budget.time_for_steps() } else { left.max(each) };
+        let usual = match pace {
+            _ if is_virtual && (self.space.shows_messages || self.clocks.has_measured_virtual_time()) => {
+                each * VIRTUAL_SITUATIONS
+            }
+            _ if is_virtual => each * TRIAL_SITUATIONS,
+            Pace::Short => (self.setting.start.elapsed() / 2).clamp(LENGTH[0], LENGTH[1]),
+            Pace::Quiet | Pace::Loaded => LENGTH[1] + each * 2,
+            Pace::FullDisk => each,
+        };
+        let round = self.new_round(SEEDS + self.of_cells);
+        let named = &self.outcome.named;
+        let mut request = self.cells.next_round(&cells::Order {
+            space: self.space,
+            profile: &self.planner.profile,
+            user: self.setting.user,
+            seed: round.seed,
+            pace,
+            length: [usual.max(self.space.start_up * STARTS).min(most), most],
+            each,
+            due: named.without_turn(&self.outcome.coverage.faults),
+        })?;
+        request.clock.virtual_time = is_virtual;
+        self.budget.lengthen(&mut request, left);
+        self.planner.note_round_of_cells(round.seed);
+        self.of_cells += 1;
+        let mut order = self.order(Round { kind: Kind::Cells, lane, is_virtual, ..round }, request);
+        // On real time the round is wound up then. On virtual time it would be lost.
+        order.limit = if is_virtual { left + trial::OVERHEAD } else { left };
+        if !self.has_served && round.number == 1 {
+            self.first_start = Some((order.out.clone(), Instant::now()));
+        }
+        Some(order)
+    }
+
+    /// Returns whether the folder of the run is needed.
+    pub(super) fn add_round_of_cells(
+        &mut self,
+        round: Round,
+        request: &Request,
+        trial: Result<Trial, Failure>,
+        out: &Path,
+        is_overloaded: bool,
+    ) -> bool {
+        self.first_start.take_if(|(first, _)| first == out);
+        self.has_served |= trial.as_ref().is_ok_and(|Trial { results, .. }| {
+            results.verdict == Conclusion::Anomaly && !results.workloads.is_empty()
+                || results.total().ok > 0 && malformed(results).is_none()
+        });
+        let has_failed_first = !self.has_served && round.number == 1;
+        let trial = match trial {
+            Err(failure) if has_failed_first => {
+                self.failure = Some(failure);
+                return true;
+            }
+            Ok(Trial { results, .. }) if has_failed_first => {
+                let why =
+                    format!("the first run got no verdict: {}\nSee {}", results.sentence(), out.display());
+                self.failure = Some(Failure::Unknown(why));
+                return true;
+            }
+            Err(failure) => {
+                return self.add_unknown_cells(round, NoVerdict::of_failure(&failure), false, out);
+            }
+            Ok(trial) => trial,
+        };
+        let results = &trial.results;
+        self.planner.profile.add_types(results);
+        if round.lane == Lane::FullDisk && only_crashed(results) {
+            self.cells.note_tolerated(round.seed);
+            return false;
+        }
+        if let Some(why) = NoVerdict::of(request, results, is_overloaded) {
+            if lacks_evidence(results) && request.load.rate.is_some() {
+                self.budget.note_too_short(request);
+            }
+            self.confirm_alone(round, request, &why, trial.took);
+            return self.add_unknown_cells(round, why, lacks_evidence(results), out);
+        }
+        let lesson = self.cells.learn(self.space, &self.planner.profile, request, results, out);
+        let counts = [lesson.played, lesson.arose];
+        if round.lane == Lane::Cells && results.verdict == Conclusion::Valid && !self.is_winding_up {
+            let served = trial.took.saturating_sub(trial.start_up);
+            self.clocks.note(round.is_virtual, counts, served, self.cost(&trial));
+        }
+        self.planner.revise_election(round.seed, counts, results, out);
+        self.outcome.coverage.situations += lesson.played;
+        self.outcome.coverage.reached_situations += lesson.arose;
+        self.unknown_in_a_row = 0;
+        self.has_drawn_verdict |= !self.lacks_named();
+        self.outcome.coverage.stood_for.clone_from(&self.cells.stood_for);
+        self.outcome.add_round_of_cells(results, out, lesson.at_anomaly, self.is_winding_up)
+    }
+
+    /// The cells are not repeated as they were, since the next round of their settings takes their place.
+    fn add_unknown_cells(&mut self, round: Round, why: NoVerdict, lacks_evidence: bool, out: &Path) -> bool {
+        let is_last = self.cells.note_failure(round.seed, lacks_evidence) || !why.may_repeat;
+        if self.setting.stop.is_stopped() {
+            return false;
+        }
+        self.unknown_in_a_row += u32::from(is_last);
+        self.outcome.add_unknown(why.kind, why.sentence, out, is_last)
+    }
+}
