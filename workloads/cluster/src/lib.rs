@@ -8,6 +8,7 @@
 //!
 //! A [`Cluster`] is a testbed whose store is a [`System`]: etcd or Assay's server. Only [`etcd`] knows their API.
 
+pub mod backoff;
 mod error;
 pub mod etcd;
 pub mod events;

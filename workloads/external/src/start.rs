@@ -4,6 +4,7 @@ use crate::nodes::adapter::Adapter;
 use crate::store::crash_text;
 use crate::{ComplaintKind, RunError, Store};
 use checker::sort::SharedSort;
+use cluster::backoff::Backoff;
 use cluster::starting::{self, Excerpt};
 use cluster::testbed::Port;
 use cluster::{ClusterError, Crash, Kind, Node, NodeIndex, ProcessState};
@@ -202,6 +203,7 @@ impl Store {
             "waiting for {}",
             starting::names(nodes.iter().map(|node| &*self.testbed.node(*node).name))
         ));
+        let backoff = Backoff::new(POLL);
         for node in nodes.iter().map(|node| self.testbed.node(*node)) {
             loop {
                 let answer = database.answers(node).await;
@@ -217,7 +219,7 @@ impl Store {
                     starting::report_waiting(&self.not_ready(&started[node.index.0..]).await);
                     surveyed = Instant::now();
                 }
-                sleep(POLL).await;
+                backoff.pause().await;
             }
         }
         Ok(())
@@ -300,6 +302,7 @@ impl Store {
         }
         let (begun, Some(text)) = (Instant::now(), &scripts.file.leader) else { return Ok(()) };
         starting::report("waiting for a node on which `leader` succeeds".to_owned());
+        let backoff = Backoff::new(4 * POLL);
         while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {
             if begun.elapsed() > scripts.file.start_limit() {
                 let failure = scripts.look(first, "leader", text).await.err();
@@ -307,7 +310,7 @@ impl Store {
                     failure.as_deref().unwrap_or("`start` in [time-limits] gives the election more time");
                 return Err(format!("no node leads after {} s; {why}", begun.elapsed().as_secs()));
             }
-            sleep(POLL).await;
+            backoff.pause().await;
         }
         Ok(())
     }

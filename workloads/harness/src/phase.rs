@@ -287,6 +287,7 @@ impl Phase<'_> {
             orders,
             recorder: Arc::clone(self.jobs[0].recorder()),
             sink,
+            written: self.written(),
             first_fault: self.plan.faults.iter().map(|planned| planned.number + 1).max().unwrap_or(0),
             stop: &stop,
             wind_up: &wind_up,
@@ -328,14 +329,15 @@ impl Phase<'_> {
             slow_recoveries.lock().await.push(format!("after {fault}, {why}"));
             false
         };
-        let jobs = self.jobs.clone();
-        let written: faults::Written = Arc::new(move |node, since| {
-            jobs.iter().map(|job| job.has_written(node.0, since)).max().flatten()
-        });
-        faults::run(&plan, Arc::clone(testbed), sink, written, first_audit, recovery, async {
+        faults::run(&plan, Arc::clone(testbed), sink, self.written(), first_audit, recovery, async {
             stop.await;
         })
         .await
+    }
+
+    fn written(&self) -> faults::Written {
+        let jobs = self.jobs.clone();
+        Arc::new(move |node, since| jobs.iter().map(|job| job.has_written(node.0, since)).max().flatten())
     }
 
     fn coverages(&self) -> impl Iterator<Item = parking_lot::MutexGuard<'_, Coverage>> {

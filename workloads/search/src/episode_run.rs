@@ -91,8 +91,12 @@ mod tests {
         let request = Request::default().with(|run| set_episodes(run, &vec![episode; 4]));
         let results = [Reach::Reached, Reach::Reached, Reach::Skipped, Reach::Reached, Reach::Stopped];
         let lines = episodes_of_lines(&request).into_keys().zip(results).zip(1..);
-        let executed =
-            |((line, result), end_s): (_, u8)| Executed { line, ended_s: Some(end_s.into()), result };
+        let executed = |((line, result), end_s): (_, u8)| Executed {
+            line,
+            ended_s: Some(end_s.into()),
+            result,
+            events: Vec::new(),
+        };
         let all = EpisodeRun::of_trail(&request, &lines.map(executed).collect::<Vec<_>>());
         let states: Vec<_> =
             all.iter().map(|one| [one.has_begun(), one.is_complete(), one.has_reached_all()]).collect();

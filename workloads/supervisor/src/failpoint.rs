@@ -1,12 +1,14 @@
 //! Decides which system calls a [`Failpoint`] hits, on real and on virtual time.
 
-use crate::Failpoint;
 use crate::kernel::tracee::Tracee;
+use crate::{Failpoint, Seen};
+use glob::MatchOptions;
 use nix::libc::*;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs;
-use std::net::{Ipv4Addr, Ipv6Addr};
-use std::path::PathBuf;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// Maximum number of kinds of unaffected calls that a failpoint reports.
 const REPORTED_MAX: usize = 200;
@@ -85,58 +87,155 @@ fn peer(thread: Tracee, address: u64) -> Option<Ipv4Addr> {
     }
 }
 
-/// The meaning of a call for a failpoint, with the line that reports it.
-pub(crate) enum Match {
-    Hit(String),
-    Unaffected(String),
+pub(crate) fn to_v4(address: IpAddr) -> Option<Ipv4Addr> {
+    match address {
+        IpAddr::V4(address) => Some(address),
+        IpAddr::V6(address) => address.to_ipv4_mapped(),
+    }
+}
+
+/// A thread at the entry of a call.
+pub(crate) struct Entry {
+    pub thread: Tracee,
+    pub number: i64,
+    pub args: [u64; 6],
+    /// By the monotonic clock.
+    pub at: Duration,
+}
+
+impl Entry {
+    /// The address of a datagram that names its receiver.
+    fn receiver(&self) -> Option<Ipv4Addr> {
+        let address = if self.number == SYS_sendto {
+            self.args[4]
+        } else if self.number == SYS_sendmsg || self.number == SYS_sendmmsg {
+            // Source: `msghdr` in send(2), which begins with `msg_name`.
+            self.thread.read_words::<1>(self.args[1]).ok()?[0]
+        } else {
+            return None;
+        };
+        (address != 0).then(|| peer(self.thread, address))?
+    }
+
+    /// Whether it is an `open` that neither creates nor empties its file.
+    fn only_opens(&self, file: &Path) -> bool {
+        let Some(at) = [SYS_open, SYS_openat].iter().position(|number| *number == self.number) else {
+            return false;
+        };
+        self.args[at + 1] as i32 & if file.exists() { O_TRUNC } else { O_CREAT } == 0
+    }
 }
 
 /// The calls that a failpoint has seen so far.
 #[derive(Default)]
 pub(crate) struct Tally {
     matching: u32,
-    /// Descriptions without their digits.
-    reported: BTreeSet<String>,
+    /// By the kind of the call and of its file.
+    reported: BTreeMap<String, Seen>,
 }
 
 impl Tally {
-    /// Counts a call at its entry. An `open` counts only if it creates or empties its file.
+    /// Counts a call, and describes it if it is hit. `remote` gives the address to which a descriptor is connected.
     pub(crate) fn observe(
         &mut self,
         failpoint: &Failpoint,
-        thread: Tracee,
-        number: i64,
-        args: &[u64; 6],
-    ) -> Option<Match> {
-        let Failpoint { calls, files, pattern, reported, when, .. } = failpoint;
-        let (_, name, operand) = CALLS.iter().find(|(other, ..)| *other == number)?;
+        entry: &Entry,
+        remote: impl FnOnce(u64) -> Option<Ipv4Addr>,
+    ) -> Option<String> {
+        let Failpoint { calls, files, pattern, is_by_peer, reported, when, .. } = failpoint;
+        let (_, name, operand) = CALLS.iter().find(|(other, ..)| *other == entry.number)?;
         let is_in = |names: &[String]| names.iter().any(|wanted| wanted == name);
         if !is_in(calls) && !is_in(reported) {
             return None;
         }
-        let file = operand.file(thread, args)?;
-        if number == SYS_open || number == SYS_openat {
-            let flags = args[if number == SYS_open { 1 } else { 2 }] as i32;
-            if flags & if file.exists() { O_TRUNC } else { O_CREAT } == 0 {
-                return None;
-            }
+        let mut file = operand.file(entry.thread, &entry.args).filter(|file| !entry.only_opens(file))?;
+        if *is_by_peer && let Operand::Descriptor(index) = operand {
+            let is_socket = file.to_string_lossy().starts_with("socket:");
+            let peer = is_socket.then(|| entry.receiver().or_else(|| remote(entry.args[*index])))??;
+            file = peer.to_string().into();
         }
-        if !files.is_empty() && !files.iter().any(|chosen| file.starts_with(chosen)) {
-            return None;
-        }
+        let below = if files.is_empty() {
+            &file
+        } else {
+            files.iter().find_map(|top| file.strip_prefix(top).ok())?
+        };
         // The name of a socket or pipe ends with its inode, which differs between runs.
         let call = format!("{name}({})", file.to_string_lossy().split(":[").next().unwrap_or_default());
-        let fits =
-            |pattern: &str| glob::Pattern::new(pattern).is_ok_and(|pattern| pattern.matches_path(&file));
-        if is_in(calls) && pattern.as_deref().is_none_or(fits) {
+        if is_in(calls) && pattern.as_deref().is_none_or(|pattern| fits(pattern, below)) {
             self.matching += 1;
             if when.is_none_or(|when| when == self.matching) {
-                return Some(Match::Hit(call));
+                return Some(call);
             }
         }
-        let is_new = is_in(reported)
-            && self.reported.len() < REPORTED_MAX
-            && self.reported.insert(call.replace(char::is_numeric, ""));
-        is_new.then(|| Match::Unaffected(format!("{}{call}", Failpoint::UNAFFECTED)))
+        if is_in(reported) {
+            let kind = if *is_by_peer { call.clone() } else { call.replace(char::is_numeric, "") };
+            if self.reported.len() < REPORTED_MAX || self.reported.contains_key(&kind) {
+                self.reported.entry(kind).or_insert(Seen { call, first_at: entry.at, count: 0 }).count += 1;
+            }
+        }
+        None
+    }
+
+    pub(crate) fn seen(&self) -> Vec<Seen> {
+        self.reported.values().cloned().collect()
+    }
+}
+
+/// See [`Failpoint::pattern`].
+fn fits(pattern: &str, below: &Path) -> bool {
+    if below.as_os_str().is_empty() {
+        return pattern == Failpoint::FOLDER_ITSELF;
+    }
+    let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
+    glob::Pattern::new(&format!("**/{pattern}"))
+        .is_ok_and(|pattern| pattern.matches_path_with(below, options))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Action;
+    use std::os::fd::AsRawFd;
+
+    #[test]
+    fn pattern_matches_whole_names_at_the_end_of_a_path() {
+        for (pattern, below, is_match) in [
+            ("*-*", "1-8", true),
+            ("*-*", "raft/1-8", true),
+            ("*-*", "open-1/.probe", false),
+            ("db/*.log", "a/db/tc.log", true),
+            ("db/*.log", "db/old/tc.log", false),
+            ("db/**/*.log", "db/old/tc.log", true),
+            ("log", "tc.log", false),
+            ("*", "", false),
+            (".", "", true),
+        ] {
+            assert_eq!(fits(pattern, Path::new(below)), is_match, "{pattern} {below}");
+        }
+    }
+
+    #[test]
+    fn folders_above_the_chosen_one_match_no_pattern() {
+        let program = std::env::current_exe().unwrap();
+        let file = fs::File::open(&program).unwrap();
+        let args = [file.as_raw_fd() as u64, 0, 0, 0, 0, 0];
+        let thread = Tracee(std::process::id().cast_signed());
+        let entry = Entry { thread, number: SYS_fsync, args, at: Duration::ZERO };
+        for (pattern, is_hit) in [("*", true), ("*/*", false)] {
+            let failpoint = Failpoint {
+                host: Ipv4Addr::UNSPECIFIED,
+                calls: vec!["fsync".to_owned()],
+                files: vec![program.parent().unwrap().to_owned()],
+                pattern: Some(pattern.to_owned()),
+                is_by_peer: false,
+                reported: vec!["fsync".to_owned()],
+                when: Some(2),
+                action: Action::Kill,
+            };
+            let mut tally = Tally::default();
+            let hits = [(); 2].map(|()| tally.observe(&failpoint, &entry, |_| None).is_some());
+            assert_eq!(hits, [false, is_hit], "{pattern}");
+            assert_eq!(tally.seen()[0].count, 2 - u64::from(is_hit));
+        }
     }
 }

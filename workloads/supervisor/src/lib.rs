@@ -6,8 +6,6 @@
 #![cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "only the machine answers requests"))]
 
 #[cfg(target_arch = "x86_64")]
-mod crash_point;
-#[cfg(target_arch = "x86_64")]
 mod failpoint;
 mod job;
 #[cfg(target_arch = "x86_64")]
@@ -17,6 +15,8 @@ mod machine;
 mod plant;
 mod request;
 mod trace;
+#[cfg(target_arch = "x86_64")]
+mod tracer;
 mod untrapped;
 
 pub use job::DiskModel;
@@ -30,12 +30,16 @@ pub use request::DiskState;
 pub use request::Effect;
 pub use request::Failpoint;
 pub use request::Host;
+pub use request::Notice;
+pub use request::Order;
 pub use request::PROBE_PORT;
 pub use request::Request;
 pub use request::Rule;
+pub use request::Seen;
 pub use request::is_supervised;
 use std::io;
-use std::path::Path;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::Command;
 pub use trace::Event;
 pub use trace::first_difference;
@@ -56,16 +60,23 @@ pub fn supervise(job: &Job, command: Command) -> io::Result<Outcome> {
     }
 }
 
-/// A command that attaches to running processes on real time, and kills or holds the one that makes the call of the failpoint. It
-/// writes that call to the file `report`. It has attached when it has been spawned, and SIGTERM detaches it. `None` on other processors
-/// than x86-64.
-pub fn crash_point(failpoint: &Failpoint, pids: &[u32], report: &Path) -> Option<Command> {
+/// A command that attaches to the processes of a server on real time; `None` on other processors than x86-64. It has attached when it
+/// has been spawned.
+///
+/// It reads [`Order`]s from `orders`, writes [`Notice`]s there, and detaches at their end. A further process joins by writing its id to the
+/// other end of `starts`, as an `i32`, and waiting for a byte.
+pub fn tracer(pids: &[u32], orders: UnixStream, starts: UnixStream) -> Option<Command> {
     let pids: Vec<i32> = pids.iter().map(|pid| pid.cast_signed()).collect();
+    let [orders, starts] = [orders, starts].map(OwnedFd::from);
     #[cfg(target_arch = "x86_64")]
-    return Some(crash_point::command(failpoint.clone(), pids, report.to_owned()));
+    {
+        let mut command = tracer::command(pids);
+        command.stdin(orders).stdout(starts);
+        Some(command)
+    }
     #[cfg(not(target_arch = "x86_64"))]
     {
-        drop((failpoint, pids, report));
+        drop((pids, orders, starts));
         None
     }
 }

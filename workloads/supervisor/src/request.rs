@@ -56,6 +56,8 @@ pub enum Request {
     /// The number of the failpoint.
     Arm(Failpoint),
     Disarm(usize),
+    /// Each kind of call that a failpoint has [`Seen`].
+    Seen(usize),
     /// A description of each call that a failpoint has hit.
     Hits(usize),
     /// Ends virtual time and the trace. All threads go on in parallel, on the real clock.
@@ -109,9 +111,11 @@ pub struct Failpoint {
     pub calls: Vec<String>,
     /// Files and folders, as `/proc/PID/fd` names them; empty for all. The file of a `connect` is the IP address of its peer.
     pub files: Vec<PathBuf>,
-    /// A shell pattern that the whole path of the file must match too.
+    /// A shell pattern for the last names of the path below one of `files`. Its `*` matches no slash.
     pub pattern: Option<String>,
-    /// Calls that are reported after [`Failpoint::UNAFFECTED`] if they are not hit, once for each kind of file.
+    /// Whether the file of a call with a descriptor is the IP address of its peer too. Calls on other files do not count then.
+    pub is_by_peer: bool,
+    /// Calls that are [`Seen`] if they are not hit.
     pub reported: Vec<String>,
     /// Number of the affected call among those of all its threads, from 1; `None` for every call.
     pub when: Option<u32>,
@@ -119,7 +123,33 @@ pub struct Failpoint {
 }
 
 impl Failpoint {
-    pub const UNAFFECTED: &str = "unaffected ";
+    /// The only pattern that matches a folder of `files`, and not a path below it.
+    pub const FOLDER_ITSELF: &str = ".";
+}
+
+/// Calls of one kind that a failpoint has let pass. Their files differ at most in digits.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Seen {
+    /// The first one, such as `fdatasync(/data/1.wal)`.
+    pub call: String,
+    /// By the monotonic clock.
+    pub first_at: Duration,
+    pub count: u64,
+}
+
+/// A line of JSON for a [tracer](crate::tracer()). The sender numbers the failpoints.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Order {
+    Arm(usize, Failpoint),
+    Disarm(usize),
+}
+
+/// A line of JSON from a tracer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Notice {
+    Armed(usize),
+    Hit(usize, String),
+    Disarmed(usize, Vec<Seen>),
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

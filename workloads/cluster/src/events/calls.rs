@@ -1,65 +1,38 @@
 //! Holds a server at a call to its disk, at a send, or at a connection to a peer.
 
-use super::Kinds;
-use super::names::patterns;
+use super::DiskCall;
+use super::passed::{Passed, Sort};
 use crate::linux::subnet::address;
-use crate::testbed::{CREATIONS, RENAMES, SENDS, SYNCS, TRUNCATIONS, Testbed, UNLINKS, WRITES};
+use crate::testbed::{SENDS, Testbed};
 use crate::{Armed, ClusterError, NodeIndex};
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use futures_util::future::{join_all, select_all};
+use std::future::pending;
+use std::path::PathBuf;
 use supervisor::{Action, Failpoint};
-use tokio::time::sleep;
 
-/// The thread is held meanwhile, so this only bounds how long the other threads of its server go on.
-const POLL: Duration = Duration::from_millis(5);
 const CONNECT: &str = "connect";
 /// The name of a socket in /proc, without its inode.
 const SOCKET: &str = "socket";
 
-/// A kind of system calls that change a file in a node's data folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct DiskCall {
-    pub name: &'static str,
-    calls: &'static str,
-}
-
-impl DiskCall {
-    pub const ALL: [DiskCall; 6] = [
-        DiskCall { name: "write", calls: WRITES },
-        DiskCall { name: "sync", calls: SYNCS },
-        DiskCall { name: "rename", calls: RENAMES },
-        DiskCall { name: "unlink", calls: UNLINKS },
-        DiskCall { name: "truncate", calls: TRUNCATIONS },
-        DiskCall { name: "create", calls: CREATIONS },
-    ];
-
-    /// Splits the report of a tracer, such as `fdatasync(/data/wal)`, into the kind of the call and its file.
-    pub fn of_report(report: &str) -> Option<(DiskCall, &Path)> {
-        let (call, file) = report.strip_suffix(')')?.split_once('(')?;
-        let kind = DiskCall::ALL.into_iter().find(|kind| kind.calls.split(',').any(|name| name == call))?;
-        Some((kind, Path::new(file)))
-    }
-
-    fn names(self) -> impl Iterator<Item = String> {
-        self.calls.split(',').map(str::to_owned)
-    }
-}
-
 /// The calls at which a server is held.
+#[derive(Clone, Copy)]
 pub(super) enum Calls<'a> {
     /// `file` is a shell pattern for the end of the path.
     Disk {
         call: DiskCall,
         file: Option<&'a str>,
     },
+    /// To any socket.
     Send,
+    SendTo {
+        peers: &'a [NodeIndex],
+    },
     Connect {
         peers: &'a [NodeIndex],
     },
 }
 
-/// A tracer on each of some nodes.
+/// A failpoint on each of some nodes.
 pub(super) struct Tracers(Vec<(NodeIndex, Armed)>);
 
 impl Tracers {
@@ -70,17 +43,16 @@ impl Tracers {
         is_after: bool,
         nth: u32,
     ) -> Result<Tracers, ClusterError> {
+        let sends = || SENDS.split(',').map(str::to_owned).collect();
         let mut tracers = Vec::new();
         for &node in nodes {
-            if !testbed.hosts().has_virtual_time() && testbed.pids(node).await.is_empty() {
-                continue;
-            }
             let mut failpoint = Failpoint {
                 host: address(node),
-                calls: vec![CONNECT.to_owned()],
+                calls: Vec::new(),
                 files: Vec::new(),
                 pattern: None,
-                reported: vec![CONNECT.to_owned()],
+                is_by_peer: false,
+                reported: Vec::new(),
                 when: Some(nth),
                 action: if is_after { Action::HoldAfter } else { Action::HoldBefore },
             };
@@ -88,15 +60,18 @@ impl Tracers {
                 Calls::Disk { call, file } => {
                     failpoint.calls = call.names().collect();
                     failpoint.files = vec![testbed.real_data_folder(node)];
-                    failpoint.pattern = file.map(|file| format!("**/{file}"));
+                    failpoint.pattern = file.map(str::to_owned);
                     failpoint.reported = DiskCall::ALL.into_iter().flat_map(DiskCall::names).collect();
                 }
                 Calls::Send => {
-                    failpoint.calls = SENDS.split(',').map(str::to_owned).collect();
+                    failpoint.calls = sends();
                     failpoint.pattern = Some(format!("{SOCKET}:*"));
-                    failpoint.reported.clear();
                 }
-                Calls::Connect { peers } => {
+                Calls::SendTo { peers } | Calls::Connect { peers } => {
+                    let is_send = matches!(calls, Calls::SendTo { .. });
+                    failpoint.calls = if is_send { sends() } else { vec![CONNECT.to_owned()] };
+                    failpoint.reported.clone_from(&failpoint.calls);
+                    failpoint.is_by_peer = true;
                     let others = peers.iter().filter(|peer| **peer != node);
                     failpoint.files = others.map(|peer| address_of(testbed, *peer)).collect();
                     // A failpoint without files would take every address.
@@ -110,34 +85,30 @@ impl Tracers {
         Ok(Tracers(tracers))
     }
 
-    /// Waits for the first hit. Returns its node, its report, and the tracer that holds it.
+    /// Waits for the first hit. Returns its node, its report, and the failpoint that holds it.
     pub(super) async fn wait(&mut self) -> (NodeIndex, String, Armed) {
-        loop {
-            for at in 0..self.0.len() {
-                let reports = self.0[at].1.effects();
-                if let Some(hit) = reports.into_iter().find(|line| !line.starts_with(Failpoint::UNAFFECTED)) {
-                    let (node, armed) = self.0.remove(at);
-                    return (node, hit, armed);
-                }
-            }
-            sleep(POLL).await;
+        if self.0.is_empty() {
+            return pending().await;
         }
+        let (hit, at, _) = select_all(self.0.iter().map(|(_, armed)| Box::pin(armed.first_effect()))).await;
+        let (node, armed) = self.0.remove(at);
+        (node, hit, armed)
     }
 
-    /// Detaches all tracers, and returns the calls that they have let pass.
-    pub(super) async fn detach(self, testbed: &Testbed) -> Kinds {
-        let mut calls = BTreeSet::new();
-        for (node, mut armed) in self.0 {
-            // A tracer that does not end is killed when it is dropped.
-            let _ = armed.detach().await;
-            for line in armed.effects() {
-                let report = line.strip_prefix(Failpoint::UNAFFECTED).unwrap_or(&line);
-                calls.insert(describe(testbed, node, report).0);
-            }
+    /// Disarms all failpoints, and returns the calls that they have let pass.
+    pub(super) async fn detach(mut self, testbed: &Testbed) -> Vec<Passed> {
+        // A tracer that does not answer has reported nothing.
+        join_all(self.0.iter_mut().map(|(_, armed)| armed.detach())).await;
+        let mut passed = Vec::new();
+        for (node, armed) in self.0 {
+            passed.extend(armed.seen().into_iter().map(|seen| Passed {
+                node,
+                sort: sort_of(testbed, node, &seen.call),
+                first_at: seen.first_at,
+                count: seen.count,
+            }));
         }
-        let mut kinds = Kinds::default();
-        patterns(&calls).iter().for_each(|pattern| kinds.add(pattern, 0));
-        kinds
+        passed
     }
 }
 
@@ -145,16 +116,16 @@ fn address_of(testbed: &Testbed, node: NodeIndex) -> PathBuf {
     testbed.hosts().address(node).to_string().into()
 }
 
-/// A call in the words of a scenario, and the peer if it is a connection.
-pub(super) fn describe(testbed: &Testbed, node: NodeIndex, report: &str) -> (String, Option<NodeIndex>) {
-    if report.ends_with(&format!("({SOCKET})")) {
-        return ("send".to_owned(), None);
+/// Reads the report of a tracer, such as `fdatasync(/data/wal)` or `write(10.99.0.12)`.
+pub(super) fn sort_of(testbed: &Testbed, node: NodeIndex, report: &str) -> Sort {
+    if let Some((call, file)) = DiskCall::of_report(report)
+        && let Ok(below) = file.strip_prefix(testbed.real_data_folder(node))
+    {
+        let is_folder = below.as_os_str().is_empty();
+        let file = if is_folder { Failpoint::FOLDER_ITSELF.to_owned() } else { below.display().to_string() };
+        return Sort::Disk { call, file };
     }
-    if let Some((call, file)) = DiskCall::of_report(report) {
-        let inner = file.strip_prefix(testbed.real_data_folder(node)).unwrap_or(file);
-        let name = if inner.as_os_str().is_empty() { Path::new("(the data folder)") } else { inner };
-        return (format!("{} {}", call.name, name.display()), None);
-    }
-    let is_peer = |peer: &NodeIndex| report == format!("{CONNECT}({})", address_of(testbed, *peer).display());
-    (CONNECT.to_owned(), testbed.indexes().find(is_peer))
+    let is_peer = |peer: &NodeIndex| report.ends_with(&format!("({})", address_of(testbed, *peer).display()));
+    let to = testbed.indexes().find(is_peer);
+    if report.starts_with(CONNECT) { Sort::Connect { to } } else { Sort::Send { to } }
 }

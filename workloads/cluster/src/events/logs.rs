@@ -1,5 +1,6 @@
 //! Follows the logs of the nodes, line by line.
 
+use super::Kinds;
 use crate::NodeIndex;
 use crate::testbed::Testbed;
 use checker::render::without_colours;
@@ -13,6 +14,8 @@ use tokio::time::sleep;
 const POLL: Duration = Duration::from_millis(4);
 /// A longer line comes in parts.
 const READ_BYTES: usize = 16 << 10;
+/// Bounds the time that a busy log takes from the steps.
+const KINDS_READS: usize = 64;
 
 /// A position in the log of each node.
 #[derive(Debug)]
@@ -37,6 +40,23 @@ impl Logs {
             (*node, log.lines.drain(..).collect())
         };
         self.0.iter_mut().map(quote).collect()
+    }
+
+    /// Takes the lines that the logs have now, up to [`KINDS_READS`] parts of each.
+    pub fn take_kinds(&mut self) -> Kinds {
+        let mut kinds = Kinds::default();
+        for (_, log) in &mut self.0 {
+            for _ in 0..KINDS_READS {
+                let before = log.offset;
+                log.read();
+                log.lines.drain(..).for_each(|line| kinds.add_line(&line));
+                if log.offset == before {
+                    break;
+                }
+            }
+        }
+        self.skip();
+        kinds
     }
 
     /// Waits for the next line that a node writes.

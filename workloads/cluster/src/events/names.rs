@@ -45,20 +45,25 @@ pub fn without_numbers(text: &str) -> String {
     pattern
 }
 
-/// The patterns of these calls, such as `rename tmp-a8Xk2q`. A random word may look like a real one, so names of one shape are compared.
-pub(super) fn patterns(calls: &BTreeSet<String>) -> BTreeSet<String> {
+/// The pattern of each of these calls, such as `rename tmp-a8Xk2q`. A random word may look like a real one, so names of one shape are
+/// compared.
+pub(super) fn patterns(calls: &BTreeSet<String>) -> BTreeMap<&str, String> {
     let mut by_shape: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for call in calls {
         let (kind, file) = call.split_once(' ').unwrap_or((call, ""));
         by_shape.entry((kind, file.replace(is_in_word, "x"))).or_default().push(call);
     }
-    let of_group = |alike: Vec<&str>| {
+    let mut patterns = BTreeMap::new();
+    for alike in by_shape.into_values() {
         let each: BTreeSet<String> = alike.iter().map(|call| without_numbers(call)).collect();
         let is_random =
             each.len() >= ALIKE_MIN || each.len() > 1 && alike.iter().any(|call| has_random_word(call));
-        if is_random { [without_numbers(&in_common(&alike))].into() } else { each }
-    };
-    by_shape.into_values().flat_map(of_group).collect()
+        let common = is_random.then(|| in_common(&alike));
+        for call in alike {
+            patterns.insert(call, without_numbers(common.as_deref().unwrap_or(call)).replace('[', "[[]"));
+        }
+    }
+    patterns
 }
 
 fn has_random_word(call: &str) -> bool {
@@ -83,13 +88,15 @@ mod tests {
         for (files, expected) in [
             ("wal-17.log wal-1000.log", "wal-*.log"),
             ("tmp-aB3xK9", "tmp-*"),
+            ("part[7]", "part[[]*]"),
             ("tmp-abcdef tmp-qwErty tmp-zzkoup", "tmp-*"),
             ("tmp-abcdef tmp-a1b2c3", "tmp-*"),
             ("d/tmpw_ab1c.db d/tmpxyzzy_.db d/tmp00kkol.db", "d/*.db"),
             ("metadata snapshot WiredTigerLog.1 db.sqlite3", "WiredTigerLog.* db.sqlite* metadata snapshot"),
         ] {
             let calls = |files: &str| files.split(' ').map(|file| format!("rename {file}")).collect();
-            assert_eq!(patterns(&calls(files)), calls(expected), "{files}");
+            let found: BTreeSet<String> = patterns(&calls(files)).into_values().collect();
+            assert_eq!(found, calls(expected), "{files}");
         }
     }
 }

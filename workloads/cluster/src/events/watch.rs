@@ -1,19 +1,17 @@
 //! The wait for one event.
 
-use super::calls::{Calls, Tracers, describe};
+use super::calls::{Calls, Tracers, sort_of};
+use super::leader::await_leader;
+use super::passed::{Passed, Sort};
 use super::{DiskCall, Kinds, Logs};
-use crate::testbed::gate::{Caught, Counts, Filter, Pattern, Point, Standstill};
+use crate::testbed::gate::{Caught, Filter, Pattern, Point, Sent, Standstill};
 use crate::testbed::{Need, Testbed};
 use crate::{Armed, ClusterError, NodeIndex};
-use futures_util::future::select_all;
 use parking_lot::Mutex;
 use std::future::pending;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::sleep;
 
-const LEADER_POLL: Duration = Duration::from_millis(30);
 /// Maximum length of a quoted line, in characters.
 const QUOTE_CHARS: usize = 120;
 /// Begins the description of a message. Histories have it as the `at` of a fault, so it is part of their format.
@@ -26,8 +24,8 @@ pub enum Event {
     Leader,
     /// The node sends a message to a peer, or receives one from it.
     Message { point: Point, pattern: Pattern },
-    /// A server writes to any socket.
-    Send { is_after: bool },
+    /// A server writes to a socket: to any, or only to one that leads to a peer.
+    Send { is_after: bool, is_to_peer: bool },
     /// The node connects to a peer.
     Connect { is_after: bool },
     /// The node changes a file whose path ends with this shell pattern.
@@ -47,10 +45,10 @@ impl Event {
     }
 
     /// The same event for hosts that do not see single messages, if they can show it in another way.
-    pub fn of_server(&self) -> Option<Event> {
+    pub fn of_server(&self, is_to_peer: bool) -> Option<Event> {
         match self {
             Event::Message { point, pattern } if is_at_sender(*point) && *pattern == Pattern::default() => {
-                Some(Event::Send { is_after: *point == Point::AfterSend })
+                Some(Event::Send { is_after: *point == Point::AfterSend, is_to_peer })
             }
             _ => None,
         }
@@ -85,6 +83,10 @@ pub struct Sighting {
 }
 
 impl Sighting {
+    pub fn of_leader(node: NodeIndex) -> Sighting {
+        Sighting::new(node, format!("{node} leads"))
+    }
+
     pub(crate) fn new(node: NodeIndex, text: String) -> Sighting {
         Sighting { node, peer: None, text, _standstill: None, tracer: None }
     }
@@ -93,20 +95,26 @@ impl Sighting {
         Sighting::new(node, format!("log of {node}: {}", line.chars().take(QUOTE_CHARS).collect::<String>()))
     }
 
-    /// Lets a held call go on, and waits until another tracer can attach.
+    pub fn holds_call(&self) -> bool {
+        self.tracer.is_some()
+    }
+
+    /// Lets a held call go on. If no other watch traces its node, it waits until strace can attach.
     pub async fn release_call(&mut self) {
         if let Some(tracer) = self.tracer.take() {
-            // A tracer that does not end is killed when it is dropped.
+            // A tracer that does not answer ends with its orders.
             let _ = tracer.disarm().await;
         }
     }
 }
 
+type SentSoFar = Arc<Mutex<Vec<Sent>>>;
+
 /// A wait that misses no message or call from [`Watch::begin`] on.
 pub struct Watch<'a> {
     testbed: &'a Testbed,
     awaited: Awaited,
-    messages: Option<(oneshot::Receiver<Caught>, Arc<Mutex<Counts>>)>,
+    messages: Option<(oneshot::Receiver<Caught>, SentSoFar)>,
     tracers: Option<Tracers>,
     lines: Kinds,
 }
@@ -128,8 +136,9 @@ impl<'a> Watch<'a> {
                 let filter = Filter { pattern: pattern.clone(), from: from.clone(), to: to.clone() };
                 messages = Some(traffic.gate.watch(*point, filter, *nth));
             }
-            Event::Send { is_after } => {
-                tracers = Some(Tracers::attach(testbed, at, Calls::Send, *is_after, *nth).await?);
+            Event::Send { is_after, is_to_peer } => {
+                let calls = if *is_to_peer { Calls::SendTo { peers } } else { Calls::Send };
+                tracers = Some(Tracers::attach(testbed, at, calls, *is_after, *nth).await?);
             }
             Event::Connect { is_after } => {
                 tracers =
@@ -156,13 +165,9 @@ impl<'a> Watch<'a> {
             }
             (_, _, Some(tracers)) => {
                 let (node, report, tracer) = tracers.wait().await;
-                let (call, peer) = describe(testbed, node, &report);
-                let to = peer.map(|peer| format!(" to {peer}")).unwrap_or_default();
-                Sighting {
-                    peer,
-                    tracer: Some(tracer),
-                    ..Sighting::new(node, format!("{call}{to} at {node}"))
-                }
+                let sort = sort_of(testbed, node, &report);
+                let sighting = Sighting::new(node, format!("{} at {node}", sort.describe(node)));
+                Sighting { peer: sort.peer(), tracer: Some(tracer), ..sighting }
             }
             (Event::Log(text), ..) => {
                 let mut remaining = self.awaited.nth;
@@ -175,20 +180,29 @@ impl<'a> Watch<'a> {
                     self.lines.add_line(&line);
                 }
             }
-            _ => leader(testbed, &self.awaited.at).await,
+            _ => Sighting::of_leader(await_leader(testbed, &self.awaited.at, pending()).await),
         }
     }
 
-    /// Returns the other events of the awaited sort. Calls have no counts.
-    pub async fn end(self) -> Kinds {
-        let mut kinds = self.lines;
-        if let Some((_, counts)) = self.messages {
-            counts.lock().iter().for_each(|(kind, count)| kinds.add(kind, *count));
+    pub fn awaited(&self) -> &Awaited {
+        &self.awaited
+    }
+
+    /// Returns the other lines, and the other calls or messages of the awaited sort.
+    pub async fn end(self) -> (Kinds, Vec<Passed>) {
+        let mut passed = Vec::new();
+        if let Some((_, sent)) = self.messages {
+            passed.extend(sent.lock().drain(..).map(|Sent { name, link, first_at, count }| Passed {
+                node: link.from,
+                sort: Sort::Message { name, to: link.to },
+                first_at,
+                count,
+            }));
         }
         if let Some(tracers) = self.tracers {
-            kinds.merge(tracers.detach(self.testbed).await);
+            passed.extend(tracers.detach(self.testbed).await);
         }
-        kinds
+        (self.lines, passed)
     }
 }
 
@@ -200,19 +214,4 @@ pub fn message_of(description: &str) -> Option<(&str, &str)> {
 
 fn is_at_sender(point: Point) -> bool {
     matches!(point, Point::BeforeSend | Point::AfterSend)
-}
-
-async fn leader(testbed: &Testbed, candidates: &[NodeIndex]) -> Sighting {
-    if candidates.is_empty() {
-        return pending().await;
-    }
-    let leads = |&node: &NodeIndex| {
-        Box::pin(async move {
-            while !testbed.database().leads(node).await {
-                sleep(LEADER_POLL).await;
-            }
-            Sighting::new(node, format!("{node} leads"))
-        })
-    };
-    select_all(candidates.iter().map(leads)).await.0
 }

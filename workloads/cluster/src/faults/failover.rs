@@ -2,6 +2,7 @@
 
 use super::{Family, Fault, FaultSet, Shape, Target};
 use crate::NodeIndex;
+use crate::backoff::Backoff;
 use crate::task::erased;
 use crate::testbed::Testbed;
 use futures_util::future::join_all;
@@ -113,13 +114,14 @@ impl Watched {
         }
         let mut after = self.since.elapsed();
         let mut successor = None;
+        let backoff = Backoff::new(LEADER_POLL);
         // A client library may send the writes of the other nodes to the old leader.
         while self.can_ask(testbed) && successor.is_none() {
             after = self.since.elapsed();
             let leads = join_all(others.iter().map(|node| testbed.database().leads(*node))).await;
             successor = leads.iter().position(|leads| *leads).map(|at| others[at]);
             if successor.is_none() {
-                sleep(LEADER_POLL).await;
+                backoff.pause().await;
             }
         }
         (after, successor)

@@ -3,6 +3,7 @@
 use super::shape::{majority, minority};
 use super::{Target, View};
 use crate::NodeIndex;
+use crate::backoff::Backoff;
 use crate::testbed::Testbed;
 use checker::sort::SharedSort;
 use rand::RngExt;
@@ -10,7 +11,7 @@ use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// The wait for a leader is this share of the time for a start: about the duration of an election.
 const LEADER_SHARE: u32 = 10;
@@ -19,12 +20,13 @@ const LEADER_SHARE: u32 = 10;
 /// has no roles.
 pub(super) async fn view(testbed: &Testbed) -> Option<View> {
     let give_up = Instant::now() + testbed.database().limits().start / LEADER_SHARE;
+    let backoff = Backoff::new(Duration::from_millis(100));
     loop {
         let view = testbed.database().view().await?;
         if view.leader.is_some() || Instant::now() >= give_up {
             return Some(view);
         }
-        sleep(Duration::from_millis(50)).await;
+        backoff.pause().await;
     }
 }
 

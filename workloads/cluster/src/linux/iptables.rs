@@ -75,11 +75,11 @@ pub fn check_in_force(listed: &str, chain: &str) -> Result<(), ClusterError> {
     Err(ClusterError::io("checking that the links are still cut")(io::Error::other(text)))
 }
 
-/// Sums the store's packets that the chain has dropped, by the `key` of each rule's sender and receiver. `saved` is the output
+/// Sums the store's packets that the chain has stopped, by the `key` of each rule's sender and receiver. `saved` is the output
 /// of `iptables-save -c`: `[41:2460] -A ASSAY -s 10.99.0.11/32 -d 10.99.0.12/32 -p udp -j DROP`.
 pub fn counters<K: Ord>(saved: &str, key: impl Fn(IpAddr, Option<IpAddr>) -> Option<K>) -> BTreeMap<K, u64> {
     let counter = |line: &str| {
-        let (count, rule) = line.strip_prefix('[')?.strip_suffix(" -j DROP")?.split_once("] -A ASSAY ")?;
+        let (count, rule) = line.strip_prefix('[')?.split_once("] -A ASSAY ")?;
         let address = |flag: &str| {
             rule.split(' ').skip_while(|word| *word != flag).nth(1)?.split('/').next()?.parse().ok()
         };

@@ -60,24 +60,20 @@ impl Responder {
     pub async fn probe(&self, socket: TcpSocket, address: SocketAddr) -> io::Result<Probe> {
         let number = self.awaited.next.fetch_add(1, Ordering::Relaxed);
         let (arrived, arrival) = oneshot::channel();
+        self.probes().retain(|_, earlier| !earlier.is_closed());
         self.probes().insert(number, arrived);
-        let outcome = async {
-            let Ok(connected) = timeout(PROBE_TIMEOUT, socket.connect(address)).await else {
-                return Ok(Probe::NotConnected);
-            };
-            let mut stream: TcpStream = match connected {
-                Ok(stream) => stream,
-                Err(_) => return Ok(Probe::NotConnected),
-            };
-            stream.write_all(&number.to_be_bytes()).await?;
-            match timeout(PROBE_TIMEOUT, arrival).await {
-                Ok(Ok(())) => Ok(Probe::Arrived),
-                Ok(Err(_)) | Err(_) => Ok(Probe::Lost),
-            }
+        let Ok(connected) = timeout(PROBE_TIMEOUT, socket.connect(address)).await else {
+            return Ok(Probe::NotConnected);
+        };
+        let mut stream: TcpStream = match connected {
+            Ok(stream) => stream,
+            Err(_) => return Ok(Probe::NotConnected),
+        };
+        stream.write_all(&number.to_be_bytes()).await?;
+        match timeout(PROBE_TIMEOUT, arrival).await {
+            Ok(Ok(())) => Ok(Probe::Arrived),
+            Ok(Err(_)) | Err(_) => Ok(Probe::Lost),
         }
-        .await;
-        self.probes().remove(&number);
-        outcome
     }
 
     fn probes(&self) -> parking_lot::MutexGuard<'_, BTreeMap<u64, oneshot::Sender<()>>> {

@@ -40,6 +40,11 @@ pub trait Database: Send + Sync + Debug {
         self.view().await.is_some_and(|view| view.leader == Some(node))
     }
 
+    /// Whether [`Database::leads`] starts a process.
+    fn asks_by_script(&self) -> bool {
+        false
+    }
+
     /// The user's shell command for a node, with the variables that the store's own scripts have.
     fn script(&self, node: &Node, text: &str) -> Script {
         let variables = [("NODE", node.name.clone()), ("DATA", node.data.display().to_string())];

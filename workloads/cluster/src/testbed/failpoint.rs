@@ -5,6 +5,7 @@
 //! processors than x86-64. On virtual time, the supervisor does all three.
 
 use super::Testbed;
+use super::tracer::Traced;
 use crate::linux::disk::files;
 use crate::linux::subnet::address;
 use crate::task::erased;
@@ -12,16 +13,19 @@ use crate::virtual_time::ask;
 use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::sort::SharedSort;
 use std::fs;
+use std::future::pending;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
-use supervisor::{Action, Request};
+use supervisor::{Action, Request, Seen};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// Time limit for strace to attach or detach on a busy machine.
 const STRACE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time between two questions to the supervisor. The thread is held meanwhile, so this only bounds how long the other threads go on.
+const HITS_POLL: Duration = Duration::from_millis(5);
 
 pub(crate) const SYNCS: &str = "fdatasync,fsync,msync,syncfs";
 pub(crate) const WRITES: &str = "write,pwrite64,writev,pwritev,pwritev2,sendfile,splice,copy_file_range";
@@ -85,6 +89,7 @@ impl Failpoint {
             calls,
             files: files.to_vec(),
             pattern: None,
+            is_by_peer: false,
             reported: Vec::new(),
             when: self.when,
             action,
@@ -112,11 +117,7 @@ enum Tracer {
         process: Box<Child>,
         trace: PathBuf,
     },
-    /// It writes the call at which it has killed to `report`.
-    CrashPoint {
-        process: Box<Child>,
-        report: PathBuf,
-    },
+    Own(Traced),
     /// With the number of the failpoint.
     Supervisor(usize),
 }
@@ -221,7 +222,7 @@ impl Testbed {
         Ok(Armed { tracer: Tracer::Strace { process: Box::new(strace), trace }, files, pid, pids })
     }
 
-    /// Activates a failpoint without strace. On virtual time it also applies to later processes of the node.
+    /// Activates a failpoint without strace. It also applies to later processes of the node, from their first call on.
     pub(crate) async fn arm_own_tracer(
         &self,
         index: NodeIndex,
@@ -229,21 +230,16 @@ impl Testbed {
     ) -> Result<Armed, ClusterError> {
         let doing = || ClusterError::io(format!("attaching a tracer to {}", self.node(index).name));
         let files = failpoint.files.clone();
-        let pids = self.pids(index).await;
-        let pid = pids.first().copied().unwrap_or_default();
-        if self.hosts().has_virtual_time() {
-            return Ok(Armed {
-                tracer: Tracer::Supervisor(ask(&Request::Arm(failpoint))?),
-                files,
-                pid,
-                pids,
-            });
-        }
-        let report = self.fresh_trace(index, pid);
-        let command = supervisor::crash_point(&failpoint, &pids, &report)
-            .ok_or_else(|| doing()(std::io::Error::other("that needs an x86-64 processor")))?;
-        let process = Command::from(command).process_group(0).kill_on_drop(true).spawn().map_err(doing())?;
-        Ok(Armed { tracer: Tracer::CrashPoint { process: Box::new(process), report }, files, pid, pids })
+        // No process may start between the list and the tracer.
+        let mut server = self.servers[index.0].lock().await;
+        let runs = matches!(server.state().await, ProcessState::Running { .. } | ProcessState::Paused { .. });
+        let pids = if runs { server.pids() } else { Vec::new() };
+        let tracer = if self.hosts().has_virtual_time() {
+            Tracer::Supervisor(ask(&Request::Arm(failpoint))?)
+        } else {
+            Tracer::Own(self.tracers[index.0].arm(&pids, failpoint).await.map_err(doing())?)
+        };
+        Ok(Armed { tracer, files, pid: pids.first().copied().unwrap_or_default(), pids })
     }
 
     /// Removes the trace of an earlier failpoint in this process, which has already been evaluated.
@@ -288,15 +284,37 @@ impl Armed {
     pub(crate) fn effects(&self) -> Vec<String> {
         let text = match &self.tracer {
             Tracer::Strace { trace, .. } => fs::read_to_string(trace).unwrap_or_default(),
-            Tracer::CrashPoint { report, .. } => {
-                return fs::read_to_string(report).unwrap_or_default().lines().map(str::to_owned).collect();
-            }
+            Tracer::Own(traced) => return traced.hits(),
             Tracer::Supervisor(number) => return ask(&Request::Hits(*number)).unwrap_or_default(),
         };
         let told = |line: &&str| {
             ["(DELAYED)", "(INJECTED)", "killed by SIGKILL"].iter().any(|mark| line.contains(mark))
         };
         text.lines().filter(told).map(str::to_owned).collect()
+    }
+
+    /// Waits for the first of the [effects](Armed::effects).
+    pub(crate) async fn first_effect(&self) -> String {
+        if let Tracer::Own(traced) = &self.tracer
+            && !traced.await_hit().await
+        {
+            return pending().await;
+        }
+        loop {
+            if let Some(effect) = self.effects().into_iter().next() {
+                return effect;
+            }
+            sleep(HITS_POLL).await;
+        }
+    }
+
+    /// The reported calls that have passed, after [`Armed::detach`].
+    pub(crate) fn seen(&self) -> Vec<Seen> {
+        match &self.tracer {
+            Tracer::Strace { .. } => Vec::new(),
+            Tracer::Own(traced) => traced.seen(),
+            Tracer::Supervisor(number) => ask(&Request::Seen(*number)).unwrap_or_default(),
+        }
     }
 
     /// The last call in the trace, with its arguments.
@@ -320,7 +338,11 @@ impl Armed {
     pub(crate) async fn detach(&mut self) -> Result<(), ClusterError> {
         let doing = || ClusterError::io("ending a tracer");
         let tracer = match &mut self.tracer {
-            Tracer::Strace { process, .. } | Tracer::CrashPoint { process, .. } => process,
+            Tracer::Strace { process, .. } => process,
+            Tracer::Own(traced) => {
+                let ended = timeout(STRACE_TIMEOUT, traced.disarm()).await;
+                return ended.map_err(|elapsed| doing()(elapsed.into()));
+            }
             Tracer::Supervisor(number) => return ask(&Request::Disarm(*number)),
         };
         if let Some(pid) = tracer.id() {

@@ -4,6 +4,7 @@
 //! that the event causes, and the next event cannot be missed.
 
 use crate::{Link, NodeIndex};
+use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, VecDeque};
@@ -11,7 +12,7 @@ use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
 
 /// Maximum total size of the waiting messages in bytes. Further messages are lost.
@@ -153,6 +154,25 @@ fn count(counts: &mut Counts, message: &Carried) {
     }
 }
 
+/// The messages of one type that a watcher has seen on one link.
+#[derive(Clone, Debug)]
+pub(crate) struct Sent {
+    pub name: String,
+    pub link: Link,
+    /// By the monotonic clock.
+    pub first_at: Duration,
+    pub count: u64,
+}
+
+fn note_sent(all: &mut Vec<Sent>, Carried { name, link, .. }: &Carried) {
+    if let Some(sent) = all.iter_mut().find(|sent| sent.link == *link && sent.name == *name) {
+        sent.count += 1;
+    } else if all.len() < KINDS_MAX {
+        let first_at = clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(Duration::ZERO, Duration::from);
+        all.push(Sent { name: name.clone(), link: *link, first_at, count: 1 });
+    }
+}
+
 /// Keeps all messages waiting until it is dropped.
 #[derive(Debug)]
 pub struct Standstill(Arc<Signals>);
@@ -191,7 +211,7 @@ struct Watcher {
     filter: Filter,
     /// Number of matching messages up to the awaited one.
     remaining: u32,
-    seen: Arc<Mutex<Counts>>,
+    seen: Arc<Mutex<Vec<Sent>>>,
     caught: oneshot::Sender<Caught>,
 }
 
@@ -308,7 +328,7 @@ impl Gate {
         point: Point,
         filter: Filter,
         nth: u32,
-    ) -> (oneshot::Receiver<Caught>, Arc<Mutex<Counts>>) {
+    ) -> (oneshot::Receiver<Caught>, Arc<Mutex<Vec<Sent>>>) {
         let (caught, receiver) = oneshot::channel();
         let seen = Arc::default();
         self.state.lock().watchers.push(Watcher {
@@ -355,7 +375,7 @@ impl State {
         self.watchers.retain(|watcher| !watcher.caught.is_closed());
         for watcher in &mut self.watchers {
             if point == Point::BeforeSend {
-                count(&mut watcher.seen.lock(), message);
+                note_sent(&mut watcher.seen.lock(), message);
             }
             watcher.remaining -= u32::from(watcher.point == point && watcher.filter.takes(message));
         }

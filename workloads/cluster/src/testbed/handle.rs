@@ -1,5 +1,6 @@
 //! The nodes of a run: their servers and links.
 
+use super::tracer::TracerSlot;
 use super::{Database, Hosts, Launch, Port, Process, Server};
 use crate::linux::clocks;
 use crate::linux::disk::work::Storage;
@@ -62,6 +63,9 @@ pub struct Testbed {
     /// How often a fault has ended each node's server, or has announced that it may end.
     hits: SyncMutex<BTreeMap<NodeIndex, u64>>,
     pub(super) storages: Vec<Arc<Storage>>,
+    pub(super) tracers: Vec<TracerSlot>,
+    /// The node that was last seen to lead.
+    pub(crate) last_leader: SyncMutex<Option<NodeIndex>>,
 }
 
 impl Testbed {
@@ -72,6 +76,8 @@ impl Testbed {
         let (uptimes, cuts, excused, unheard, hits) = Default::default();
         let storages = nodes.iter().map(Storage::of).collect();
         Testbed {
+            tracers: nodes.iter().map(|_| TracerSlot::default()).collect(),
+            last_leader: SyncMutex::default(),
             nodes,
             members,
             servers,
@@ -187,6 +193,7 @@ impl Testbed {
         if let Some(by) = extra_uptime {
             clocks::begin_later(&mut launch.command, by);
         }
+        self.tracers[node.index.0].follow(&mut launch.command);
         Ok(launch)
     }
 

@@ -14,6 +14,7 @@ mod launch;
 mod need;
 mod resources;
 mod script;
+mod tracer;
 mod traffic;
 
 pub use crate::linux::disk::Disk;

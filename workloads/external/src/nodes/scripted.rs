@@ -124,6 +124,10 @@ impl Database for Scripted {
         node.0 < self.scripts.members && self.scripts.look(node, "leader", text).await.is_ok()
     }
 
+    fn asks_by_script(&self) -> bool {
+        true
+    }
+
     fn script(&self, node: &Node, text: &str) -> Script {
         self.scripts.of_fault(node.index, text)
     }

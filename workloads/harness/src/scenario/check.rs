@@ -49,7 +49,7 @@ impl<'a> Check<'a> {
         match step {
             Step::Await(Await { event, at, peers, binding, .. }) => {
                 let is_server = (self.vocabulary.lack)(Need::Messages).is_some();
-                let seen = if is_server && peers.0.is_empty() { event.of_server() } else { None };
+                let seen = if is_server { event.of_server(!peers.0.is_empty()) } else { None };
                 if let Some(need) = seen.as_ref().unwrap_or(event).need() {
                     self.need(need, "this event cannot be seen")?;
                 }
@@ -119,7 +119,7 @@ impl<'a> Check<'a> {
     fn need(&self, need: Need, consequence: &str) -> Result<(), Mistake> {
         let remedy = match need {
             Need::Messages => {
-                r#"; servers have the events `connect`, `log`, and `send` without `type` and `to`, and `hold = "*"` for a whole link"#
+                r#"; servers have the events `connect`, `log`, and `send` without `type`, and `hold = "*"` for a whole link"#
             }
             _ => "",
         };

@@ -3,22 +3,27 @@
 use super::nodes::{LEADER, Nodes, Roles};
 use super::outcome::Miss;
 use super::parse::WITHIN;
+use super::seen::SeenEvent;
+use super::step::Step;
 use super::trail::STOPPED;
-use crate::ordered::{Call, Orders};
+use crate::ordered::Orders;
 use crate::{Completion, Flag, duration};
-use cluster::NodeIndex;
-use cluster::events::{Awaited, Event, Kinds, Logs, Sighting, Watch};
+use cluster::events::{Kinds, Logs, Sighting, Watch, await_leader};
+use cluster::faults::Written;
 use cluster::faults::ordered::{InForce, Nemesis, NoEffect};
 use cluster::testbed::Testbed;
 use cluster::testbed::gate::Standstill;
-use parking_lot::Mutex;
+use cluster::{NodeIndex, ProcessState};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
+
+/// Time between two looks at the answers that clients have got.
+const WRITES_POLL: Duration = Duration::from_millis(20);
 
 pub(super) struct Director<'a> {
     pub(super) testbed: &'a Arc<Testbed>,
@@ -30,11 +35,17 @@ pub(super) struct Director<'a> {
     pub(super) logs: Logs,
     /// The latest event, until it may go on.
     pub(super) sighting: Option<Sighting>,
-    /// Whether that event is a message that its node has yet to send.
+    /// The calls that stay held, since their nodes are paused.
+    pub(super) frozen: Vec<Sighting>,
+    pub(super) ahead: Option<Ahead<'a>>,
+    /// Whether the latest event is a message that its node has yet to send.
     pub(super) is_before_send: bool,
     /// Keeps messages waiting between two actions, so that they act as one.
     pub(super) standstill: Option<Standstill>,
     pub(super) disk_calls: Kinds,
+    /// The events of the current step, if it is a `watch`.
+    pub(super) seen: Vec<SeenEvent>,
+    pub(super) written: Written,
 
     pub(super) nemesis: Arc<Nemesis>,
     pub(super) faults: Vec<Applied>,
@@ -51,13 +62,17 @@ pub(super) struct Director<'a> {
     /// The timeout of a request that names none.
     pub(super) deadline: Duration,
     pub(super) open: JoinSet<(NodeIndex, io::Result<Completion>)>,
-    /// Open requests that leave only when the tracer of the next event has attached, and whether one is about to.
-    pub(super) unsent: Mutex<Vec<(NodeIndex, Call)>>,
-    pub(super) awaits_tracer: bool,
     /// The answers to open requests that no step has taken yet.
     pub(super) answers: Vec<(NodeIndex, Completion)>,
     /// For each member, the flag that ends its open requests.
     pub(super) aborts: Vec<Flag>,
+}
+
+/// The next step that watches calls, if only their causes lie before it.
+pub(super) struct Ahead<'a> {
+    pub(super) step: Step,
+    /// Empty until they have begun.
+    pub(super) watches: Vec<Watch<'a>>,
 }
 
 /// A fault in force.
@@ -73,9 +88,31 @@ impl Director<'_> {
     /// Lets the latest event and all messages go on.
     pub(super) async fn let_go(&mut self) {
         self.standstill = None;
-        if let Some(mut sighting) = self.sighting.take() {
+        let Some(mut sighting) = self.sighting.take() else { return };
+        // The kernel would complete the call before it stops the thread.
+        if sighting.holds_call()
+            && matches!(self.testbed.state(sighting.node).await, ProcessState::Paused { .. })
+        {
+            self.frozen.push(sighting);
+        } else {
             sighting.release_call().await;
         }
+    }
+
+    /// `None` after the time limit.
+    pub(super) async fn await_leader(
+        &self,
+        candidates: &[NodeIndex],
+        within: Duration,
+    ) -> Result<Option<NodeIndex>, Miss> {
+        let since = Instant::now();
+        let has_written = &self.written;
+        let written = async move {
+            while candidates.iter().all(|node| has_written(*node, since) != Some(true)) {
+                sleep(WRITES_POLL).await;
+            }
+        };
+        limited(self.stop, within, await_leader(self.testbed, candidates, written)).await
     }
 
     pub(super) fn stand_still(&mut self) {
@@ -87,19 +124,9 @@ impl Director<'_> {
         let mut leader = None;
         if nodes.names().any(|name| name == LEADER) {
             self.standstill = None;
-            let awaited = Awaited {
-                at: self.possible_leaders().await,
-                ..Awaited::anywhere(Event::Leader, self.testbed)
-            };
-            let mut watch = Watch::begin(self.testbed, awaited).await?;
-            let found = limited(self.stop, WITHIN, watch.wait(&mut self.logs)).await?;
-            leader = Some(
-                found
-                    .ok_or_else(|| {
-                        Miss::Unreached(format!("no node led within {}", duration::format(WITHIN)))
-                    })?
-                    .node,
-            );
+            let found = self.await_leader(&self.possible_leaders().await, WITHIN).await?;
+            let none = || Miss::Unreached(format!("no node led within {}", duration::format(WITHIN)));
+            leader = Some(found.ok_or_else(none)?);
         }
         let chosen = self.roles.select(nodes, among, leader, &mut self.rng);
         if chosen.is_empty() {

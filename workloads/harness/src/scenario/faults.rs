@@ -4,6 +4,7 @@ use super::director::{Applied, Director, limited};
 use super::nodes::{ALL, Nodes};
 use super::outcome::Miss;
 use super::step::{Break, Damage, Ending};
+use cluster::events::Sighting;
 use cluster::faults::ordered::{Aim, Order};
 use cluster::faults::{Family, Fault, Shape};
 use cluster::task::erased;
@@ -169,16 +170,19 @@ impl Director<'_> {
             nodes = self.any_nodes(&of_nodes).await?;
         }
         let ended = self.ended_nodes().await;
-        let is_chosen = |applied: &Applied| {
-            let hit = &applied.in_force.nodes;
+        let has_ended_server = |applied: &Applied| {
             let family = applied.in_force.fault().family();
             let is_on_links =
                 matches!(family, Family::Partition | Family::Packet | Family::Message | Family::Client);
+            !is_on_links
+                && family != Family::Pause
+                && applied.in_force.nodes.iter().any(|node| ended.contains(node))
+        };
+        let is_chosen = |applied: &Applied| {
+            let hit = &applied.in_force.nodes;
             let is_kind = match ending {
-                Ending::Start => {
-                    !is_on_links && family != Family::Pause && hit.iter().any(|node| ended.contains(node))
-                }
-                Ending::Resume => family == Family::Pause,
+                Ending::Start => has_ended_server(applied),
+                Ending::Resume => is_pause(applied),
                 Ending::Release => applied.is_hold,
                 Ending::Heal => true,
             };
@@ -194,11 +198,22 @@ impl Director<'_> {
         }
         self.logs.skip();
         self.stand_still();
-        if ending == Ending::Start {
-            for Applied { in_force, .. } in self.faults.extract_if(.., |applied| is_chosen(applied)) {
+        // The watch could hold a server in its start, so then no step but a request waits for that.
+        let is_watched = self.watch_ahead_of_end().await;
+        if ending == Ending::Start || is_watched {
+            let restarts = |applied: &mut Applied| is_chosen(applied) && has_ended_server(applied);
+            // A pause cannot end before a server that was killed in it runs again.
+            let waits = ending == Ending::Heal
+                && self.faults.iter().any(|applied| is_chosen(applied) && is_killed_pause(applied, &ended));
+            for Applied { in_force, .. } in self.faults.extract_if(.., restarts) {
                 self.launching.extend(&in_force.nodes);
                 self.starts.spawn(erased(self.nemesis.end(in_force)));
             }
+            if waits {
+                self.await_launches().await?;
+            }
+        }
+        if ending == Ending::Start {
             return Ok(());
         }
         self.undo(is_chosen).await?;
@@ -214,14 +229,19 @@ impl Director<'_> {
     /// Ends some faults at the same time, since a server may answer only when its peers run.
     pub(super) async fn undo(&mut self, is_chosen: impl Fn(&Applied) -> bool) -> Result<(), Miss> {
         let ended = self.ended_nodes().await;
+        let pauses = self.faults.iter().filter(|applied| is_chosen(applied) && is_pause(applied));
+        let resumed: Vec<NodeIndex> = pauses.flat_map(|applied| applied.in_force.nodes.clone()).collect();
+        let is_free =
+            |sighting: &mut Sighting| resumed.contains(&sighting.node) || ended.contains(&sighting.node);
+        let free: Vec<Sighting> = self.frozen.extract_if(.., is_free).collect();
+        for mut sighting in free {
+            sighting.release_call().await;
+        }
         let mut outcome = Ok(());
         // A server that was killed in a pause must run again before the pause can end.
         for is_second_pass in [false, true] {
             let is_due = |applied: &mut Applied| {
-                let in_force = &applied.in_force;
-                let must_wait = in_force.fault().family() == Family::Pause
-                    && in_force.nodes.iter().any(|node| ended.contains(node));
-                is_chosen(applied) && must_wait == is_second_pass
+                is_chosen(applied) && is_killed_pause(applied, &ended) == is_second_pass
             };
             let ends = self.faults.extract_if(.., is_due).map(|applied| self.nemesis.end(applied.in_force));
             outcome = join_all(ends.collect::<Vec<_>>()).await.into_iter().fold(outcome, Result::and);
@@ -253,4 +273,13 @@ impl Director<'_> {
         self.launching.clear();
         Ok(outcome?)
     }
+}
+
+fn is_pause(applied: &Applied) -> bool {
+    applied.in_force.fault().family() == Family::Pause
+}
+
+/// Whether it is a pause of one of the servers that have `ended`.
+fn is_killed_pause(applied: &Applied, ended: &[NodeIndex]) -> bool {
+    is_pause(applied) && applied.in_force.nodes.iter().any(|node| ended.contains(node))
 }

@@ -4,6 +4,7 @@
 //! each node serves a request -> the steps, from a file or from a test -> all faults end -> the rest of the phase
 //! ```
 
+mod ahead;
 mod build;
 mod check;
 mod command;
@@ -22,6 +23,7 @@ mod patience;
 mod play;
 mod print;
 mod requests;
+mod seen;
 pub mod shrink;
 mod step;
 mod trail;
@@ -36,6 +38,7 @@ pub use own_client::Promise;
 pub(crate) use play::Stage;
 pub use play::{Line, Scenario, Source};
 pub use print::toml_text;
+pub use seen::{SeenEvent, SeenKind, SeenNode};
 pub use step::{Await, Break, Request, Step};
 pub use trail::{Executed, Reach};
 pub use version::{VERSION, check_version};

@@ -47,6 +47,10 @@ impl Roles {
         &self.own_names[node.0]
     }
 
+    pub(super) fn of(&self, node: NodeIndex) -> Vec<String> {
+        self.given.iter().filter(|(_, nodes)| nodes.contains(&node)).map(|(role, _)| role.clone()).collect()
+    }
+
     pub(super) fn clear(&mut self) {
         self.given.clear();
     }

@@ -170,7 +170,12 @@ impl Played {
             let is_required = matches!(step.need, Necessity::Required);
             self.trail.push(trail::of_missed_fault(&place, is_required, &why));
             let result = if is_required { Reach::Unreached } else { Reach::Skipped };
-            self.executed.extend(step.line.map(|line| Executed { line, ended_s: None, result }));
+            self.executed.extend(step.line.map(|line| Executed {
+                line,
+                ended_s: None,
+                result,
+                events: Vec::new(),
+            }));
             if is_required {
                 self.doubts.push(format!(
                     "{place} was not reached: it missed the store: {why}. If that may happen, add `optional = true` to the step"

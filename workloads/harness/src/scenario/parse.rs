@@ -138,8 +138,7 @@ fn point(verb: &'static str, fields: &mut Fields) -> Result<Await, Mistake> {
         "connect" => Event::Connect { is_after },
         _ => {
             let known = ["send", "receive", "connect"].into_iter().chain(DiskCall::ALL.map(|call| call.name));
-            let call = DiskCall::ALL.into_iter().find(|call| call.name == name);
-            let call = call.ok_or_else(|| Mistake::unknown("event", &name, known))?;
+            let call = DiskCall::named(&name).ok_or_else(|| Mistake::unknown("event", &name, known))?;
             let file: Option<String> = fields.take("file")?;
             if let Some(Err(error)) = file.as_deref().map(glob::Pattern::new) {
                 return Err(Mistake(format!(

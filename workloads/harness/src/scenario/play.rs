@@ -11,14 +11,14 @@ use super::own_client::{OwnClient, Promise};
 use super::parse::WITHIN;
 use super::patience::Patience;
 use super::requests::Recovery;
-use super::step::{Invocation, Step};
+use super::step::{Await, Invocation, Request, Step};
 use super::trail::{self, Executed, Reach, SKIPPED};
 use crate::ordered::Orders;
 use crate::{Flag, duration};
 use checker::history::recorder::Recorder;
 use cluster::events::Logs;
 use cluster::faults::ordered::Nemesis;
-use cluster::faults::{FaultSet, Sink, Summary};
+use cluster::faults::{FaultSet, Sink, Summary, Written};
 use cluster::netns::Forwarding;
 use cluster::testbed::Testbed;
 use parking_lot::Mutex;
@@ -77,6 +77,7 @@ pub(crate) struct Stage<'a> {
     pub(crate) orders: Arc<dyn Orders>,
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) sink: Sink,
+    pub(crate) written: Written,
     /// The numbers before belong to the faults of the plan.
     pub(crate) first_fault: u64,
     pub(crate) stop: &'a Flag,
@@ -105,8 +106,18 @@ struct Play<'a> {
 impl Scenario {
     /// `on_served` is called before the first step, when each member has had its time to serve a request.
     pub(crate) async fn play<'a>(&'a self, stage: Stage<'a>, on_served: impl FnOnce()) -> (Played, Summary) {
-        let Stage { recovery, testbed, orders, recorder, sink, first_fault, stop, wind_up, interrupt } =
-            stage;
+        let Stage {
+            recovery,
+            testbed,
+            orders,
+            recorder,
+            sink,
+            written,
+            first_fault,
+            stop,
+            wind_up,
+            interrupt,
+        } = stage;
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         rng.set_stream(STREAM);
         let director = Director {
@@ -119,9 +130,13 @@ impl Scenario {
             ),
             logs: Logs::open(testbed),
             sighting: None,
+            frozen: Vec::new(),
+            ahead: None,
             is_before_send: false,
             standstill: None,
             disk_calls: Default::default(),
+            seen: Vec::new(),
+            written,
             nemesis: Arc::new(Nemesis::new(testbed, sink, self.faults.clone(), first_fault).await),
             faults: Vec::new(),
             begun: Vec::new(),
@@ -131,8 +146,6 @@ impl Scenario {
             is_drawn: self.is_drawn,
             deadline: self.deadline,
             open: JoinSet::new(),
-            unsent: Default::default(),
-            awaits_tracer: false,
             answers: Vec::new(),
             aborts: (0..testbed.members()).map(|_| stop.child_token()).collect(),
         };
@@ -192,12 +205,22 @@ impl Play<'_> {
                 self.director.roles.clear();
                 self.has_strayed = false;
             }
+            let mut next = 0;
             for (at, Line { number, text, step }) in lines.iter().enumerate() {
-                self.director.look_ahead(lines[at..].iter().map(|line| &line.step));
                 if !self.played.is_complete() || self.wind_up.is_cancelled() {
                     return;
                 }
-                self.perform(&format!("line {number}, {},", shortened(text)), Some(*number), step).await;
+                let place = format!("line {number}, {},", shortened(text));
+                if at < next {
+                    self.record(&place, Some(*number), &json!({SKIPPED: "its situation did not arise"}));
+                    continue;
+                }
+                self.director.look_ahead(lines[at..].iter().map(|line| &line.step));
+                let answer = self.perform(&place, Some(*number), step).await;
+                // The rest of the situation would wait for events that cannot come.
+                if self.scenario.is_drawn && is_required_wait(step) && answer.get(SKIPPED).is_some() {
+                    next = at + lines[at..].iter().position(|line| line.step == Step::heal(ALL)).unwrap_or(0);
+                }
                 if matches!(step, Step::Recovery(_)) && at > 0 && lines[at - 1].step == Step::heal(ALL) {
                     self.played.situations += 1;
                     self.played.reached_situations += u64::from(!std::mem::take(&mut self.has_skipped));
@@ -251,6 +274,7 @@ impl Play<'_> {
                     }
                 }
             }
+            self.director.ahead = None;
             self.director.let_go().await;
             // The test's own client would otherwise meet a server that is still starting.
             if let Err(miss) = self.director.await_starts().await {
@@ -343,13 +367,23 @@ impl Play<'_> {
             }
         };
         self.has_strayed |= answer.get(SKIPPED).is_some();
+        self.record(place, line, &answer);
+        answer
+    }
+
+    fn record(&mut self, place: &str, line: Option<usize>, answer: &Value) {
+        let events = std::mem::take(&mut self.director.seen);
         if self.played.trail.len() < TRAIL_LINES {
             let ended_s = self.recorder.now_ns() as f64 / 1e9;
-            let result = Reach::of(&answer, self.director.stop.is_cancelled());
-            self.played.trail.push(trail::of_step(ended_s, place, &answer));
-            self.played.executed.extend(line.map(|line| Executed { line, ended_s: Some(ended_s), result }));
+            let result = Reach::of(answer, self.director.stop.is_cancelled());
+            self.played.trail.push(trail::of_step(ended_s, place, answer));
+            self.played.executed.extend(line.map(|line| Executed {
+                line,
+                ended_s: Some(ended_s),
+                result,
+                events,
+            }));
         }
-        answer
     }
 
     fn set_all_down(&mut self, are_all_down: bool) {
@@ -411,6 +445,7 @@ impl Play<'_> {
         if !director.faults.is_empty() {
             self.own_client.lock().on_fault();
         }
+        director.ahead = None;
         director.let_go().await;
         let _ = director.await_launches().await;
         let _ = director.undo(|_| true).await;
@@ -419,6 +454,13 @@ impl Play<'_> {
             self.played.add_miss("the end of the steps", miss);
         }
     }
+}
+
+fn is_required_wait(step: &Step) -> bool {
+    matches!(
+        step,
+        Step::Await(Await { is_optional: false, .. }) | Step::Request(Request { demand: Some(_), .. })
+    )
 }
 
 fn shortened(step: &str) -> String {

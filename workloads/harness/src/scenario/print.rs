@@ -108,7 +108,7 @@ impl Table {
                     ends = ["at", "from"];
                 }
             }
-            Event::Send { is_after } => self.set(moment(*is_after), "send"),
+            Event::Send { is_after, .. } => self.set(moment(*is_after), "send"),
             Event::Connect { is_after } => self.set(moment(*is_after), "connect"),
             Event::Disk { is_after, call, file } => {
                 self.set(moment(*is_after), call.name);

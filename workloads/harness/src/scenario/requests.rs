@@ -5,12 +5,13 @@ use super::demand::{Demand, Force, to_json};
 use super::director::{Director, limited};
 use super::nodes::{Binding, Nodes};
 use super::outcome::Miss;
-use super::step::{Pace, Request, Step};
+use super::step::{Pace, Request};
 use crate::completion::{is_refusal, is_service};
 use crate::ordered::Call;
 use crate::wait::REFUSED_PAUSE;
 use crate::{Completion, Wanted, duration};
 use cluster::NodeIndex;
+use cluster::backoff::Backoff;
 use cluster::task::erased;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, try_join_all};
@@ -129,10 +130,12 @@ impl Director<'_> {
         self.await_starts().await?;
         self.open_with_requests(within).await?;
         let mut lack = "a node served no request".to_owned();
+        let backoff = Backoff::new(REFUSED_PAUSE);
         while Instant::now() < end {
             let Some(why) = recovery().await else { return Ok(()) };
             lack = why;
-            self.sleep(REFUSED_PAUSE).await?;
+            limited(self.stop, end - Instant::now(), backoff.pause()).await?;
+            self.logs.skip();
         }
         Err(Miss::Unreached(format!("the store did not recover within {}: {lack}", duration::format(within))))
     }
@@ -144,17 +147,16 @@ impl Director<'_> {
         let count = count.draw(&mut self.rng);
         let deadline = deadline.unwrap_or(self.deadline);
         if *pace != Pace::Open || !self.starts.is_empty() {
+            // A watch could hold a server in its start.
+            self.discard_watches();
             self.let_go().await;
             self.await_starts().await?;
         }
         let targets = nodes.iter().flat_map(|node| std::iter::repeat_n(*node, count as usize));
         if *pace == Pace::Open {
+            self.watch_ahead().await;
             for node in targets {
-                let calls = self.calls(wanted, node, deadline)?;
-                self.unsent.get_mut().extend(calls.into_iter().map(|call| (node, call)));
-            }
-            if !self.awaits_tracer {
-                self.send_unsent();
+                self.calls(wanted, node, deadline)?.into_iter().for_each(|call| self.leave_open(node, call));
             }
             return Ok(json!({}));
         }
@@ -179,21 +181,11 @@ impl Director<'_> {
         Ok(last_answers(answers))
     }
 
-    /// Notes whether the `coming` steps are open requests, and then an event that they may cause before a tracer sees it.
-    pub(super) fn look_ahead<'s>(&mut self, mut coming: impl Iterator<Item = &'s Step>) {
-        let next = coming.find(|step| !matches!(step, Step::Request(Request { pace: Pace::Open, .. })));
-        self.awaits_tracer =
-            matches!(next, Some(Step::Await(step)) if self.needs_tracer(&self.as_seen(&step.event)));
-    }
-
-    pub(super) fn send_unsent(&mut self) {
-        for (node, mut call) in self.unsent.get_mut().drain(..) {
-            // The request leaves now, before the next step acts.
-            let early = (&mut call).now_or_never();
-            self.open.spawn(erased(async move {
-                (node, if let Some(ended) = early { ended } else { call.await })
-            }));
-        }
+    fn leave_open(&mut self, node: NodeIndex, mut call: Call) {
+        // The request leaves now, before the next step acts.
+        let early = (&mut call).now_or_never();
+        self.open
+            .spawn(erased(async move { (node, if let Some(ended) = early { ended } else { call.await }) }));
     }
 
     pub(super) async fn await_answer(
@@ -246,7 +238,6 @@ impl Director<'_> {
     /// Waits until every open request has ended, which each does at its deadline.
     pub(super) async fn await_open(&mut self) -> Result<(), Miss> {
         self.answers.clear();
-        self.send_unsent();
         while let Some(ended) = self.open.join_next().await {
             ended.map_err(io::Error::other)?.1?;
         }

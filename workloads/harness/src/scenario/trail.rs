@@ -1,5 +1,6 @@
 //! When each step ended, by the clock of the history, and with which result: `steps.txt` for people, and `steps.json` for programs.
 
+use super::seen::SeenEvent;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -14,12 +15,15 @@ const RESULT_CHARS: usize = 300;
 const EXECUTED: &str = "steps.json";
 
 /// An execution of a step of a file.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Executed {
     pub line: usize,
     /// `None` for a fault that has missed the store, since that shows only after the run.
     pub ended_s: Option<f64>,
     pub result: Reach,
+    /// The events that a `watch` has seen, in the order of their first occurrence.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<SeenEvent>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +84,7 @@ impl Executed {
             Some(_) | None => Reach::Reached,
         };
         let ended_s = time.trim().strip_suffix(" s").and_then(|number| number.parse().ok());
-        Some(Executed { line: rest.split_once(',')?.0.parse().ok()?, ended_s, result })
+        Some(Executed { line: rest.split_once(',')?.0.parse().ok()?, ended_s, result, events: Vec::new() })
     }
 }
 
@@ -99,7 +103,12 @@ mod tests {
             (json!({"ok": false, "error": "no leader"}), false, Reach::Unreached),
             (json!({"ok": false, "error": "the run was stopped"}), true, Reach::Stopped),
         ] {
-            let all = [Executed { line: 7, ended_s: Some(1.5), result: Reach::of(&answer, is_stopped) }];
+            let all = [Executed {
+                line: 7,
+                ended_s: Some(1.5),
+                result: Reach::of(&answer, is_stopped),
+                events: Vec::new(),
+            }];
             assert_eq!(all[0].result, result);
             Executed::write(&all, folder.path()).unwrap();
             assert_eq!(Executed::read(folder.path()).unwrap(), all);
@@ -109,6 +118,9 @@ mod tests {
             );
         }
         let missed = Executed::all_of(r#"afterwards  line 7, { kill = "a" } -> {"error":"it mis"#);
-        assert_eq!(missed, [Executed { line: 7, ended_s: None, result: Reach::Unreached }]);
+        assert_eq!(
+            missed,
+            [Executed { line: 7, ended_s: None, result: Reach::Unreached, events: Vec::new() }]
+        );
     }
 }

@@ -3,11 +3,11 @@
 use super::director::{Director, limited};
 use super::nodes::Nodes;
 use super::outcome::Miss;
+use super::seen::SeenEvent;
 use super::step::Await;
 use super::trail::SKIPPED;
 use crate::duration;
-use cluster::events::{Awaited, DiskCall, Event, Kinds, Watch};
-use cluster::testbed::Need;
+use cluster::events::{Awaited, DiskCall, Event, Kinds, Passed, Sighting, Sort, Watch, distinct};
 use cluster::testbed::gate::{Pattern, Point};
 use serde_json::{Value, json};
 use std::future::pending;
@@ -18,30 +18,28 @@ const OTHERS_SHOWN: usize = 12;
 
 impl<'a> Director<'a> {
     pub(super) async fn await_event(&mut self, step: &Await) -> Result<Value, Miss> {
-        let Await { event, at, peers, nth, binding, within, is_optional } = step;
-        let event = &self.as_seen(event);
-        let at = match at {
-            Some(nodes) => self.any_nodes(nodes).await?,
-            None if *event == Event::Leader => self.possible_leaders().await,
-            None => self.any_nodes(&Nodes::default()).await?,
+        let Await { binding, within, is_optional, .. } = step;
+        let mut watch = match self.take_watches().pop() {
+            Some(watch) => watch,
+            None => self.watch_for(step).await?,
         };
-        let place: Vec<&str> = at.iter().map(|node| self.roles.name(*node)).collect();
-        let place = place.join(", ");
-        let peers = self.any_nodes(peers).await?;
-        if let Some(traffic) = self.testbed.hosts().traffic()
-            && *event == Event::Leader
-        {
-            traffic.forget_leader();
-        }
-        let nth = nth.draw(&mut self.rng) as u32;
-        let mut watch = self.begin_watch(Awaited { event: event.clone(), at, peers, nth }).await?;
-        self.send_unsent();
+        let Awaited { event, at, nth, .. } = watch.awaited().clone();
         self.let_go().await;
-        let found = limited(self.stop, *within, watch.wait(&mut self.logs)).await;
-        let others = watch.end().await;
+        let found = if event == Event::Leader {
+            self.await_leader(&at, *within).await.map(|leader| leader.map(Sighting::of_leader))
+        } else {
+            limited(self.stop, *within, watch.wait(&mut self.logs)).await
+        };
         let Some(sighting) = found? else {
             let limit = duration::format(*within);
-            let instead = if *event == Event::Leader { self.late_lines().await } else { others };
+            let place: Vec<&str> = at.iter().map(|node| self.roles.name(*node)).collect();
+            let place = place.join(", ");
+            let (mut instead, passed) = watch.end().await;
+            instead.merge(if event == Event::Leader {
+                self.logs.take_kinds()
+            } else {
+                kinds(&distinct(passed))
+            });
             let why = match nth {
                 2.. if instead.examples().is_empty() => {
                     format!("it did not happen {nth} times at {place} within {limit}")
@@ -54,6 +52,7 @@ impl<'a> Director<'a> {
             };
             return if *is_optional { Ok(json!({SKIPPED: why})) } else { Err(Miss::Unreached(why)) };
         };
+        watch.end().await;
         // The next step may wait for a line that came in the same write.
         if !matches!(event, Event::Log(_)) {
             self.logs.skip();
@@ -66,30 +65,43 @@ impl<'a> Director<'a> {
         Ok(answer)
     }
 
-    /// The event as these hosts show it.
-    pub(super) fn as_seen(&self, event: &Event) -> Event {
-        let of_server = if self.testbed.hosts().traffic().is_none() { event.of_server() } else { None };
+    /// The event of a step, as these hosts show it.
+    pub(super) fn as_seen(&self, Await { event, peers, .. }: &Await) -> Event {
+        let is_server = self.testbed.hosts().traffic().is_none();
+        let of_server = if is_server { event.of_server(!peers.0.is_empty()) } else { None };
         of_server.unwrap_or_else(|| event.clone())
     }
 
-    pub(super) fn needs_tracer(&self, event: &Event) -> bool {
-        !self.testbed.hosts().has_virtual_time() && event.need() == Some(Need::Syscalls)
-    }
-
-    async fn begin_watch(&mut self, awaited: Awaited) -> Result<Watch<'a>, Miss> {
-        // A process must run before a tracer can attach, and has only one.
-        if self.needs_tracer(&awaited.event) {
-            self.await_launches().await?;
-            if let Some(sighting) = &mut self.sighting {
-                sighting.release_call().await;
-            }
+    pub(super) async fn watch_for(&mut self, step: &Await) -> Result<Watch<'a>, Miss> {
+        let event = self.as_seen(step);
+        let at = match &step.at {
+            Some(nodes) => self.any_nodes(nodes).await?,
+            None if event == Event::Leader => self.possible_leaders().await,
+            None => self.any_nodes(&Nodes::default()).await?,
+        };
+        let peers = self.any_nodes(&step.peers).await?;
+        if let Some(traffic) = self.testbed.hosts().traffic()
+            && event == Event::Leader
+        {
+            traffic.forget_leader();
         }
-        Ok(Watch::begin(self.testbed, awaited).await?)
+        let nth = step.nth.draw(&mut self.rng) as u32;
+        Ok(Watch::begin(self.testbed, Awaited { event, at, peers, nth }).await?)
     }
 
-    /// The lines that the nodes have logged since the previous event.
-    async fn late_lines(&mut self) -> Kinds {
-        lines_during(self, Duration::from_millis(20)).await.unwrap_or_default()
+    /// A watch for each sort of events that these hosts show. None of them holds an event.
+    pub(super) async fn watch_all(&mut self) -> Vec<Watch<'a>> {
+        let testbed = self.testbed;
+        let sends = match testbed.hosts().traffic() {
+            Some(_) => Event::Message { point: Point::BeforeSend, pattern: Pattern::default() },
+            None => Event::Send { is_after: false, is_to_peer: true },
+        };
+        let mut watches = Vec::new();
+        for event in [sends, Event::Disk { is_after: false, call: DiskCall::ALL[0], file: None }] {
+            let endless = Awaited { nth: u32::MAX, ..Awaited::anywhere(event, testbed) };
+            watches.extend(Watch::begin(testbed, endless).await);
+        }
+        watches
     }
 
     fn listed(&self, kinds: &Kinds) -> String {
@@ -116,23 +128,27 @@ impl<'a> Director<'a> {
 
     /// Sleeps, and returns the events of all sorts that these hosts show.
     pub(super) async fn watch(&mut self, time: Duration) -> Result<Value, Miss> {
-        let testbed = self.testbed;
-        let messages = Event::Message { point: Point::BeforeSend, pattern: Pattern::default() };
-        let calls = Event::Disk { is_after: false, call: DiskCall::ALL[0], file: None };
-        let endless = |event| Awaited { nth: u32::MAX, ..Awaited::anywhere(event, testbed) };
-        let of_messages = self.begin_watch(endless(messages)).await;
-        let of_calls = self.begin_watch(endless(calls)).await;
+        let mut watches = self.take_watches();
+        if watches.is_empty() {
+            watches = self.watch_all().await;
+        }
         self.let_go().await;
-        let lines = lines_during(self, time).await?;
-        let mut answer = json!({"log_lines": self.examples(&lines)});
-        if let Ok(watch) = of_messages {
-            answer["messages"] = self.examples(&watch.end().await);
+        limited(self.stop, time, pending::<()>()).await?;
+        let mut passed = Vec::new();
+        for watch in watches {
+            passed.extend(watch.end().await.1);
         }
-        if let Ok(watch) = of_calls {
-            let calls = watch.end().await;
-            answer["disk_calls"] = self.examples(&calls);
-            self.disk_calls.merge(calls);
-        }
+        let passed = distinct(passed);
+        let is_call = |passed: &Passed| matches!(passed.sort, Sort::Disk { .. });
+        let (calls, sends): (Vec<_>, Vec<_>) = passed.iter().cloned().partition(is_call);
+        let lines = self.logs.take_kinds();
+        let answer = json!({
+            "log_lines": self.examples(&lines),
+            "messages": self.examples(&kinds(&sends)),
+            "disk_calls": self.examples(&kinds(&calls)),
+        });
+        self.disk_calls.merge(kinds(&calls));
+        self.seen = passed.into_iter().filter_map(|passed| SeenEvent::of(passed, &self.roles)).collect();
         Ok(answer)
     }
 
@@ -141,10 +157,11 @@ impl<'a> Director<'a> {
     }
 }
 
-async fn lines_during(director: &mut Director<'_>, time: Duration) -> Result<Kinds, Miss> {
-    let every_line =
-        Awaited { nth: u32::MAX, ..Awaited::anywhere(Event::Log(String::new()), director.testbed) };
-    let mut watch = Watch::begin(director.testbed, every_line).await?;
-    limited(director.stop, time, watch.wait(&mut director.logs)).await?;
-    Ok(watch.end().await)
+/// Calls have no counts, which would change their order from run to run.
+fn kinds(all: &[Passed]) -> Kinds {
+    let mut kinds = Kinds::default();
+    for Passed { node, sort, count, .. } in all {
+        kinds.add(&sort.describe(*node), if matches!(sort, Sort::Disk { .. }) { 0 } else { *count });
+    }
+    kinds
 }

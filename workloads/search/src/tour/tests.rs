@@ -40,6 +40,7 @@ fn play(tour: &mut Tour, space: &mut Space, result: impl Fn(&Step) -> Reach) -> 
         let steps =
             episodes_of_lines(&round).into_keys().zip(episodes.iter().flat_map(Episode::steps)).zip(1..);
         let executed = |((line, step), at): (_, u32)| Executed {
+            events: Vec::new(),
             line,
             ended_s: Some((at * 4).into()),
             result: result(step),

@@ -65,6 +65,16 @@ pub(crate) fn wait() -> io::Result<(Pid, Report)> {
     Ok((tid, Report::of(status)))
 }
 
+/// The same without waiting; `None` if all tracees run, or if there is none.
+pub(crate) fn try_wait() -> io::Result<Option<(Pid, Report)>> {
+    let mut status = 0;
+    // SAFETY: the kernel writes one int.
+    match Errno::result(unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL | libc::WNOHANG) }) {
+        Ok(0) | Err(Errno::ECHILD) => Ok(None),
+        tid => Ok(Some((tid?, Report::of(status)))),
+    }
+}
+
 impl Report {
     fn of(status: i32) -> Report {
         if !libc::WIFSTOPPED(status) {

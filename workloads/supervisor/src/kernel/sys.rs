@@ -84,9 +84,18 @@ pub(crate) fn kill_as_timer(pid: Pid, tid: Option<Pid>, signal: i32, id: i32, va
 
 /// Fills in the events without waiting, and returns whether there are any.
 pub(crate) fn poll(entries: &mut [libc::pollfd]) -> io::Result<bool> {
+    poll_for(entries, 0)
+}
+
+/// The same, but waits for the first event.
+pub(crate) fn await_any(entries: &mut [libc::pollfd]) -> io::Result<bool> {
+    poll_for(entries, -1)
+}
+
+fn poll_for(entries: &mut [libc::pollfd], limit_ms: i32) -> io::Result<bool> {
     loop {
         // SAFETY: it stays within the entries.
-        match checked(unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, 0) }) {
+        match checked(unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, limit_ms) }) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             ready => return Ok(ready? > 0),
         }

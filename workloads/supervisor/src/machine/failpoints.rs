@@ -1,10 +1,12 @@
 //! Delays a server's system call, holds it, lets it fail, or kills the process instead.
 
-use super::state::{Call, Machine};
+use super::state::{Armed, Call, Machine};
 use crate::Action;
-use crate::failpoint::Match;
+use crate::failpoint::{Entry, to_v4};
 use nix::libc;
 use std::io;
+use std::net::Ipv4Addr;
+use std::time::Duration;
 
 /// A day, in ns. The harness disarms the failpoint much earlier.
 const HOLD: i64 = 24 * 3600 * 1_000_000_000;
@@ -15,7 +17,16 @@ impl Machine {
         if !self.is_server(call.pid) {
             return Ok(None);
         }
-        for armed in &mut self.failpoints {
+        let mut failpoints = std::mem::take(&mut self.failpoints);
+        let outcome = self.apply_failpoints(&mut failpoints, call);
+        self.failpoints = failpoints;
+        outcome
+    }
+
+    fn apply_failpoints(&mut self, failpoints: &mut [Armed], call: &mut Call) -> io::Result<Option<i32>> {
+        let at = Duration::from_nanos(self.clock.read(libc::CLOCK_MONOTONIC) as u64);
+        let entry = Entry { thread: call.memory(), number: call.number, args: call.args, at };
+        for armed in failpoints {
             let Some(failpoint) = armed.failpoint.as_ref().filter(|failpoint| failpoint.host == call.host)
             else {
                 continue;
@@ -23,17 +34,10 @@ impl Machine {
             // The thread can show no effect of a call before it makes the next one.
             let finished = armed.finishing.take_if(|(tid, _)| *tid == call.tid);
             let action = if finished.is_some() { Action::HoldBefore } else { failpoint.action };
-            let description = match finished {
-                Some((_, description)) => description,
-                None => match armed.tally.observe(failpoint, call.memory(), call.number, &call.args) {
-                    Some(Match::Hit(description)) => description,
-                    Some(Match::Unaffected(line)) => {
-                        armed.hits.push(line);
-                        continue;
-                    }
-                    None => continue,
-                },
-            };
+            let description = finished.map(|(_, description)| description).or_else(|| {
+                armed.tally.observe(failpoint, &entry, |descriptor| self.remote_host(call, descriptor))
+            });
+            let Some(description) = description else { continue };
             if !matches!(action, Action::HoldAfter) {
                 armed.hits.push(description.clone());
             }
@@ -52,15 +56,29 @@ impl Machine {
         Ok(None)
     }
 
+    fn remote_host(&mut self, call: &Call, descriptor: u64) -> Option<Ipv4Addr> {
+        let file = self.descriptor(call.pid, descriptor).ok()?;
+        to_v4(self.inet(&file)?.remote?.ip())
+    }
+
     /// Delayed calls go on at once.
-    pub(crate) fn disarm(&mut self, number: usize) {
-        let Some(armed) = self.failpoints.get_mut(number) else { return };
-        armed.failpoint = None;
-        for tid in &std::mem::take(&mut armed.delayed) {
-            if let Some(thread) = self.threads.get_mut(tid) {
-                thread.call.iter_mut().for_each(|call| call.delayed_until = 0);
+    pub(crate) fn disarm(&mut self, number: usize) -> io::Result<()> {
+        let Some(armed) = self.failpoints.get_mut(number) else { return Ok(()) };
+        let action = armed.failpoint.take().map(|failpoint| failpoint.action);
+        for tid in std::mem::take(&mut armed.delayed) {
+            let Some(mut call) = self.threads.get_mut(&tid).and_then(|thread| thread.call.take()) else {
+                continue;
+            };
+            call.delayed_until = 0;
+            // The thread stands at the call after the one that was hit. The failpoints that were armed since have not seen it.
+            if matches!(action, Some(Action::HoldAfter)) {
+                self.tamper(&mut call)?;
+            }
+            if let Some(thread) = self.threads.get_mut(&tid) {
+                thread.call = Some(call);
                 thread.wake();
             }
         }
+        Ok(())
     }
 }

@@ -87,7 +87,10 @@ impl Machine {
                 self.failpoints.push(Armed { failpoint: Some(failpoint), ..Armed::default() });
                 return Ok(json!(self.failpoints.len() - 1));
             }
-            Request::Disarm(number) => self.disarm(number),
+            Request::Disarm(number) => self.disarm(number)?,
+            Request::Seen(number) => {
+                return Ok(json!(self.failpoints.get(number).map(|armed| armed.tally.seen())));
+            }
             Request::Hits(number) => return Ok(json!(self.failpoints.get(number).map(|armed| &armed.hits))),
             Request::Release => self.is_released = true,
         }

@@ -7,6 +7,7 @@
 //! answers itself again.
 
 use super::recovery::note_end;
+use crate::backoff::Backoff;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged};
 use crate::faults::{Family, Target};
 use crate::task::erased;
@@ -18,7 +19,7 @@ use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant as Clock};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Time limit until the port of an ended process refuses connections. This takes one packet in each direction, on a
 /// busy machine.
@@ -26,6 +27,9 @@ const REFUSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time limit for a server that survived a fault to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Time between the first questions whether a server answers.
+const ANSWER_POLL: Duration = Duration::from_millis(20);
 
 /// Time for which a restart waits for an answer while other faults are active: for a store with an operator's API, which
 /// answers only with a quorum, and for others, which may need that long on a busy machine to read their files.
@@ -126,13 +130,14 @@ pub(crate) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Val
 /// answers is also restarted.
 pub(crate) async fn revive_or_restart(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {
     let (testbed, start) = (&scene.testbed, Clock::now());
+    let backoff = Backoff::new(ANSWER_POLL);
     while matches!(testbed.state(node).await, ProcessState::Running { .. })
         && testbed.answers(node).await.is_err()
     {
         if start.elapsed() > ANSWER_TIMEOUT {
             testbed.kill(node).await?;
         }
-        sleep(Duration::from_millis(50)).await;
+        backoff.pause().await;
     }
     revive_after(scene.family, testbed, node, &*scene.others_active).await
 }
@@ -151,6 +156,7 @@ async fn revive_after(
     let start = Instant::now();
     let mut proof = json!({});
     let doubtful = testbed.start_doubtful(node).await?;
+    let backoff = Backoff::new(ANSWER_POLL);
     while testbed.answers(node).await.is_err()
         && !others_active()
         && start.elapsed() < database.limits().start
@@ -170,7 +176,7 @@ async fn revive_after(
             }
             break;
         }
-        sleep(Duration::from_millis(20)).await;
+        backoff.pause().await;
     }
     let start = Instant::now();
     let pid = testbed.complete_start(&doubtful).await?;
@@ -197,6 +203,7 @@ async fn await_answer(
 ) -> Result<Value, FaultError> {
     testbed.expect_answer(node);
     let beside = BESIDE_TIMEOUTS[usize::from(testbed.database().admin().is_none())];
+    let backoff = Backoff::new(ANSWER_POLL);
     loop {
         let answer = testbed.answers(node).await;
         let after_ms = start.elapsed().as_millis() as u64;
@@ -210,7 +217,7 @@ async fn await_answer(
                     "{node} does not answer after its start {after_ms} ms ago: {said}"
                 )));
             }
-            Err(_) => sleep(Duration::from_millis(20)).await,
+            Err(_) => backoff.pause().await,
         }
         if let ProcessState::Exited { status } = testbed.state(node).await {
             let log = last_lines(&testbed.log_tail(node));

@@ -2,6 +2,7 @@
 
 use super::Why;
 use super::enter::entered;
+use super::holder::Holder;
 use super::rules::{self, PROBE_PORT};
 use super::shaper::Shaper;
 use crate::linux::disk::Disk;
@@ -15,12 +16,18 @@ use crate::{ClusterError, Disturbance, Disturbed, Hindrance, Link, Node, NodeInd
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::future::pending;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::process::Command;
+use std::time::Duration;
 use std::{fs, io};
 use tokio::net::TcpSocket;
 use tokio::process::Child;
 use tokio::sync::{Mutex, OnceCell};
+use tokio::time::sleep;
+
+/// Time between two looks for a lost probe. The kernel mostly queues its packet before the call that sends it returns.
+const LOSS_POLL: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clients {
@@ -46,12 +53,31 @@ pub(crate) struct Lab {
     /// The nodes with a rule against the clients beside them.
     unreachable: Mutex<BTreeSet<NodeIndex>>,
     responder: Responder,
-    /// The counters of rules that have been replaced.
-    counters: Mutex<BTreeMap<Link, u64>>,
+    counters: Mutex<Counters>,
+    /// `None` if the kernel has no packet queues.
+    holder: parking_lot::Mutex<Option<Holder>>,
     /// Created at the first use.
     shaper: OnceCell<Shaper>,
     /// One per node, or empty.
     disks: Vec<Disk>,
+}
+
+#[derive(Debug, Default)]
+struct Counters {
+    /// Those of the rules that have been replaced.
+    earlier: BTreeMap<Link, u64>,
+    has_blocked_links: bool,
+}
+
+impl Counters {
+    /// Those of the rules in force.
+    async fn current(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
+        if !self.has_blocked_links {
+            return Ok(BTreeMap::new());
+        }
+        let text = run(Command::new("iptables-save").args(["-c", "-t", "filter"]), "").await?;
+        Ok(rules::counters(&text))
+    }
 }
 
 impl Lab {
@@ -108,7 +134,8 @@ impl Lab {
         let counters = Mutex::default();
         let shaper = OnceCell::new();
         let unreachable = Mutex::default();
-        Ok(Lab { places, ports, clients, unreachable, responder, counters, shaper, disks })
+        let holder = Holder::open().ok().into();
+        Ok(Lab { places, ports, clients, unreachable, responder, counters, holder, shaper, disks })
     }
 
     /// Starts a second shaper in the hub, for steady delays. Its rules have no effect after it has ended.
@@ -128,6 +155,33 @@ impl Lab {
         run(Command::new("iptables-restore").args(["-w", "-n"]), &rules::render_exemption(PROBE_PORT))
             .await
             .map(drop)
+    }
+
+    async fn replace_rules(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        let restore = async |holds| {
+            let rules = rules::render(all, &self.ports, holds);
+            run(Command::new("iptables-restore").args(["-w", "-n"]), &rules).await.map(drop)
+        };
+        let holds = self.holder.lock().is_some();
+        if !holds || restore(true).await.is_err() {
+            // A kernel may have queues, and lack the target of iptables for them.
+            restore(false).await?;
+            *self.holder.lock() = None;
+        }
+        self.holder.lock().iter_mut().for_each(|holder| holder.release(&all.links));
+        Ok(())
+    }
+
+    /// Waits until a rule has stopped a probe from this address.
+    async fn loss(&self, sender: SocketAddrV4) -> Probe {
+        loop {
+            let loss = self.holder.lock().as_mut().map(|holder| holder.take_loss(sender));
+            match loss {
+                Some(Some(probe)) => return probe,
+                Some(None) => sleep(LOSS_POLL).await,
+                None => return pending().await,
+            }
+        }
     }
 
     /// Blocks the clients beside these nodes, and no others.
@@ -192,9 +246,10 @@ impl Hosts for Lab {
         }
         let mut counters = self.counters.lock().await;
         // The counters of new rules start at zero.
-        let seen = saved_rules().await?;
-        run(Command::new("iptables-restore").args(["-w", "-n"]), &rules::render(all, &self.ports)).await?;
-        iptables::add(&mut counters, seen);
+        let seen = counters.current().await?;
+        self.replace_rules(all).await?;
+        iptables::add(&mut counters.earlier, seen);
+        counters.has_blocked_links = !all.links.is_empty();
         if self.clients == Clients::Beside {
             self.block_inside(&all.unreachable).await?;
         }
@@ -203,21 +258,24 @@ impl Hosts for Lab {
 
     async fn dropped(&self) -> Result<BTreeMap<Link, u64>, ClusterError> {
         let counters = self.counters.lock().await;
-        let mut all = saved_rules().await?;
-        iptables::add(&mut all, counters.clone());
+        let mut all = counters.current().await?;
+        iptables::add(&mut all, counters.earlier.clone());
         Ok(all)
     }
 
     async fn probe(&self, link: Link) -> Result<Probe, ClusterError> {
         let probe = async {
             let socket = self.places[link.from.0].run(TcpSocket::new_v4).await?;
-            self.responder.probe(socket, SocketAddr::new(IpAddr::V4(address(link.to)), PROBE_PORT)).await
+            socket.bind((address(link.from), 0).into())?;
+            let sender = SocketAddrV4::new(address(link.from), socket.local_addr()?.port());
+            // An earlier probe may have had the same port.
+            self.holder.lock().as_mut().and_then(|holder| holder.take_loss(sender));
+            tokio::select! {
+                biased;
+                probe = self.responder.probe(socket, (address(link.to), PROBE_PORT).into()) => probe,
+                probe = self.loss(sender) => Ok(probe),
+            }
         };
         probe.await.map_err(ClusterError::io(format!("probing {link}")))
     }
-}
-
-async fn saved_rules() -> Result<BTreeMap<Link, u64>, ClusterError> {
-    let text = run(Command::new("iptables-save").args(["-c", "-t", "filter"]), "").await?;
-    Ok(rules::counters(&text))
 }

@@ -11,6 +11,7 @@
 mod cut;
 mod enter;
 mod forward;
+mod holder;
 mod lab;
 mod payload;
 mod rules;
