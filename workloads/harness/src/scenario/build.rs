@@ -98,6 +98,7 @@ impl Await {
             nth: Span::ONE,
             binding: Binding::default(),
             within: WITHIN,
+            held: None,
             is_optional: false,
         }
     }
@@ -132,6 +133,10 @@ impl Await {
 
     pub fn within(self, within: Duration) -> Await {
         Await { within, ..self }
+    }
+
+    pub fn held_ms(self, time: u64) -> Await {
+        Await { held: Some(time.into()), ..self }
     }
 
     pub fn optional(self) -> Await {

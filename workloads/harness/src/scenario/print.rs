@@ -89,7 +89,7 @@ impl Table {
         }
     }
 
-    fn event(&mut self, Await { event, at, peers, nth, binding, within, is_optional }: &Await) {
+    fn event(&mut self, Await { event, at, peers, nth, binding, within, held, is_optional }: &Await) {
         let moment = |is_after: bool| if is_after { "after" } else { "before" };
         let mut ends = ["from", "to"];
         match event {
@@ -108,7 +108,7 @@ impl Table {
                     ends = ["at", "from"];
                 }
             }
-            Event::Send { is_after } => self.set(moment(*is_after), "send"),
+            Event::Send { is_after, .. } => self.set(moment(*is_after), "send"),
             Event::Connect { is_after } => self.set(moment(*is_after), "connect"),
             Event::Disk { is_after, call, file } => {
                 self.set(moment(*is_after), call.name);
@@ -122,6 +122,7 @@ impl Table {
             self.count("nth", *nth);
         }
         self.within(*within);
+        held.iter().for_each(|time| self.time("for", *time));
         self.binding(binding);
         self.set("optional", is_optional.then_some(true));
     }

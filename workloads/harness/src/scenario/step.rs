@@ -64,6 +64,8 @@ pub struct Await {
     pub(super) nth: Span,
     pub(super) binding: Binding,
     pub(super) within: Duration,
+    /// The time for which the event is held before the next step.
+    pub(super) held: Option<Span>,
     /// Whether the scenario goes on if the event does not come.
     pub(super) is_optional: bool,
 }
