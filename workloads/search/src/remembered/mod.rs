@@ -142,7 +142,13 @@ impl Remembered {
             request.replay = Some(folder);
         }
         let out = self.out.join(format!("earlier-{}-{}", replay.finding + 1, replay.attempt + 1));
-        Ok(Order { limit: request.time_limit() + trial::OVERHEAD, request, out, tag: replay })
+        Ok(Order {
+            is_alone: false,
+            limit: request.time_limit() + trial::OVERHEAD,
+            request,
+            out,
+            tag: replay,
+        })
     }
 
     fn plan_folder(&self, replay: Replay) -> PathBuf {
