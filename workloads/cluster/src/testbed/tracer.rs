@@ -78,15 +78,18 @@ impl TracerSlot {
         let mut process =
             tokio::process::Command::from(command).process_group(0).kill_on_drop(true).spawn()?;
         let (orders, unsent) = mpsc::unbounded_channel();
+        let starts = Arc::new(starts);
+        // It stays open until the tracer has read its last order.
+        let open_starts = Arc::clone(&starts);
         tokio::spawn(erased(async move {
             if let Err(error) = converse(socket, unsent).await {
                 tracing::warn!(%error, "a tracer has failed");
                 let _ = process.start_kill();
             }
             let _ = process.wait().await;
-            drop(turn);
+            drop((open_starts, turn));
         }));
-        let tracer = Arc::new(Tracer { orders, starts: Arc::new(starts), next_number: 0.into() });
+        let tracer = Arc::new(Tracer { orders, starts, next_number: 0.into() });
         *self.tracer.lock() = Arc::downgrade(&tracer);
         Ok(tracer)
     }
