@@ -2,6 +2,7 @@
 
 use crate::support::folder::Folder;
 use crate::support::program::without_python;
+use cluster::testbed::Need;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Stdio};
@@ -65,6 +66,26 @@ fn node_that_is_cut_off_is_not_taken_for_the_leader() {
     assert_eq!(session.ask(json!({"wait": "leader"}))["node"], "n1");
     assert_eq!(session.ask(json!({"cut": "n1", "from": "n3"}))["ok"], true);
     assert_eq!(session.ask(json!({"wait": "leader", "within": "1s"}))["ok"], false);
+    session.ask(json!({"verdict": true}));
+    session.assay.wait().unwrap();
+}
+
+#[test]
+fn calls_right_after_a_start_and_after_a_held_call_are_seen() {
+    if without_python() || Need::Syscalls.lack_of_hosts(cluster::Kind::Local).is_some() {
+        crate::skip("this test needs Python and a tracer");
+        return;
+    }
+    let dir = Folder::new();
+    dir.run("init --tests store.toml").exits(0);
+    let start =
+        r#"'for file in "$DATA/old" "$DATA/1-2" "$DATA/new"; do : > "$file"; done; exec python3 server.py'"#;
+    dir.write("store.toml", &dir.read("store.toml").replace(r#""exec python3 server.py""#, start));
+    let mut session =
+        Session::begin(&dir, "run --system-file store.toml --scenario - --own-client --out a-b");
+    let before = |file| json!({"before": "create", "file": file, "at": "n2"});
+    let steps = json!([{"kill": "n2"}, {"start": "n2"}, before("*-*"), before("*")]);
+    assert_eq!(session.ask(steps)["event"], "create new at n2");
     session.ask(json!({"verdict": true}));
     session.assay.wait().unwrap();
 }
