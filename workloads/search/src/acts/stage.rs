@@ -22,6 +22,8 @@ const ELECTION_GUESS: Duration = Duration::from_secs(4);
 
 pub(crate) struct Stage<'a> {
     pub(crate) space: &'a Space,
+    /// The names of its faults. A round asks for them for each of thousands of situations.
+    pub(crate) promised: BTreeSet<String>,
     pub(crate) election: Option<&'a Election>,
     pub(crate) causes: &'a Causes,
     /// The types of a program's messages.
@@ -36,7 +38,7 @@ pub(crate) struct Stage<'a> {
 
 impl Stage<'_> {
     pub(crate) fn allows(&self, fault: &str) -> bool {
-        self.space.allows(fault)
+        self.promised.contains(fault)
     }
 
     pub(crate) fn has_leader(&self) -> bool {

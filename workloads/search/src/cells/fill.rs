@@ -34,7 +34,7 @@ const SITUATIONS_MAX: usize = 60;
 /// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
 const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
 /// A narrow promise rules out most variations.
-const DRAWS_MAX: usize = 20;
+const DRAWS_MAX: usize = 8;
 /// Most workloads of servers need a light load beside the steps for their verdict.
 const LIGHT_RATE: u64 = 5;
 const RATE: u64 = 30;
@@ -177,7 +177,7 @@ impl Cells {
         let queue = self.queue(order, setup, &stage, &events);
         let basics: Vec<&Situation> =
             queue.iter().map(|(situation, _)| situation).filter(|one| one.is_basic(&stage)).collect();
-        let varied_share = VARIED_SHARE[usize::from(order.space.shows_messages)];
+        let mut varied_share = VARIED_SHARE[usize::from(order.space.shows_messages)];
         let mut entries: Vec<Entry> = Vec::new();
         let mut took = Duration::ZERO;
         let mut bytes = 0;
@@ -190,16 +190,20 @@ impl Cells {
                 break;
             }
             let key = format!("k{}", entries.len() + 1);
-            let is_varied = !is_urgent && order.pace == Pace::Short && rng.random_bool(varied_share);
-            let varied = if is_varied { self.variation(&stage, &basics, &events, &key, rng) } else { None };
-            let entry =
-                if is_full { None } else { varied.or_else(|| Entry::of(situation, &stage, &key, rng)) };
-            if let Some(entry) = entry {
-                took += order.each + if entry.situation.is_some() { waits } else { Duration::ZERO };
-                bytes += entry.steps.steps().iter().map(|step| step.to_string().len()).sum::<usize>();
-                self.variations.add(&entry.acts);
-                entries.push(entry);
+            let Some(mut entry) = (!is_full).then(|| Entry::of(situation, &stage, &key, rng)).flatten()
+            else {
+                continue;
+            };
+            if !is_urgent && order.pace == Pace::Short && rng.random_bool(varied_share) {
+                match self.variation(&stage, &basics, &events, &key, rng) {
+                    Some(varied) => entry = varied,
+                    None => varied_share /= 4.0,
+                }
             }
+            took += order.each + if entry.situation.is_some() { waits } else { Duration::ZERO };
+            bytes += entry.steps.steps().iter().map(|step| step.to_string().len()).sum::<usize>();
+            self.variations.add(&entry.acts);
+            entries.push(entry);
         }
         // A round that is ended early has a verdict only if it had a fault.
         let first = entries.iter().position(has_fault)?;

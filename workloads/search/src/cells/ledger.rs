@@ -2,7 +2,7 @@
 
 use super::watched::Watched;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -60,7 +60,7 @@ impl Ledger {
         let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
         let is_own =
             |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PREFIX));
-        for path in files.filter(is_own).collect::<std::collections::BTreeSet<_>>() {
+        for path in files.filter(is_own).collect::<BTreeSet<_>>() {
             let stored = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice::<Ledger>(&bytes).ok());
             if let Some(stored) = stored.filter(|stored| stored.v == VERSION) {
                 ledger.merge(stored);

@@ -121,6 +121,7 @@ impl Cells {
     ) -> Stage<'a> {
         Stage {
             space,
+            promised: space.faults.names().into_iter().collect(),
             election: profile.election.as_ref(),
             causes: &profile.causes,
             message_types: &profile.message_types,

@@ -6,6 +6,7 @@ use super::situation::Events;
 use crate::point::{Event, Point, Role};
 use harness::scenario::{SeenEvent, SeenKind, SeenNode};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// More kinds of events in one episode are mostly files with random names.
 const EVENTS_MAX: usize = 32;
@@ -19,6 +20,8 @@ struct Watch {
     settings: Settings,
     episode: Episode,
     events: Vec<Event>,
+    /// Those of the watch before. One watch may miss an event, and a new build of the store may lack it for good.
+    earlier: Vec<Event>,
 }
 
 /// Whether a step can wait for it.
@@ -66,16 +69,20 @@ impl Watched {
         self.0.iter().any(|watch| watch.settings == *settings && watch.episode == episode)
     }
 
-    /// Replaces an earlier watch, since a new build of the store may have other events.
     pub(super) fn add(&mut self, settings: Settings, episode: Episode, mut events: Vec<Event>) {
         events.retain(is_usable);
         events.truncate(EVENTS_MAX);
-        self.0.retain(|watch| watch.settings != settings || watch.episode != episode);
-        self.0.push(Watch { settings, episode, events });
+        let last =
+            self.0.extract_if(.., |watch| watch.settings == settings && watch.episode == episode).next();
+        let earlier = last.map(|watch| watch.events).unwrap_or_default();
+        self.0.push(Watch { settings, episode, events, earlier });
     }
 
     pub(super) fn merge(&mut self, other: Watched) {
-        other.0.into_iter().for_each(|watch| self.add(watch.settings, watch.episode, watch.events));
+        for Watch { settings, episode, events, earlier } in other.0 {
+            self.add(settings.clone(), episode, earlier);
+            self.add(settings, episode, events);
+        }
     }
 
     /// The events that a store with these settings should have; without settings, all.
@@ -83,9 +90,11 @@ impl Watched {
         let mut all = Events::new();
         for watch in self.0.iter().filter(|watch| settings.is_none_or(|own| own.includes(&watch.settings))) {
             let events = all.entry(watch.episode).or_default();
-            let new: Vec<Event> =
-                watch.events.iter().filter(|event| !events.contains(event)).cloned().collect();
-            events.extend(new);
+            for event in watch.events.iter().chain(&watch.earlier) {
+                if !events.contains(event) {
+                    events.push(event.clone());
+                }
+            }
         }
         all
     }
@@ -96,7 +105,7 @@ impl Watched {
             let events = self.events(Some(settings)).into_iter();
             let points = events
                 .flat_map(|(episode, events)| events.into_iter().map(move |event| (episode, event.point)));
-            points.collect::<std::collections::BTreeSet<_>>().len()
+            points.collect::<BTreeSet<_>>().len()
         };
         points(settings).saturating_sub(points(&Settings::default()))
     }

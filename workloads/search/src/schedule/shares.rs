@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-/// The cost in s of a round of a kind that has had none.
-const GUESS_S: f64 = 2.0;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lane {
     Cells,
@@ -16,6 +13,11 @@ pub(super) enum Lane {
 
 impl Lane {
     const ALL: [Lane; 4] = [Lane::Cells, Lane::Load, Lane::LongCells, Lane::FullDisk];
+
+    /// The cost of its first round.
+    fn guess_s(self) -> f64 {
+        if self == Lane::Load { 4.0 } else { 2.0 }
+    }
 
     fn share(self) -> f64 {
         match self {
@@ -53,7 +55,7 @@ impl Shares {
     pub(super) fn in_order(&self) -> [Lane; Lane::ALL.len()] {
         let used = |lane: &Lane| {
             let Account { running, ended, spent_s } = self.0[*lane as usize];
-            let mean_s = if ended == 0 { GUESS_S } else { spent_s / f64::from(ended) };
+            let mean_s = if ended == 0 { lane.guess_s() } else { spent_s / f64::from(ended) };
             (spent_s + mean_s * (f64::from(running) + 0.25)) / lane.share()
         };
         let mut lanes = Lane::ALL;
