@@ -33,6 +33,8 @@ pub struct Options {
     /// The consistency level of transactions, registers or sets, one of [`levels::named`]; `None` for the one in the history's
     /// header, or else the strongest one that the history can show.
     pub model: Option<&'static str>,
+    /// Whether the check of linearizability reports an anomaly for each key, and not only the first few.
+    pub reports_each_key: bool,
     /// Stops all checks soon after it is set.
     pub cancel: Cancel,
 }
@@ -48,6 +50,7 @@ impl Default for Options {
             ok_min: 30,
             shared_store: false,
             model: None,
+            reports_each_key: false,
             cancel: Cancel::default(),
         }
     }

@@ -1,6 +1,7 @@
 //! Whole-system tests: layering, the manual, real clients, real clusters, planted bugs.
 
 mod backups;
+mod ci_templates;
 mod commands;
 mod errors;
 mod etcdctl;

@@ -77,12 +77,12 @@ pub(super) fn exact_named<S: SequentialSpec>(
             let verdict = parts.iter().zip(decisions).fold(Verdict::Valid, |verdict, (part, decided)| {
                 verdict.merge(decide(context, spec, part, decided.decision, names))
             });
-            builder.end(by.name(), few(verdict))
+            builder.end(by.name(), few(context, verdict))
         }
         Engine::Stateright => {
             let verdicts = parts.iter().map(|part| ask_stateright(context, spec, part, names));
             let verdict = verdicts.fold(Verdict::Valid, Verdict::merge);
-            builder.end("stateright", few(verdict))
+            builder.end("stateright", few(context, verdict))
         }
     }
 }
@@ -92,16 +92,17 @@ pub(super) fn order<S: SequentialSpec>(context: Context<'_>, spec: &S, calls: Ve
     let parts = split(spec, calls);
     let decisions = decide_parts(spec, &parts, context.options.threads, context.budget);
     let verdicts = parts.iter().zip(decisions);
-    few(verdicts.fold(Verdict::Valid, |verdict, (part, decided)| {
+    let verdict = verdicts.fold(Verdict::Valid, |verdict, (part, decided)| {
         verdict.merge(decide(context, spec, part, decided.decision, &DefaultNames))
-    }))
+    });
+    few(context, verdict)
 }
 
 /// Keeps the earliest anomalies.
-fn few(mut verdict: Verdict) -> Verdict {
+fn few(context: Context<'_>, mut verdict: Verdict) -> Verdict {
     if let Verdict::Anomaly(anomalies) = &mut verdict {
         anomalies.shared_sort_by_key(visible_at);
-        anomalies.truncate(REPORTED_MAX);
+        anomalies.truncate(if context.options.reports_each_key { usize::MAX } else { REPORTED_MAX });
     }
     verdict
 }

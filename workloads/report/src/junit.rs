@@ -58,6 +58,13 @@ fn of_check(class: &str, check: &Check) -> TestCase {
             bad(NonSuccessKind::Error, "unknown", "the run has a doubt; see the case of the harness", "")
         }
         Conclusion::Unknown => bad(NonSuccessKind::Error, "unknown", &check.reasons.join("; "), ""),
+        Conclusion::Anomaly
+            if !check.reasons.is_empty()
+                && !check.anomalies.is_empty()
+                && check.anomalies.iter().all(|anomaly| anomaly.accepted.is_some()) =>
+        {
+            bad(NonSuccessKind::Error, "unknown", &check.reasons.join("; "), "")
+        }
         Conclusion::Anomaly => failure(&check.anomalies),
     };
     let mut case = case(class, &check.name, status);

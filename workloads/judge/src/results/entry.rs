@@ -34,7 +34,10 @@ impl fmt::Display for Acceptance {
 
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "# To accept this finding, add these lines to findings.toml beside the system file.")?;
+        writeln!(
+            f,
+            "# To accept this finding, add these lines to findings.toml beside the system file; see docs/accepted-findings.md."
+        )?;
         for name in &self.resembles {
             writeln!(
                 f,

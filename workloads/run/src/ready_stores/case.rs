@@ -1,6 +1,6 @@
 //! An anomaly with its circumstances, as an entry of `findings.toml` accepts it.
 //!
-//! The faults of a case must equal those around the anomaly. If further faults were allowed, an entry would also accept the bugs that
+//! The faults of a case must equal those around the anomaly. If any further fault were allowed, an entry would also accept the bugs that
 //! these faults show.
 
 use checker::render::visible;
@@ -24,6 +24,9 @@ pub struct Case {
     /// The faults that ended during the witness. If there were no faults around it, the last one before it.
     #[serde(default)]
     after: BTreeSet<String>,
+    /// Further faults that may be around the witness. Only a user can know that they play no part, so no printed entry has them.
+    #[serde(default)]
+    beside: BTreeSet<String>,
     /// The message of a crash or the name of an assertion, without its numbers. An entry may quote a part.
     #[serde(default)]
     logged: String,
@@ -92,9 +95,12 @@ impl Case {
 
     /// Whether this case of an entry accepts that of a run.
     pub(crate) fn accepts(&self, seen: &Case) -> bool {
+        let fits = |own: &BTreeSet<String>, seen: &BTreeSet<String>| {
+            own.is_subset(seen) && seen.difference(own).all(|further| self.beside.contains(further))
+        };
         self.anomaly == seen.anomaly
-            && self.during == seen.during
-            && self.after == seen.after
+            && fits(&self.during, &seen.during)
+            && fits(&self.after, &seen.after)
             && self.quotes(seen)
             && self.settings.is_subset(&seen.settings)
     }

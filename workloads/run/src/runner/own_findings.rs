@@ -14,6 +14,9 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 const FILE: &str = "findings.toml";
+/// A check reports at most this number of anomalies of one kind, unless it is the one that can report each key.
+const REPORTED_MAX: usize = 3;
+const REPORTS_EACH_KEY: &str = "linearizable";
 
 #[derive(Clone, Debug, Default)]
 pub struct OwnFindings {
@@ -81,7 +84,7 @@ impl OwnFindings {
         for checks in workloads.iter_mut().map(|workload| &mut workload.checks).chain([checks]) {
             self.mark(checks, faults, &settings, &mut open);
         }
-        let Some(first) = open.first() else { return };
+        let Some(first) = open.first() else { return doubt_unreported(results) };
         let resembled = |seen: &Case| {
             self.accepted().find(|(_, case)| case.resembles(seen)).map(|(acceptance, _)| acceptance.name)
         };
@@ -126,10 +129,24 @@ impl OwnFindings {
     }
 }
 
+/// Every anomaly must be explained, also those that a check has not reported.
+fn doubt_unreported(results: &mut Results) {
+    for check in results.workloads.iter_mut().flat_map(|workload| &mut workload.checks) {
+        let count = |kind: &str| check.anomalies.iter().filter(|other| other.kind == kind).count();
+        let is_full = check.anomalies.iter().any(|anomaly| count(&anomaly.kind) >= REPORTED_MAX);
+        if is_full && check.name != REPORTS_EACH_KEY {
+            let why =
+                "it reports only its first anomalies, so the accepted ones may hide another; shorten the run";
+            results.reasons.push(format!("{}: {why}", check.name));
+            check.reasons.push(why.to_owned());
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use judge::{Anomaly, Conclusion};
+    use judge::{Anomaly, Conclusion, WorkloadResult};
     use serde_json::json;
 
     /// Each anomaly has its witness in the given second. Each fault lasts from half a second before its time until half a second after it.
@@ -175,6 +192,38 @@ mod tests {
             assert_eq!(other.verdict_for_gate(), Conclusion::Anomaly, "{other:?}");
             let proposal = other.proposal().unwrap();
             assert_eq!((proposal.cases.len(), !proposal.resembles.is_empty()), (1, is_similar), "{other:?}");
+        }
+    }
+
+    #[test]
+    fn entry_allows_only_the_further_faults_that_it_lists() {
+        let entry = "[[finding]]\nname = 'a'\nticket = 't'\n\
+            accepts = [{ anomaly = 'x', during = ['partition'], beside = ['pause'] }]";
+        for (faults, expected) in [
+            (&["partition-one", "pause-one"][..], Conclusion::Valid),
+            (&["partition-one", "pause-one", "kill-one"], Conclusion::Anomaly),
+            (&["pause-one"], Conclusion::Anomaly),
+        ] {
+            let faults: Vec<_> = faults.iter().map(|name| (*name, 5.0)).collect();
+            assert_eq!(judged(entry, &[], &[("x", 5.0)], &faults).verdict_for_gate(), expected, "{faults:?}");
+        }
+    }
+
+    #[test]
+    fn check_that_may_have_left_out_an_anomaly_does_not_pass() {
+        let entry = "[[finding]]\nname = 'a'\nticket = 't'\naccepts = [{ anomaly = 'x' }]";
+        for (name, expected) in [("set", Conclusion::Unknown), (REPORTS_EACH_KEY, Conclusion::Valid)] {
+            let anomalies = vec![Anomaly { kind: "x".into(), ..Anomaly::default() }; REPORTED_MAX];
+            let checks = vec![Check {
+                name: name.into(),
+                verdict: Conclusion::Anomaly,
+                anomalies,
+                ..Check::default()
+            }];
+            let workloads = vec![WorkloadResult { checks, ..WorkloadResult::default() }];
+            let mut results = Results { workloads, ..Results::default() };
+            OwnFindings::parse(Path::new(FILE), entry).unwrap().judge(Path::new("."), &mut results);
+            assert_eq!(results.verdict_for_gate(), expected, "{name}");
         }
     }
 

@@ -116,7 +116,7 @@ impl Phases<'_> {
         let watch = async {
             if spec.is_round && spec.schedule.is_none() {
                 let has_servers = store.testbed().is_some_and(|testbed| testbed.hosts().traffic().is_none());
-                wind_up::watch(&spec.out, &waits, &tallies, has_servers).await;
+                wind_up::watch(&spec.out, &waits, &tallies, has_servers && !spec.accepts_findings).await;
             }
         };
         let (outcome, ()) = tokio::join!(phase.run_after(steps), watch);

@@ -59,6 +59,8 @@ pub struct RunSpec {
     pub ready_store: Option<&'static Entry>,
     /// The findings beside the user's system file, if there is one.
     pub own_findings: Option<OwnFindings>,
+    /// Whether it accepts any. The run then goes on after an anomaly, and reports all that it can, since a later one may be another bug.
+    pub accepts_findings: bool,
     /// Fault plan of an earlier run to repeat, instead of a new plan.
     pub replay: Option<PlanFile>,
     /// Time under load, shared by all phases. A phase lasts longer if its faults do.

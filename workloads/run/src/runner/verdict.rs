@@ -12,7 +12,12 @@ use std::path::Path;
 pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel, results: &mut Results) {
     // The histories of benchmarks are long.
     let time_limit = if observed.bench.is_some() { 2 * CHECK_LIMIT } else { CHECK_LIMIT };
-    let options = Options { time_limit, cancel: cancel.clone(), ..Options::default() };
+    let options = Options {
+        time_limit,
+        reports_each_key: spec.accepts_findings,
+        cancel: cancel.clone(),
+        ..Options::default()
+    };
     let mut judge = Judge::new(observed);
     for part in &observed.parts {
         let check = |history: &History, workload: &mut WorkloadResult| {

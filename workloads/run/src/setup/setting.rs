@@ -101,9 +101,7 @@ impl Setting {
         let pinned = with_pinned_defaults(&repeated.in_full(), tested, seed);
         // On virtual time each system call is an input, so only the process above the supervisor reads the file.
         let own_findings = if supervisor::is_supervised() { None } else { runner::OwnFindings::of(request)? };
-        // The online check would end the run at an accepted anomaly, and the run would pass without its later faults.
-        let must_go_on =
-            !request.series.is_of_search && own_findings.iter().any(|own| own.accepted().next().is_some());
+        let accepts_findings = own_findings.iter().any(|own| own.accepted().next().is_some());
         let mut spec = RunSpec {
             faults,
             required,
@@ -122,6 +120,7 @@ impl Setting {
             has_failover: tested.properties().file.is_none_or(external::SystemFile::has_failover),
             ready_store: request.store.ready_store(),
             own_findings,
+            accepts_findings,
             replay: replay(request, tested, &pinned)?,
             time_limit: request.time_limit(),
             rate: request.rate(),
@@ -141,7 +140,7 @@ impl Setting {
             availability: request.maelstrom.availability,
             may_be_brief: request.maelstrom.is_strict,
             online: !request.checks.no_online
-                && !must_go_on
+                && !accepts_findings
                 && !request.clock.virtual_time
                 && !request.has_steps()
                 && model.as_ref().is_none_or(external::Model::keeps_built_in),

@@ -190,25 +190,14 @@ impl Remembered {
         is_overloaded: bool,
         outcome: &mut Outcome,
     ) -> bool {
-        trial::remove(&self.plan_folder(replay));
         let test = &mut self.tests[replay.finding];
         test.ended += 1;
-        let Ok(Trial { results, .. }) = trial else { return false };
-        if NoVerdict::of(request, &results, is_overloaded).is_some() {
-            return false;
-        }
-        if results.verdict == Conclusion::Valid {
-            test.passed += 1;
-            test.has_same_build |= build_of(&results) == test.record.build;
-            return false;
-        }
-        let is_same = results.anomalies().any(|(.., anomaly)| anomaly.kind == test.record.finding.kind);
-        test.has_failed |= is_same;
-        let is_kept = outcome.add_finding(&results, out);
-        if is_same
-            && let Some(finding) = outcome.findings.iter_mut().find(|finding| out.ends_with(&finding.first))
-        {
-            finding.signature.clone_from(&test.record.signature);
+        let results = trial.ok().map(|trial| trial.results);
+        let judged = results.filter(|results| NoVerdict::of(request, results, is_overloaded).is_none());
+        let is_kept = judged.is_some_and(|results| test.add_verdict(&results, out, outcome));
+        // The command in the run's report names its plan.
+        if !is_kept {
+            trial::remove(&self.plan_folder(replay));
         }
         is_kept
     }
@@ -277,6 +266,24 @@ impl Remembered {
 }
 
 impl Test {
+    /// Returns whether the folder of the run is needed.
+    fn add_verdict(&mut self, results: &Results, out: &Path, outcome: &mut Outcome) -> bool {
+        if results.verdict == Conclusion::Valid {
+            self.passed += 1;
+            self.has_same_build |= build_of(results) == self.record.build;
+            return false;
+        }
+        let is_same = results.anomalies().any(|(.., anomaly)| anomaly.kind == self.record.finding.kind);
+        self.has_failed |= is_same;
+        let is_kept = outcome.add_finding(results, out);
+        if is_same
+            && let Some(finding) = outcome.findings.iter_mut().find(|finding| out.ends_with(&finding.first))
+        {
+            finding.signature.clone_from(&self.record.signature);
+        }
+        is_kept
+    }
+
     fn conclusion(&self) -> Earlier {
         let earlier = &self.record.finding;
         let (state, passed_searches) = match self.passed {
