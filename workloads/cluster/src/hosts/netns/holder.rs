@@ -1,7 +1,8 @@
 //! Takes the packets of blocked links out of a kernel queue, in place of a rule that drops them.
 //!
-//! So a probe is known to be lost at once, and needs no timeout. And the store's TCP segments arrive as soon as their link opens. TCP
-//! would send the same bytes again, but only after a pause about as long as the fault.
+//! So a probe is known to be lost at once, and needs no timeout. And the segments of a link that blocks only payload arrive as soon as it
+//! opens. TCP would send the same bytes again, but only after a pause about as long as the fault. A cut link keeps these pauses: its
+//! connections then resume one by one, as in a real network, and some bugs need that.
 //!
 //! No thread reads the queue. When it is full, the kernel drops further packets.
 
@@ -23,6 +24,7 @@ const QUEUE_LENGTH: u32 = 1 << 16;
 
 pub(super) struct Holder {
     queue: Queue,
+    blocked: BTreeMap<Link, Block>,
     kept: BTreeMap<Link, Vec<Message>>,
     /// By the address of their senders.
     lost_probes: BTreeMap<SocketAddrV4, Probe>,
@@ -32,7 +34,7 @@ pub(super) struct Holder {
 enum Packet {
     /// Of a probe from this address, or of the answer to it.
     Probe(SocketAddrV4, Probe),
-    /// The store's bytes, or the start of its connection.
+    /// With bytes of the store.
     Segment(Link),
 }
 
@@ -44,7 +46,7 @@ impl Holder {
         queue.set_queue_max_len(HOLD_QUEUE, QUEUE_LENGTH)?;
         queue.set_recv_gso(HOLD_QUEUE, true)?;
         queue.set_nonblocking(true);
-        Ok(Holder { queue, kept: BTreeMap::new(), lost_probes: BTreeMap::new() })
+        Ok(Holder { queue, blocked: BTreeMap::new(), kept: BTreeMap::new(), lost_probes: BTreeMap::new() })
     }
 
     /// The result of the latest probe from an address, if one of its packets was dropped since the last call.
@@ -53,11 +55,14 @@ impl Holder {
         self.lost_probes.remove(&sender)
     }
 
-    /// Delivers the segments of all links but the blocked ones.
+    /// Delivers or drops the segments of the links that are no longer blocked.
     pub(super) fn release(&mut self, blocked: &BTreeMap<Link, Block>) {
         self.read_queue();
-        for (_, segments) in self.kept.iter_mut().filter(|(link, _)| !blocked.contains_key(link)) {
-            segments.drain(..).for_each(|segment| judge(&mut self.queue, segment, Verdict::Accept));
+        let before = std::mem::replace(&mut self.blocked, blocked.clone());
+        for (link, segments) in self.kept.iter_mut().filter(|(link, _)| !blocked.contains_key(link)) {
+            let verdict =
+                if before.get(link) == Some(&Block::Payload) { Verdict::Accept } else { Verdict::Drop };
+            segments.drain(..).for_each(|segment| judge(&mut self.queue, segment, verdict));
         }
     }
 
@@ -116,6 +121,7 @@ impl Packet {
         Some(match [from.port(), to.port()] {
             [_, PROBE_PORT] => Packet::Probe(from, loss),
             [PROBE_PORT, _] => Packet::Probe(to, loss),
+            _ if tcp.syn => return None,
             _ => Packet::Segment(Link::new(node_at(*from.ip())?, node_at(*to.ip())?)),
         })
     }
@@ -142,7 +148,7 @@ mod tests {
         assert_eq!(parse(tcp(7, 4000).syn().ack(1), b""), probe("10.99.0.12:4000", Probe::NotConnected));
         assert_eq!(parse(tcp(4000, 7).ack(1), b"1"), probe("10.99.0.11:4000", Probe::Lost));
         assert_eq!(parse(tcp(4000, 80).ack(1), b"1"), segment);
-        assert_eq!(parse(tcp(4000, 80).syn(), b""), segment);
+        assert_eq!(parse(tcp(4000, 80).syn(), b""), None);
         assert_eq!(parse(tcp(4000, 80).ack(1), b""), None);
         assert_eq!(parse(tcp(4000, 80).ack(1).fin(), b"1"), None);
     }
