@@ -35,6 +35,7 @@ use crate::workers;
 use ::run::failure::{Failure, UNKNOWN, USAGE};
 use ::run::folder::RunFolder;
 use ::run::request::RunArgs;
+use ::run::request::{ClockStart, DiskModel};
 use ::run::{trial, virtual_time};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -76,7 +77,7 @@ enum Command {
     Events(Box<events::EventsArgs>),
     /// Write a system file, for `run --system-file`.
     Init(init::InitArgs),
-    /// Print the commands that install what a ready store needs.
+    /// Print the commands that install what a store needs.
     Requirements(requirements::RequirementsArgs),
     /// Measure latency and throughput of a cluster or a running store.
     Bench(Box<BenchArgs>),
@@ -131,7 +132,13 @@ enum Command {
     Worker,
     /// Execute a run below the supervisor of virtual time.
     #[command(hide = true)]
-    Supervise { folder: PathBuf, seed: u64, disk_model: ::run::request::DiskModel, stop_at_ns: Option<u64> },
+    Supervise {
+        folder: PathBuf,
+        seed: u64,
+        clock_start: ClockStart,
+        disk_model: DiskModel,
+        stop_at_ns: Option<u64>,
+    },
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
@@ -180,8 +187,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             served.map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
         }
         Some(Command::Machine) => containers::machine(),
-        Some(Command::Supervise { folder, seed, disk_model, stop_at_ns }) => {
-            virtual_time::supervise(&folder, seed, disk_model, stop_at_ns)
+        Some(Command::Supervise { folder, seed, clock_start, disk_model, stop_at_ns }) => {
+            virtual_time::supervise(&folder, seed, clock_start, disk_model, stop_at_ns)
         }
         Some(Command::Worker) => workers::serve().map(|()| 0),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),

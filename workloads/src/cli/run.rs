@@ -79,6 +79,7 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
     }
     let tested = stores::open(&request, &mut notes)?;
     notes.extend(setup::choose_clock(&mut request, &*tested, None)?);
+    setup::pin_clock_start(&mut request);
     let request = &request;
     let (faults, _) = faults_of(request, &*tested, &mut Vec::new())?;
     unused.extend(Resolved::of_run(request, &*tested, faults.clone())?.check(given)?);

@@ -6,12 +6,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The time of day at the start, since 1970: 2026-01-01T00:00:00Z.
-pub const EPOCH: Duration = Duration::from_secs(1_767_225_600);
-
 #[derive(Clone, Debug)]
 pub struct Job {
     pub seed: u64,
+    /// The time of day at the start, since 1970.
+    pub epoch: Duration,
     /// The host of the command. All other hosts must be in the same class A network.
     pub host: Host,
     /// The file that gets an [`Event`](crate::Event) for each system call that takes time.
@@ -40,7 +39,7 @@ pub struct Outcome {
     pub hash: u64,
     /// A feature of the kernel that a process was refused right before it failed.
     pub fatal_refusal: Option<String>,
-    /// All features that any process was refused, but for the command itself.
+    /// The features that any process but the command itself was refused, except those that ordinary users lack on Linux too.
     #[serde(default)]
     pub refusals: BTreeSet<String>,
     #[serde(default)]

@@ -20,7 +20,6 @@ mod trace;
 mod untrapped;
 
 pub use job::DiskModel;
-pub use job::EPOCH;
 pub use job::Job;
 pub use job::Outcome;
 pub use job::Stopped;

@@ -77,8 +77,16 @@ fn check(name: &str, bug: &str) -> Output {
 /// Takes the model of the disks, and a command.
 fn supervise(words: &[String]) -> ExitCode {
     let disk_model = if words[0] == "posix" { DiskModel::Posix } else { DiskModel::Ext4 };
-    let job =
-        Job { seed: 1, host: Host::new(10, 0, 0, 1), trace: "/dev/null".into(), stop_at: None, disk_model };
+    // The real time, which the kernel also stamps on files.
+    let epoch = std::time::UNIX_EPOCH.elapsed().unwrap();
+    let job = Job {
+        seed: 1,
+        epoch,
+        host: Host::new(10, 0, 0, 1),
+        trace: "/dev/null".into(),
+        stop_at: None,
+        disk_model,
+    };
     let mut command = Command::new(&words[1]);
     command.args(&words[2..]);
     let outcome = supervisor::supervise(&job, command).expect("the supervisor does not give up");

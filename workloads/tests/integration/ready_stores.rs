@@ -27,6 +27,18 @@ fn missing_server_names_its_install_command() {
 }
 
 #[test]
+fn requirements_of_a_system_file_are_the_missing_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = "port = 32362\nstart = 'exec my-store'\nadapter = 'exec my-adapter'\n[workloads.lin-kv]\n\
+        [environment]\nRELEASE = '1'\n\
+        [[requires]]\nname = 'present'\ncheck = 'true'\ninstall = 'get present'\n\
+        [[requires]]\nname = 'absent'\ncheck = 'false'\ninstall = 'get absent-$RELEASE'\n";
+    fs::write(dir.path().join("store.toml"), file).unwrap();
+    let printed = assay(dir.path(), "requirements --system-file store.toml --env RELEASE=2");
+    assert_eq!(printed, (Some(0), "( get absent-2 ) </dev/null\n".to_owned()));
+}
+
+#[test]
 fn init_writes_a_store_that_has_the_same_faults() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(assay(dir.path(), "init --store nats mine/store.toml").0, Some(0));

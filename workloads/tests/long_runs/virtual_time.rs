@@ -153,6 +153,21 @@ fn anomaly_after_a_refusal_counts_only_if_real_time_shows_it() {
     folder.expect(run, tries, 0, "not tested: what the store does with `tee`");
     folder.expect(run, &format!("{tries}\nif is_refused: {forgets}"), 3, "has refused a node `tee`");
     folder.expect(run, &format!("{tries}\n{forgets}"), 1, "shows on real time too");
+    // `perf_event_open` is harmless, so this anomaly stands although only virtual time has it.
+    let counts = "import ctypes, errno; ctypes.CDLL(None, use_errno=True).syscall(298, 0, 0, 0, 0, 0)";
+    let if_refused = format!("{counts}\nif ctypes.get_errno() == errno.ENOSYS: {forgets}");
+    folder.expect(run, &if_refused, 1, "note: exact");
+}
+
+#[test]
+fn clock_begins_now_and_a_replay_repeats_it() {
+    let Some(folder) = Folder::new() else { return };
+    let run =
+        "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 1s --rate 40 --seed 1 --out a";
+    let is_later = "assert time.time() >= os.stat('node.py').st_mtime; random.seed(time.time())";
+    folder.expect(run, is_later, 0, "--clock-start");
+    folder.expect("--replay a", is_later, 0, "note: exact: the replayed run");
+    folder.expect("--replay a --clock-start 2020-01-01T00:00:00Z", is_later, 3, "AssertionError");
 }
 
 #[test]

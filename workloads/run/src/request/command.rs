@@ -12,8 +12,8 @@ const ORDER: &str = "compose-file program store system-file etcd-bin plant nodes
     context image storage-class allow-open-ports namespace statefulset container ports model generator insecure-skip-tls-verify keep-keys \
     allow-compaction trace auth virtual-time keep-checks must-recover final-reads profile scenario workload faults overlap fault-time \
     rough fault-at settings txn-revisions txn-rewrites time-limit rate concurrency value-padding deadline impatient baseline \
-    baseline-tolerance schedule disk-model seed maelstrom availability consistency-models nemesis-interval topology load key-count \
-    max-txn-length max-writes-per-key arg";
+    baseline-tolerance schedule clock-start disk-model seed maelstrom availability consistency-models nemesis-interval topology load \
+    key-count max-txn-length max-writes-per-key arg";
 /// Lists whose items may contain commas. Each item gets a flag of its own.
 const REPEATED: [&str; 3] = ["compose-file", "env", "arg"];
 
@@ -91,7 +91,7 @@ mod tests {
          --trace --auth --virtual-time --must-recover --workload kv --faults kill,pause --overlap 2 --fault-time 1500ms --rough 1s \
          --fault-at log:x --settings heartbeat=50ms --txn-revisions read-only --txn-rewrites none --time-limit 9s --rate 7 \
          --concurrency 2n --value-padding 5 --deadline 2s --impatient 5ms --schedule 3 --seed 18446744073709551615 \
-         --disk-model posix --stop-at call:4 --replay earlier",
+         --clock-start 2027-01-31T09:15:00Z --disk-model posix --stop-at call:4 --replay earlier",
         "run --program ./node.py --node-count 2 --workload-file w.toml --level serializable --loss 1 --duplication 2 --env A=1,2 \
          --env B= --model ./m.py --generator ./g.py --keep-checks --maelstrom --availability 1 --nemesis-interval 2s --topology line \
          --load keys=3 --key-count 3 --max-txn-length 4 --max-writes-per-key 5 --arg=-x --arg=a,b --log-net-recv --log-net-send \

@@ -1,5 +1,6 @@
 //! The hosts of a request, the network between them, and their clock.
 
+use super::clock_start::ClockStart;
 use super::counts::Nodes;
 use super::latency::Latencies;
 use super::stop_at::StopAt;
@@ -104,6 +105,10 @@ pub struct Clock {
     /// Keep the seed's operations and faults, but draw another order of threads and other random bytes [default: 0].
     #[arg(long, value_name = "N")]
     pub schedule: Option<u64>,
+    /// The time of day at which the virtual clock begins, such as 2027-01-31T09:15:00Z [default: now].
+    #[arg(long, value_name = "TIME")]
+    #[serde(with = "text")]
+    pub clock_start: Option<ClockStart>,
     /// What a power loss on virtual time may lose: what ext4 may, or all that POSIX allows [default: ext4].
     #[arg(long, value_enum, value_name = "MODEL")]
     pub disk_model: Option<DiskModel>,

@@ -18,6 +18,7 @@
 //! ```
 
 mod checks;
+mod clock_start;
 mod command;
 mod counts;
 mod flags;
@@ -44,6 +45,7 @@ mod workload;
 pub use crate::failure::Failure;
 pub(crate) use checks::Checks;
 pub use checks::Guarantee;
+pub use clock_start::ClockStart;
 pub use command::{Flag, flags_of};
 pub use counts::{Concurrency, Nodes};
 pub use flags::RunArgs;

@@ -1,5 +1,6 @@
 //! Writes the values of a request to JSON as they stand on a command line, such as `10s` and `2n`. For `#[serde(with)]`.
 
+use super::clock_start::ClockStart;
 use super::counts::{self, Concurrency, Nodes};
 use super::latency::Latencies;
 use super::on::On;
@@ -41,6 +42,7 @@ macro_rules! texts {
 }
 
 texts! {
+    ClockStart: ToString::to_string, str::parse::<ClockStart>;
     Concurrency: ToString::to_string, str::parse::<Concurrency>;
     Duration: |time: &Duration| duration::format(*time), duration::parse;
     Latencies: ToString::to_string, str::parse::<Latencies>;

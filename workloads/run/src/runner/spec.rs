@@ -2,7 +2,7 @@
 
 use super::steps::Steps;
 use crate::ready_stores::Entry;
-use crate::request::DiskModel;
+use crate::request::{ClockStart, DiskModel};
 use cluster::Delays;
 use cluster::faults::{Fault, FaultSet, PlanFile, Trigger};
 use generator::Rate;
@@ -71,6 +71,8 @@ pub struct RunSpec {
     pub seed: u64,
     /// On virtual time, which order of threads the seed gets; `None` on real time.
     pub schedule: Option<u64>,
+    /// On virtual time, the time of day at the start.
+    pub clock_start: ClockStart,
     pub disk_model: DiskModel,
     /// Output folder of the run. It exists and is empty.
     pub out: PathBuf,

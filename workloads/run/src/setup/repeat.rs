@@ -5,7 +5,8 @@ use report::shell::quote;
 use super::faults::defaults_in_force;
 use super::store::StoreKind;
 use super::swarm::draws_load;
-use crate::request::{Concurrency, Output, Request, Running, Series, Settings};
+use crate::folder::VIRTUAL_TIME;
+use crate::request::{ClockStart, Concurrency, Output, Request, Running, Series, Settings};
 
 /// A command as typed in a shell. It takes its secrets from variables.
 pub fn command(program: &str, words: &[String]) -> String {
@@ -14,7 +15,16 @@ pub fn command(program: &str, words: &[String]) -> String {
     all.map(quote).collect::<Vec<_>>().join(" ")
 }
 
-/// The same with every setting that has a default, so that a later change of the default has no effect. It lacks the password,
+/// Lets a virtual clock begin now, unless the request repeats a run that had one.
+pub fn pin_clock_start(request: &mut Request) {
+    let is_repeated = supervisor::is_supervised()
+        || request.replay.as_ref().is_some_and(|run| run.join(VIRTUAL_TIME).is_dir());
+    if request.clock.virtual_time && !is_repeated {
+        request.clock.clock_start.get_or_insert_with(ClockStart::now);
+    }
+}
+
+/// The request with every setting that has a default, so that a later change of the default has no effect. It lacks the password,
 /// and all that only concerns the output.
 pub fn with_pinned_defaults(request: &Request, tested: &dyn StoreKind, seed: u64) -> Request {
     let mut pinned = Request {
@@ -63,6 +73,22 @@ mod tests {
     use crate::stores::etcd::EtcdApi;
     use cluster::System;
     use std::path::PathBuf;
+
+    #[test]
+    fn virtual_clock_begins_now_except_in_a_replay() {
+        let earlier = tempfile::tempdir().unwrap();
+        let start = |is_virtual: bool| {
+            let mut request = Request { replay: Some(earlier.path().to_owned()), ..Request::default() };
+            request.clock.virtual_time = is_virtual;
+            pin_clock_start(&mut request);
+            request.clock.clock_start.map(ClockStart::since_1970)
+        };
+        let before = std::time::UNIX_EPOCH.elapsed().ok();
+        assert_eq!(start(false), None);
+        assert!(start(true) > before);
+        std::fs::create_dir(earlier.path().join(VIRTUAL_TIME)).unwrap();
+        assert_eq!(start(true), None);
+    }
 
     #[test]
     fn the_command_that_repeats_a_run_says_everything() {

@@ -9,7 +9,7 @@ use super::swarm::{drawn_note, draws_load, with_drawn_load};
 use super::unmet::unmet_in_run;
 use crate::failure::Failure;
 use crate::folder::{RecordedPlan, RunFolder};
-use crate::request::{Request, model};
+use crate::request::{ClockStart, Request, model};
 use crate::runner;
 use crate::runner::{PreparedStore, RunSpec, Steps};
 use cluster::faults::{Family, FaultSet, PlanFile};
@@ -124,6 +124,7 @@ impl Setting {
             impatient: request.load.impatient,
             seed,
             schedule: request.clock.virtual_time.then_some(request.clock.schedule.unwrap_or(0)),
+            clock_start: request.clock.clock_start.unwrap_or(ClockStart::UNRECORDED),
             disk_model: request.clock.disk_model.unwrap_or_default(),
             out,
             command: self.command(&repeated, seed),

@@ -33,7 +33,7 @@ impl Execution<'_> {
         let seed = self.spec.seed ^ self.spec.schedule.unwrap_or(0).reverse_bits();
         let mut command = Command::new("/proc/self/exe");
         command.arg0("assay").arg("supervise").arg(self.folder.canonicalize()?).arg(seed.to_string());
-        command.arg(self.spec.disk_model.name());
+        command.arg(self.spec.clock_start.to_string()).arg(self.spec.disk_model.name());
         command.args(stop_at.map(|time| time.as_nanos().to_string()));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(self.folder.join(OUTPUT))?);
         secrets::hand_over(command.as_std_mut(), &self.plan.header.args);

@@ -70,7 +70,7 @@ pub async fn stop_replay(
     let results = RunFolder::at(earlier).results()?;
     let time = event.time(earlier, &results)?;
     let started_ms = (report::parse_time(&results.run.started).unwrap_or_default() * 1e3).round();
-    let start = Duration::from_millis(started_ms as u64).saturating_sub(supervisor::EPOCH);
+    let start = Duration::from_millis(started_ms as u64).saturating_sub(spec.clock_start.since_1970());
     if time.as_secs_f64() >= results.run.duration_s {
         return Err(usage(&format!(
             "the run took only {:.3} s; name an earlier time",

@@ -3,7 +3,7 @@
 use super::environment::{self, TEMPORARY};
 use super::record::{FOLDER, MOUNT, Record, TRACE, VERSION};
 use crate::failure::Failure;
-use crate::request::DiskModel;
+use crate::request::{ClockStart, DiskModel};
 use cluster::netns;
 use cluster::virtual_time::{HUB, node_at};
 use nix::mount::{MsFlags, mount};
@@ -17,6 +17,7 @@ use std::{env, fs, io};
 pub fn supervise(
     folder: &Path,
     seed: u64,
+    clock_start: ClockStart,
     disk_model: DiskModel,
     stop_at_ns: Option<u64>,
 ) -> Result<u8, Failure> {
@@ -38,7 +39,8 @@ pub fn supervise(
         DiskModel::Ext4 => supervisor::DiskModel::Ext4,
         DiskModel::Posix => supervisor::DiskModel::Posix,
     };
-    let job = supervisor::Job { seed, host: HUB, trace: run.join(TRACE), stop_at, disk_model };
+    let epoch = clock_start.since_1970();
+    let job = supervisor::Job { seed, epoch, host: HUB, trace: run.join(TRACE), stop_at, disk_model };
     let record = Record {
         v: VERSION,
         outcome: supervisor::supervise(&job, command).map_err(failed)?,

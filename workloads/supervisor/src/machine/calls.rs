@@ -118,6 +118,12 @@ pub(crate) const CALLS: &[(&[i64], Trap, Handler)] = &[
     }),
     // The C library only tries it, to learn the number of the core without a call.
     (&[SYS_rseq], Trap::Free, |_, _| fail(ENOSYS)),
+    // Ordinary users and containers usually lack these too, so a program's fallback is the path that its users meet.
+    (
+        &[SYS_perf_event_open, SYS_bpf, SYS_userfaultfd, SYS_syslog, SYS_clock_settime, SYS_settimeofday],
+        Trap::Free,
+        |_, _| fail(ENOSYS),
+    ),
     (&[SYS_ioctl], Trap::Free, |machine, call| {
         // ext4 cannot share blocks between files either.
         if [FICLONE as i32, FICLONERANGE as i32].contains(&call.int(1)) {
@@ -137,12 +143,7 @@ const REFUSED: &[(&[i64], &str)] = &[
     (&[SYS_tee, SYS_vmsplice], "`tee` and `vmsplice`"),
     (&[SYS_futex_waitv], "`futex_waitv`"),
     (&[SYS_mq_open], "POSIX message queues"),
-    (&[SYS_userfaultfd], "`userfaultfd`"),
-    (&[SYS_perf_event_open], "`perf_event_open`"),
-    (
-        &[SYS_adjtimex, SYS_clock_adjtime, SYS_clock_settime, SYS_settimeofday],
-        "`adjtimex` and setting the clock",
-    ),
+    (&[SYS_adjtimex, SYS_clock_adjtime], "`adjtimex`"),
 ];
 
 pub(crate) fn lookup(number: i64) -> (Trap, Handler) {

@@ -1,7 +1,6 @@
 //! The virtual clock, in memory that every process shares with the supervisor. Times are in ns since the start.
 #![expect(unsafe_code, reason = "machine code, and shared memory")]
 
-use crate::EPOCH;
 use crate::kernel::sys;
 use crate::kernel::time::SECOND;
 use nix::libc;
@@ -9,6 +8,7 @@ use std::io;
 use std::mem::offset_of;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64};
+use std::time::Duration;
 
 /// Cost of a reading, so that no two are equal.
 pub(crate) const READ: i64 = 50;
@@ -60,22 +60,29 @@ pub(crate) fn is_time_of_day(clock: i32) -> bool {
 pub(crate) struct Clock {
     /// The id of the memory, for `shmat`.
     pub segment: u64,
+    /// In ns since 1970.
+    epoch: i64,
     shared: &'static Shared,
 }
 
 impl Clock {
-    pub(crate) fn new() -> io::Result<Clock> {
+    pub(crate) fn new(epoch: Duration) -> io::Result<Clock> {
         let (segment, start) = sys::share_memory(2 * PAGE)?;
         // SAFETY: the two pages are new, zeroed and never detached.
         let shared = unsafe {
             start.cast::<[u8; PAGE]>().write(ASSAY_VDSO);
             &*start.add(PAGE).cast()
         };
-        Ok(Clock { segment, shared })
+        Ok(Clock { segment, epoch: epoch.as_nanos() as i64, shared })
     }
 
     pub(crate) fn now(&self) -> i64 {
         self.shared.now.load(Relaxed)
+    }
+
+    /// The time of day of a moment on a clock that no fault has moved: seconds since 1970, and ns.
+    pub(crate) fn date(&self, time: i64) -> [i64; 2] {
+        [(self.epoch + time) / SECOND, (self.epoch + time) % SECOND]
     }
 
     pub(crate) fn advance(&self, by: i64) {
@@ -86,7 +93,7 @@ impl Clock {
     /// Sets the clocks for the process that runs next.
     pub(crate) fn shift(&self, uptime: i64, time_of_day: i64) {
         self.shared.uptime.store(UPTIME + uptime, Relaxed);
-        self.shared.time_of_day.store(EPOCH.as_nanos() as i64 + time_of_day, Relaxed);
+        self.shared.time_of_day.store(self.epoch + time_of_day, Relaxed);
         self.shared.has_read_time_of_day.store(false, Relaxed);
     }
 

@@ -1,6 +1,5 @@
 //! `stat` and its relatives. They show virtual times, and not the links that keep removed files for a power loss.
 
-use super::file_times::date;
 use super::state::{Call, Machine, Step};
 use nix::libc;
 use nix::sys::stat::{FileStat, lstat, makedev, stat};
@@ -84,7 +83,8 @@ impl Machine {
         let births = layout.births.iter().map(|offset| (*offset, stamps.born));
         for (offset, time) in births.chain(layout.changes.map(|offset| (offset, stamps.changed))) {
             if self.file_times.is_real(word(&bytes, offset) as i64, word(&bytes, offset + 8) as i64) {
-                bytes[offset..][..16].copy_from_slice(date(time).map(i64::to_ne_bytes).as_flattened());
+                bytes[offset..][..16]
+                    .copy_from_slice(self.clock.date(time).map(i64::to_ne_bytes).as_flattened());
             }
         }
         let hidden = self.disks.get(&call.host).map_or(0, |disk| disk.hidden_links(inode));
@@ -95,13 +95,17 @@ impl Machine {
 
     /// The kernel keeps a time that the program chooses. Without one, it takes the real time.
     pub(crate) fn touch(&mut self, call: &mut Call) -> io::Result<Step> {
-        let found = match call.number {
+        let find = |call: &Call| match call.number {
             libc::SYS_utime | libc::SYS_utimes => Machine::look_up(call, libc::AT_FDCWD, call.args[0], 0),
             libc::SYS_futimesat => Machine::look_up(call, call.int(0), call.args[1], 0),
             _ => Machine::look_up(call, call.int(0), call.args[1], call.int(3)),
         };
-        if let Ok(file) = found {
-            self.file_times.note_change(&file, self.clock.now());
+        if let Ok(before) = find(call) {
+            self.file_times.note_change(&before, self.clock.now());
+            self.execute(call)?;
+            if let Ok(after) = find(call) {
+                self.file_times.note_choice(&before, &after);
+            }
         }
         Ok(Step::Pass)
     }

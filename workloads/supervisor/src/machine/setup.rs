@@ -40,7 +40,7 @@ impl Machine {
         setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
         let mut seeds = ChaCha8Rng::seed_from_u64(job.seed);
         Ok(Machine {
-            clock: Clock::new().map_err(forbidden("shared memory"))?,
+            clock: Clock::new(job.epoch).map_err(forbidden("shared memory"))?,
             schedule: ChaCha8Rng::from_rng(&mut seeds),
             entropy: ChaCha8Rng::from_rng(&mut seeds),
             network: Network::new(seeds)?,

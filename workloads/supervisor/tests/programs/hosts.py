@@ -3,10 +3,12 @@
 import ctypes
 import errno
 import fcntl
+import os
 import select
 import socket
 import struct
 import sys
+import tempfile
 import time
 from socket import (
     IPPROTO_TCP,
@@ -125,11 +127,22 @@ def check_address(host):
     return listed == ["127.0.0.1", host, host, "255.255.255.0"] or print(f"WRONG: {host} has the addresses {listed}")
 
 
+def check_chosen_time():
+    """The clock began at the real time, so a time that a program chooses may look like a stamp of the kernel."""
+    chosen = time.time_ns()
+    time.sleep(0.001)
+    with tempfile.NamedTemporaryFile() as file:
+        os.utime(file.name, ns=(chosen, chosen))
+        kept = os.stat(file.name).st_mtime_ns
+    return kept == chosen or print(f"WRONG: a file has the time {kept}, and not {chosen}")
+
+
 if sys.argv[1:] == ["inside"]:
+    results = [check_chosen_time()]
     linux.ask({"Join": SERVER})
     server_socket = socket.create_server((SERVER, 80))
     linux.ask({"Join": CLIENT})
-    results = [check_row(server_socket, *row) for row in TABLE]
+    results += [check_row(server_socket, *row) for row in TABLE]
     results += [check_address(host) for host in (SERVER, CLIENT)]
     linux.become_server()
     jumps = [(time.CLOCK_REALTIME, 1, 70), (time.CLOCK_REALTIME, 0, 100), (time.CLOCK_MONOTONIC, 1, 100)]

@@ -240,7 +240,7 @@ const OTHER_FLAGS: &[Rule] = &[
                 || matches!(request.series.profile, Some(Profile::Soak | Profile::Regression))
         })
         .because("it is for a single run; add it to the --replay of a finding, or --stop-at on virtual time"),
-    Rule::impossible("--schedule --disk-model --stop-at")
+    Rule::impossible("--schedule --clock-start --disk-model --stop-at")
         .when(|request| !request.clock.virtual_time)
         .because("it is for a run with --virtual-time"),
     Rule::impossible("--baseline")

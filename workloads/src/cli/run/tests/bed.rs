@@ -241,7 +241,7 @@ impl Outcome {
                 &spec.baseline,
                 spec.is_round,
                 spec.schedule,
-                spec.disk_model,
+                (spec.clock_start, spec.disk_model),
                 &spec.fault_at,
             ));
             let tested: &dyn Any = &*setting.tested;
