@@ -1,8 +1,7 @@
-"""`setup` forms the replica set and creates the collections. `leader` succeeds on the primary."""
+"""Forms the replica set and creates the collections."""
 
 import json
 import os
-import sys
 
 from pymongo import MongoClient
 
@@ -24,7 +23,4 @@ def setup() -> None:
         client.assay.create_collection(name)
 
 
-if sys.argv[1] == "setup":
-    setup()
-else:
-    sys.exit(not local.admin.command("isMaster")["ismaster"])
+setup()

@@ -54,7 +54,7 @@ stores! {
     "minio": "confirm_objects.py"
         "aborted-put.scenario.toml" "dirty-listing.scenario.toml"
         "hidden-put.scenario.toml" "stale-listing.scenario.toml";
-    "mongodb": "admin.py";
+    "mongodb": "admin.py" "leader.py";
     "mysql": "my.cnf" "schema.sql";
     "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py"
         "rejected-write.scenario.toml" "repeated-write.scenario.toml";

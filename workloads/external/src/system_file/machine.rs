@@ -51,6 +51,13 @@ impl SystemFile {
             .map_or(Ok(()), |why| Err(SystemError(format!("{why}; {OWN_PROGRAMS}"))))
     }
 
+    /// Whether a check of the installed software names this variable.
+    pub fn software_depends_on(&self, variable: &str) -> bool {
+        let of_server = self.own_server().map(|server| server.check(self.version.as_deref()));
+        let mut checks = self.requires.iter().map(|requirement| &requirement.check).chain(&of_server);
+        checks.any(|check| self.with_path(check).contains(variable))
+    }
+
     /// Checks that this machine can run the store with this many nodes.
     ///
     /// # Errors
@@ -65,6 +72,14 @@ impl SystemFile {
             return Err(SystemError(format!("not installed: {names}. Install with:\n  {commands}{choice}")));
         }
         self.check_programs()?;
+        self.check_memory(nodes)
+    }
+
+    /// The part of [`SystemFile::check_machine`] that starts no script.
+    ///
+    /// # Errors
+    /// If the nodes need more memory than is available.
+    pub fn check_memory(&self, nodes: usize) -> Result<(), SystemError> {
         let needed = self.memory.as_ref().map_or(0, |each| each.0.saturating_mul(nodes as u64));
         match harness::memory::available() {
             Some(available) if available < needed => Err(SystemError(format!(
@@ -122,6 +137,7 @@ mod tests {
         fs::create_dir(folder.path().join("bin-2")).unwrap();
         std::os::unix::fs::symlink("/bin/sh", folder.path().join("bin-2/my-server")).unwrap();
         assert_eq!(file.check_machine(3), Ok(()));
+        assert!(file.software_depends_on("VERSION") && !file.software_depends_on("SYNC"));
         file.set("VERSION", "3").unwrap();
         let error = file.check_machine(3).unwrap_err().to_string();
         assert_eq!(error, "not installed: the server. Install with:\n  get my-server=3");

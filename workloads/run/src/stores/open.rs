@@ -127,7 +127,11 @@ pub fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, 
     if let Some((file, name)) = store.read_system_file()? {
         let subject = system(file, name, &store.env, request.hosts.cluster, request.given_nodes(), notes)?;
         if let Some((file, _)) = subject.system_file() {
-            let checked = file.check_machine(subject.members());
+            // The search has checked the software, but a round may have drawn another version.
+            let is_installed = request.series.is_of_search
+                && !store.env.iter().any(|(name, _)| file.software_depends_on(name));
+            let nodes = subject.members();
+            let checked = if is_installed { file.check_memory(nodes) } else { file.check_machine(nodes) };
             checked.map_err(|error| Failure::Usage(format!("{}: {error}", subject.name())))?;
         }
         return Ok(subject);

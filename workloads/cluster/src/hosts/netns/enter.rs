@@ -26,13 +26,17 @@ use std::sync::OnceLock;
 use std::{env, fmt, fs};
 
 /// Environment variable with the role of a process: `init:PID` for process 1 of a new pid namespace, whose parent is
-/// PID outside; `inside:NETNS` for the harness in network namespace NETNS.
+/// PID outside; `inside:NETNS` for the harness in network namespace NETNS; [`TRIED`].
 const PART: &str = "ASSAY_NETNS";
+/// The role of a process outside whose parent has found that namespaces work.
+const TRIED: &str = "tried";
 /// Environment variable with the id of the outermost process.
 const OUTER: &str = "ASSAY_OUTER_PID";
 
 /// Folders of the network tools, which are often missing in an ordinary user's search path.
 const TOOL_DIRS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
+
+static AVAILABLE: OnceLock<Result<(), Why>> = OnceLock::new();
 
 /// Whether this process runs in the namespaces created by [`enter`].
 pub(crate) fn entered() -> bool {
@@ -47,6 +51,9 @@ pub fn outer_pid() -> Option<u32> {
 /// Lets another run of this program make namespaces of its own, instead of taking those of this process for them.
 pub fn set_apart(command: &mut Command) {
     command.env_remove(PART).env_remove(Throttle::VARIABLE);
+    if matches!(AVAILABLE.get(), Some(Ok(()))) {
+        command.env(PART, TRIED);
+    }
 }
 
 enum Part {
@@ -75,8 +82,7 @@ fn current_namespace() -> io::Result<String> {
 /// # Errors
 /// The missing requirement.
 pub fn available() -> Result<(), Why> {
-    static FOUND: OnceLock<Result<(), Why>> = OnceLock::new();
-    FOUND.get_or_init(try_namespaces).clone()
+    AVAILABLE.get_or_init(try_namespaces).clone()
 }
 
 /// Whether the supervisor of virtual time can run here.
@@ -89,7 +95,7 @@ fn try_namespaces() -> Result<(), Why> {
         mount -t tmpfs tmpfs /run && ip link set lo up && \
         ip link add v0 type veth peer name v1 && iptables-restore -w -n && iptables-save -c -t filter >&2 && \
         echo 1 > /proc/sys/net/ipv4/ip_forward && echo works";
-    if entered() {
+    if !matches!(part(), Part::Outside) || env::var_os(PART).is_some_and(|role| role == TRIED) {
         return Ok(());
     }
     let needed = [
