@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 const RUNS_PER_CORE: f64 = 24.0;
 /// Servers miss their timeouts on a full core, so their runs get only this share of the available CPU time.
 const SERVERS_SHARE: f64 = 0.9;
-/// The share of its cores that the pool claims beside other programs that leave nothing idle.
+/// While a thread waits less for a core, on average, other programs are not in the way, however much they run.
+const WAIT_UNNOTICED: Duration = Duration::from_millis(2);
+/// Beyond that wait, the share of its cores that the pool claims even if other programs leave nothing idle.
 const FAIR_SHARE: f64 = 0.5;
 /// No run starts while a thread waits longer for a core, on average. The timeouts of servers are ten times as long or more.
 const WAIT_MAX: Duration = Duration::from_millis(10);
@@ -166,7 +168,11 @@ impl Machine {
     /// The cores that the runs may take.
     fn budget(&self) -> f64 {
         let worth = self.cores.worth;
-        let available = (self.usage.taken + self.usage.idle).clamp(worth * FAIR_SHARE, worth);
+        let available = if self.usage.wait <= WAIT_UNNOTICED.as_secs_f64() {
+            worth
+        } else {
+            (self.usage.taken + self.usage.idle).clamp(worth * FAIR_SHARE, worth)
+        };
         if self.width.has_servers { available * SERVERS_SHARE } else { available }
     }
 
@@ -194,14 +200,16 @@ mod tests {
     }
 
     /// The runs after a minute, if each takes `each` of the core, and other programs take `others`.
-    fn settled_runs(each: f64, others: f64) -> usize {
+    fn settled_runs(each: f64, others: f64, wait: Duration) -> usize {
         let mut machine = one_core();
+        machine.usage = Usage { idle: 1.0 - others, wait: wait.as_secs_f64(), ..Usage::default() };
         machine.add_start(LIGHT_START);
         let mut runs = 1;
         for _ in 0..120 {
             let taken = runs as f64 * each;
             let idle = (1.0 - taken - others).max(0.0);
-            machine.add_usage(Usage { runs: runs as f64, taken, idle, wait: 0.0 }, READING_EVERY);
+            machine
+                .add_usage(Usage { runs: runs as f64, taken, idle, wait: wait.as_secs_f64() }, READING_EVERY);
             runs += usize::from(machine.has_cpu_time(runs, READING_EVERY));
         }
         runs
@@ -209,10 +217,12 @@ mod tests {
 
     #[test]
     fn servers_take_nine_tenths_of_the_available_time() {
-        assert_eq!(settled_runs(0.05, 0.0), 18);
-        assert_eq!(settled_runs(0.05, 0.5), 9);
-        assert_eq!(settled_runs(0.05, 1.0), 9);
-        assert_eq!(settled_runs(0.7, 0.0), 1);
+        let noticed = WAIT_UNNOTICED * 2;
+        assert_eq!(settled_runs(0.05, 0.0, noticed), 18);
+        assert_eq!(settled_runs(0.05, 0.5, noticed), 9);
+        assert_eq!(settled_runs(0.05, 1.0, noticed), 9);
+        assert_eq!(settled_runs(0.05, 1.0, Duration::ZERO), 18);
+        assert_eq!(settled_runs(0.7, 0.0, Duration::ZERO), 1);
     }
 
     #[test]

@@ -283,3 +283,49 @@ impl Request {
         Child::start(assay, self, out, false).map_err(cannot_start)?.results()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Its child is the program of these tests, which finds no test of such a name and ends.
+    fn order(folder: &Path, tag: &'static str) -> Order<&'static str> {
+        let out = folder.join(tag);
+        Order { request: Request::default(), out, limit: OVERHEAD, is_alone: tag == "alone", tag }
+    }
+
+    /// A pool with a run in progress, and an order that waits for its end.
+    fn pool_with_waiting_order(folder: &Path) -> Pool<&'static str> {
+        let mut pool = Pool::new(Width { runs: Some(3), ..Width::ONE }, &Stop::default());
+        pool.machine.add_start(Duration::ZERO);
+        let first = order(folder, "first");
+        let child = pool.start(&first, false).unwrap();
+        pool.running.push((child, Some(first)));
+        pool.waiting = Some(order(folder, "alone"));
+        pool
+    }
+
+    #[test]
+    fn order_that_runs_alone_has_no_neighbours() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut pool = pool_with_waiting_order(folder.path());
+        for tag in ["first", "alone"] {
+            let (ended, _) = pool.next(|| panic!("the pool asks for another order")).unwrap();
+            assert_eq!((ended.tag, pool.running.len()), (tag, 0));
+        }
+        let mut last = Some(order(folder.path(), "last"));
+        assert_eq!(pool.next(|| last.take()).unwrap().0.tag, "last");
+        assert!(matches!(pool.next_within(Duration::ZERO, || None), Poll::Ready(None)));
+    }
+
+    #[test]
+    fn waiting_order_comes_back_after_a_stop() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut pool = pool_with_waiting_order(folder.path());
+        pool.end_at(Instant::now());
+        assert_eq!(pool.next(|| None).unwrap().0.tag, "first");
+        let (order, trial) = pool.next(|| None).unwrap();
+        assert_eq!(order.tag, "alone");
+        assert!(trial.unwrap_err().to_string().contains("it was stopped while it waited"));
+    }
+}
