@@ -65,7 +65,7 @@ def answers(handler: Handler) -> Handler:
             node.error(request, *refused.args)
         except NoStreamResponseError:
             node.error(request, 11, "no server listens for the stream")
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 (any other error leaves the outcome open)
             traceback.print_exc()
             node.error(request, 13, repr(error))
         finally:
