@@ -13,6 +13,7 @@ pub mod etcd;
 pub mod events;
 pub mod faults;
 pub mod hosts;
+pub mod images;
 mod lack;
 mod links;
 pub mod linux;

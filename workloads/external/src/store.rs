@@ -264,6 +264,12 @@ impl Store {
         }
     }
 
+    /// Whether an adapter has a request that it has not answered, even if its client has given up.
+    pub fn has_open_requests(&self) -> bool {
+        let mut served = self.connections.ids.iter().map(|id| self.connections.network.calls.served(id));
+        served.any(|served| served.asked > served.answered + served.late)
+    }
+
     /// Whether the system file says that a crash is an anomaly.
     pub fn is_crash_an_anomaly(&self) -> bool {
         self.subject.system_file().is_some_and(|(file, _)| file.is_crash_an_anomaly())

@@ -126,6 +126,7 @@
 //! # }
 //! ```
 
+mod adopt;
 mod audit;
 mod clients;
 mod completion;

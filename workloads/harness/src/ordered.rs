@@ -1,7 +1,7 @@
 //! Operations of a workload that the steps of a scenario ask for, one by one.
 
 use crate::{Clients, Completion, Flag, Impossible, Load, Process, Wanted};
-use checker::history::event::{OpError, ProcessId};
+use checker::history::event::{OpError, ProcessId, What};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +31,9 @@ pub trait Orders: Send + Sync {
         deadline: Duration,
         abort: &Flag,
     ) -> Result<Vec<Call>, Impossible>;
+
+    /// See [`Clients::adopt`].
+    fn adopt(&self, events: Vec<What>) -> io::Result<()>;
 
     /// See [`Clients::has_sole_server`].
     fn has_sole_server(&self) -> bool;
@@ -164,6 +167,10 @@ impl<L: Load> Orders for Ordered<L> {
         let operations = self.operations(wanted)?;
         self.keys.lock().used.extend(operations.iter().filter_map(|op| L::invocation(op).key));
         Ok(operations.into_iter().map(call).collect())
+    }
+
+    fn adopt(&self, events: Vec<What>) -> io::Result<()> {
+        self.clients.adopt(events)
     }
 
     fn has_sole_server(&self) -> bool {

@@ -16,6 +16,7 @@ mod episodes;
 pub mod events;
 mod finding;
 mod growth;
+mod images;
 mod kinds;
 mod message_profile;
 mod novelty;

@@ -1,7 +1,7 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
 use super::interrupt;
-use crate::share::{Finding, HIDDEN, Lack};
+use crate::share::{Finding, HIDDEN, Lack, image};
 use checker::render::visible;
 use cluster::faults::PlanFile;
 use judge::Results;
@@ -118,6 +118,7 @@ impl Replays<'_> {
         }
         // Without a secret, the replay may still show the finding.
         let mut plan = plan.clone();
+        plan.header.args.extend(image::flags(self.run));
         for word in &mut plan.header.args {
             *word = secrets::restore(word, &mut |name| {
                 secrets::value_of(name).is_err().then(|| HIDDEN.to_owned())

@@ -1,11 +1,11 @@
 //! The archive of a finding. Of the run's folder, it takes only files of known kinds.
 
 use super::redaction::Secrets;
-use super::{FOLDER, Finding, PAGE, files};
+use super::{FOLDER, Finding, PAGE, files, image};
 use checker::render::without_colours;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use run::runner::SCENARIO;
+use run::runner::{IMAGE, SCENARIO};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Component, Path};
@@ -36,6 +36,13 @@ pub(super) fn write(finding: &Finding<'_>, path: &Path) -> io::Result<()> {
     // Without owners and times.
     tar.mode(tar::HeaderMode::Deterministic);
     tar.append_dir_all(FOLDER, folder)?;
+    if let Some(image) = image::of(run)
+        && !finding.files.lacking.contains_key(Path::new(IMAGE))
+    {
+        // A link among the store's files may lead to any file of this machine.
+        tar.follow_symlinks(false);
+        tar.append_dir_all(Path::new(FOLDER).join(IMAGE), image)?;
+    }
     tar.into_inner()?.finish().map(drop)
 }
 

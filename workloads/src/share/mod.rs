@@ -2,6 +2,7 @@
 
 mod archive;
 mod files;
+pub(crate) mod image;
 mod page;
 mod redaction;
 
@@ -15,7 +16,7 @@ pub(crate) use redaction::HIDDEN;
 use redaction::Secrets;
 use run::ready_stores::Entry;
 use run::request::Request;
-use run::runner::SCENARIO;
+use run::runner::{IMAGE, SCENARIO};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -62,10 +63,15 @@ impl<'a> Finding<'a> {
         });
         let mut secrets = Secrets::gather(&typed, variables, revealed);
         let base = working_folder(results, request);
-        let files = Files::find(request, &base, &secrets, revealed);
+        let mut files = Files::find(request, &base, &secrets, revealed);
         secrets.add_files(
             results.tested_files().map(PathBuf::from).chain(files.packed.values().cloned()).collect(),
         );
+        if image::of(run)
+            .is_some_and(|image| !is_revealed(IMAGE) && image::may_hold_secrets(&image, &secrets))
+        {
+            files.lacking.insert(IMAGE.into(), Lack::Secret);
+        }
         let mut plan = plan.clone();
         let mut request = secrets.hide_in_request(request, &|word| base.join(word).is_file());
         request.load.scenario_text = request.load.scenario_text.map(|text| secrets.hide(&text));
@@ -83,7 +89,7 @@ impl<'a> Finding<'a> {
     pub(crate) fn unpack(&self, folder: &Path) -> io::Result<PlanFile> {
         self.files.copy_to(folder)?;
         let mut plan = self.plan.clone();
-        plan.header.args.extend(self.files.flags.iter().cloned());
+        plan.header.args.extend(self.files.flags.iter().cloned().chain(image::flags(self.run)));
         Ok(plan)
     }
 

@@ -128,7 +128,9 @@ impl Tally {
         let call = format!("{name}({})", file.to_string_lossy().split(":[").next().unwrap_or_default());
         let fits =
             |pattern: &str| glob::Pattern::new(pattern).is_ok_and(|pattern| pattern.matches_path(&file));
-        if is_in(calls) && pattern.as_deref().is_none_or(fits) {
+        let letters = |report: &str| report.replace(char::is_numeric, "");
+        let is_excepted = failpoint.except.iter().any(|report| letters(report) == letters(&call));
+        if is_in(calls) && pattern.as_deref().is_none_or(fits) && !is_excepted {
             self.matching += 1;
             if when.is_none_or(|when| when == self.matching) {
                 return Some(Match::Hit(call));

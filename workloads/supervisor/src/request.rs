@@ -111,6 +111,8 @@ pub struct Failpoint {
     pub files: Vec<PathBuf>,
     /// A shell pattern that the whole path of the file must match too.
     pub pattern: Option<String>,
+    /// Reports of calls that are not hit. Their digits do not count.
+    pub except: Vec<String>,
     /// Calls that are reported after [`Failpoint::UNAFFECTED`] if they are not hit, once for each kind of file.
     pub reported: Vec<String>,
     /// Number of the affected call among those of all its threads, from 1; `None` for every call.

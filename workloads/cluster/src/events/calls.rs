@@ -41,7 +41,7 @@ impl DiskCall {
         Some((kind, Path::new(file)))
     }
 
-    fn names(self) -> impl Iterator<Item = String> {
+    pub(crate) fn names(self) -> impl Iterator<Item = String> {
         self.calls.split(',').map(str::to_owned)
     }
 }
@@ -80,6 +80,7 @@ impl Tracers {
                 calls: vec![CONNECT.to_owned()],
                 files: Vec::new(),
                 pattern: None,
+                except: Vec::new(),
                 reported: vec![CONNECT.to_owned()],
                 when: Some(nth),
                 action: if is_after { Action::HoldAfter } else { Action::HoldBefore },

@@ -85,6 +85,7 @@ impl Failpoint {
             calls,
             files: files.to_vec(),
             pattern: None,
+            except: Vec::new(),
             reported: Vec::new(),
             when: self.when,
             action,

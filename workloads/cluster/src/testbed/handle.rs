@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::sync::Mutex;
 
 /// Hosts with their nodes, before any server has started.
@@ -62,6 +62,7 @@ pub struct Testbed {
     /// How often a fault has ended each node's server, or has announced that it may end.
     hits: SyncMutex<BTreeMap<NodeIndex, u64>>,
     pub(super) storages: Vec<Arc<Storage>>,
+    pub(crate) restores: SyncMutex<Vec<SystemTime>>,
 }
 
 impl Testbed {
@@ -84,6 +85,7 @@ impl Testbed {
             unheard,
             hits,
             storages,
+            restores: SyncMutex::default(),
         }
     }
 
@@ -102,6 +104,11 @@ impl Testbed {
 
     pub fn node(&self, index: NodeIndex) -> &Node {
         &self.nodes[index.0]
+    }
+
+    /// The times at which all nodes got the data of a crash image, and so forgot what came after it.
+    pub fn restores(&self) -> Vec<SystemTime> {
+        self.restores.lock().clone()
     }
 
     pub fn database(&self) -> &dyn Database {

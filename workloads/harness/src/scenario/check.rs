@@ -75,6 +75,13 @@ impl<'a> Check<'a> {
                 Err(Mistake("only a test with --own-client records operations; use `request`".to_owned()))
             }
             Step::Request(request) => self.nodes(&request.to),
+            Step::Images(step) => {
+                step.losses
+                    .iter()
+                    .try_for_each(|loss| self.need(Need::Disks, &format!("{loss} is not possible")))?;
+                self.faults = self.faults.iter().chain(step.losses.iter().copied()).collect();
+                self.nodes(&step.at).and_then(|()| self.nodes(&step.request.to))
+            }
             Step::Abort(nodes) | Step::Run { on: nodes, .. } => self.nodes(nodes),
             Step::Invoke(invocation) => self.nodes(&Nodes(invocation.to.iter().cloned().collect())),
             Step::Complete { .. } | Step::Recovery(_) => Ok(()),

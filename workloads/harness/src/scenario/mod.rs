@@ -4,6 +4,7 @@
 //! each node serves a request -> the steps, from a file or from a test -> all faults end -> the rest of the phase
 //! ```
 
+mod branch;
 mod build;
 mod check;
 mod command;
@@ -12,6 +13,7 @@ mod director;
 mod faults;
 mod fields;
 mod final_reads;
+mod images;
 mod live;
 mod nodes;
 mod operations;
@@ -28,14 +30,16 @@ mod trail;
 mod version;
 mod waits;
 
+pub use branch::{Branch, Branching, Image};
 pub use check::{Check, Vocabulary};
 pub use fields::Mistake;
+pub use images::IMAGES;
 pub use nodes::Nodes;
 pub use outcome::{Played, SOME_SKIPPED};
 pub use own_client::Promise;
 pub(crate) use play::Stage;
 pub use play::{Line, Scenario, Source};
 pub use print::toml_text;
-pub use step::{Await, Break, Request, Step};
+pub use step::{Await, Break, Images, Request, Step};
 pub use trail::{Executed, Reach};
 pub use version::{VERSION, check_version};

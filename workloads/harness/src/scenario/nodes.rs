@@ -47,6 +47,12 @@ impl Roles {
         &self.own_names[node.0]
     }
 
+    /// The names of the nodes of each role.
+    pub(super) fn with_names(&self) -> BTreeMap<String, Vec<String>> {
+        let names = |nodes: &[NodeIndex]| nodes.iter().map(|node| self.name(*node).to_owned()).collect();
+        self.given.iter().map(|(role, nodes)| (role.clone(), names(nodes))).collect()
+    }
+
     pub(super) fn clear(&mut self) {
         self.given.clear();
     }

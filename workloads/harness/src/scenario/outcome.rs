@@ -1,5 +1,6 @@
 //! The results of steps.
 
+use super::branch::Image;
 use super::fields::Mistake;
 use super::step::{Break, Damage};
 use super::trail::{self, Executed, Reach};
@@ -79,6 +80,9 @@ pub struct Played {
     pub trail: Vec<String>,
     /// The same for programs, if the steps are those of a file.
     pub executed: Vec<Executed>,
+    /// The crash images that were taken. The first is that of the healthy cluster.
+    #[serde(skip)]
+    pub images: Vec<Image>,
     /// The calls to the disk that `watch` steps have seen.
     #[serde(skip)]
     pub disk_calls: Kinds,

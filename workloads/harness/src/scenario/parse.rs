@@ -4,7 +4,7 @@ use super::demand::{Demand, Force, OUTCOMES};
 use super::fields::{Fields, Mistake, Span};
 use super::nodes::{ANY, Binding, Nodes};
 use super::own_client::keys_to_text;
-use super::step::{Await, Break, Damage, Ending, Invocation, Pace, Request, Step};
+use super::step::{Await, Break, Damage, Ending, Images, Invocation, Pace, Request, Step};
 use crate::{Completion, Wanted};
 use checker::history::event::OpError;
 use cluster::events::{DiskCall, Event};
@@ -20,9 +20,10 @@ const BURST_MAX: u64 = 1000;
 /// The type that stands for every message.
 pub(super) const EVERY: &str = "*";
 /// The field that makes a step. `wait` is also a setting of `request`, so it comes later.
-const VERBS: [&str; 22] = [
-    "request", "wait", "before", "after", "sleep", "watch", "fault", "kill", "pause", "isolate", "cut",
-    "hold", "drop", "copy", "start", "resume", "release", "heal", "abort", "run", "invoke", "complete",
+const VERBS: [&str; 23] = [
+    "images", "request", "wait", "before", "after", "sleep", "watch", "fault", "kill", "pause", "isolate",
+    "cut", "hold", "drop", "copy", "start", "resume", "release", "heal", "abort", "run", "invoke",
+    "complete",
 ];
 
 impl Step {
@@ -48,6 +49,7 @@ impl Step {
 fn read(verb: &'static str, fields: &mut Fields) -> Result<Step, Mistake> {
     Ok(match verb {
         "request" => Step::Request(request(fields)?),
+        "images" => Step::Images(images(fields)?),
         "wait" => wait(fields)?,
         "before" | "after" => Step::Await(point(verb, fields)?),
         "sleep" => Step::Sleep(fields.time(verb)?.expect("the step has its verb")),
@@ -248,6 +250,23 @@ fn request(fields: &mut Fields) -> Result<Request, Mistake> {
         demand,
         deadline: fields.limit("deadline")?,
         within: within(fields)?,
+    })
+}
+
+fn images(fields: &mut Fields) -> Result<Images, Mistake> {
+    let known = cluster::images::LOSSES;
+    let loss = |name: &String| {
+        let names = known.map(|loss| loss.to_string());
+        let at = names.iter().position(|known| known == name);
+        at.map(|at| known[at])
+            .ok_or_else(|| Mistake::unknown("fault", name, names.iter().map(String::as_str)))
+    };
+    let losses = fields.words("faults")?.iter().flatten().map(loss).collect::<Result<_, _>>()?;
+    Ok(Images {
+        at: nodes(fields, "images")?,
+        label: fields.required("as")?,
+        losses,
+        request: request(fields)?,
     })
 }
 

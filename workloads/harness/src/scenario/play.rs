@@ -1,8 +1,10 @@
 //! Executes a scenario from its first request to the end of its faults.
 
+use super::branch::Branching;
 use super::check::{Check, Vocabulary};
 use super::director::{Director, limited};
 use super::fields::Mistake;
+use super::images::Recording;
 use super::live::{self, Input};
 use super::nodes::{ALL, Roles};
 use super::operations::{check_operation, record, record_at_once};
@@ -52,6 +54,7 @@ pub struct Scenario {
     pub deadline: Duration,
     pub seed: u64,
     pub promise: Promise,
+    pub branching: Branching,
 }
 
 #[derive(Clone, Debug)]
@@ -99,6 +102,7 @@ struct Play<'a> {
     has_strayed: bool,
     /// Whether a required step of the current situation was skipped.
     has_skipped: bool,
+    recording: Recording,
     recorder: Arc<Recorder>,
 }
 
@@ -150,9 +154,22 @@ impl Scenario {
             patience: Patience::default(),
             has_strayed: false,
             has_skipped: false,
+            recording: Recording::new(&recorder, self.seed),
             recorder,
         };
-        if !self.vocabulary.has_own_client {
+        if let Some(image) = &self.branching.image {
+            if let Err(miss) = play.director.restore(image).await {
+                play.played.add_miss("the start from the image", miss);
+                // The final reads would compare the history with other data.
+                interrupt.cancel();
+            }
+            on_served();
+        } else if !self.branching.branches.is_empty() {
+            if let Err(miss) = play.director.open_recording(&mut play.recording, &mut play.played).await {
+                play.played.add_miss("the first step", miss);
+            }
+            on_served();
+        } else if !self.vocabulary.has_own_client {
             let limit = WITHIN.max(testbed.database().limits().start);
             match play.director.open_with_requests(limit).await {
                 Ok(false) if self.is_drawn => {
@@ -384,6 +401,12 @@ impl Play<'_> {
             Step::Break(step) => return director.damage(step).await,
             Step::End(ending, names) => director.end(*ending, names).await?,
             Step::Request(step) => return director.request(step).await,
+            Step::Images(_) if self.played.images.is_empty() => {
+                return Err(Miss::Unreached("the run has no image of its healthy cluster".to_owned()));
+            }
+            Step::Images(step) => {
+                return director.take_images(step, &mut self.recording, &mut self.played).await;
+            }
             Step::Abort(nodes) => director.abort(nodes).await?,
             Step::Run { command, on, demand, within } => {
                 return director.run(command, on, demand, *within).await;

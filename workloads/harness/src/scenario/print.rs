@@ -66,6 +66,12 @@ impl Table {
             Step::End(Ending::Release, names) => self.nodes("release", names),
             Step::End(Ending::Heal, names) => self.nodes("heal", names),
             Step::Request(step) => self.request(step),
+            Step::Images(step) => {
+                self.nodes("images", &step.at);
+                self.set("as", &*step.label);
+                self.nodes("faults", &Nodes(step.losses.iter().map(Fault::to_string).collect()));
+                self.request(&step.request);
+            }
             Step::Abort(nodes) => self.nodes("abort", nodes),
             Step::Run { command, on, demand, within } => {
                 self.set("run", &**command);

@@ -29,6 +29,7 @@ pub enum Step {
     /// Ends the faults with these labels, or on these nodes.
     End(Ending, Nodes),
     Request(Request),
+    Images(Images),
     /// The clients give up their open requests to these nodes.
     Abort(Nodes),
     Run {
@@ -43,6 +44,16 @@ pub enum Step {
         id: u64,
         completion: Completion,
     },
+}
+
+/// Takes crash images at the calls of one node to its disk, while the requests are sent.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Images {
+    pub at: Nodes,
+    pub label: String,
+    /// The faults whose effect some of the images have.
+    pub losses: Vec<Fault>,
+    pub request: Request,
 }
 
 #[derive(Clone, Debug, PartialEq)]

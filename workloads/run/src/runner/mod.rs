@@ -10,6 +10,7 @@
 //! and everything recorded so far is kept and reported.
 
 pub mod assertions;
+mod branches;
 mod checks;
 pub mod collected;
 pub mod identity;
@@ -30,6 +31,7 @@ mod verdict;
 mod wind_up;
 
 pub use assertions::CHECK as ASSERTIONS;
+pub use branches::{Branches, IMAGE, PlayedBranch};
 pub use checks::{conclude, draw, report_as_run};
 pub use identity::may_be_secret;
 pub use kept::Kept;

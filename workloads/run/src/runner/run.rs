@@ -1,5 +1,6 @@
 //! A complete run, from starting the store to writing the report.
 
+use super::branches::Trunk;
 use super::collected::{Collected, SharedCollected};
 use super::kept::Kept;
 use super::observed;
@@ -349,6 +350,7 @@ async fn body(
                 break;
             }
         }
+        Trunk { phases: &phases, workloads: &store.phases()[0], collected: &collected }.branch().await;
     };
     while_hosts_last(all_phases, running.testbed(), &collected, &stop).await;
     let ends_cluster = running.testbed().is_some() && !collected.lock().wants_cluster();

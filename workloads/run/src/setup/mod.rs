@@ -2,6 +2,7 @@
 
 mod baseline;
 mod bounds;
+mod branching;
 mod effects;
 pub mod faults;
 pub mod known_bugs;

@@ -61,6 +61,8 @@ pub struct Space {
     /// Whether steps can wait for a server that leads, and for its calls to the disk.
     pub tells_leader: bool,
     pub shows_calls: bool,
+    /// Whether steps can take crash images.
+    pub takes_images: bool,
     /// Whether the store is meant to serve while a minority of its nodes is down.
     pub has_failover: bool,
     /// Whether steps can act on single messages between the nodes.

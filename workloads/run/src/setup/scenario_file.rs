@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::request::Flag;
-use harness::scenario::{Line, Mistake, Step, check_version};
+use harness::scenario::{Branch, Branching, Line, Mistake, Step, check_version};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -35,6 +35,7 @@ pub struct ScenarioFile {
     pub lines: Vec<Line>,
     pub repeat: u32,
     pub is_optional: bool,
+    pub branching: Branching,
     /// The flags that the command must have, with this value if they have one. That of `env` is only the name of a variable.
     pub(super) needs: Vec<Flag>,
 }
@@ -66,6 +67,7 @@ impl ScenarioFile {
             lines: Vec::new(),
             repeat: 1,
             is_optional: false,
+            branching: Branching::default(),
             needs: Vec::new(),
         };
         // A later version may have other keys, so its number is looked at first.
@@ -111,6 +113,13 @@ impl ScenarioFile {
                 self.is_optional =
                     value.as_bool().ok_or_else(|| Mistake("`optional`: write true or false".to_owned()))?;
             }
+            ("image", value) => {
+                let path = value
+                    .as_str()
+                    .ok_or_else(|| Mistake("`image`: write the path of a folder".to_owned()))?;
+                self.branching.image = Some(path.into());
+            }
+            ("branches", value) => self.branching.branches = Branch::parse_all(value)?,
             ("needs", value) => {
                 let needed = |words: &Value| {
                     let mut words = words.as_str()?.strip_prefix("--")?.split_whitespace().map(str::to_owned);
@@ -124,7 +133,9 @@ impl ScenarioFile {
                 return Err(Mistake::unknown(
                     "key",
                     key,
-                    ["version", "about", "steps", "repeat", "optional", "needs"].into_iter().chain(SETTINGS),
+                    ["version", "about", "steps", "repeat", "optional", "needs", "image", "branches"]
+                        .into_iter()
+                        .chain(SETTINGS),
                 ));
             }
             ("rate", rate) if rate == 0 => {}

@@ -1,5 +1,6 @@
 //! Turns the request and the store of a search into the choices of its rounds.
 
+use super::branching::are_images_possible;
 use super::faults::{Gaps, faults_of, gaps_of, has_similar, named_faults_of, trigger_of};
 use super::power_loss::explain;
 use super::store::{Properties, StoreKind};
@@ -51,6 +52,7 @@ pub fn space(
         shows_calls: cfg!(target_arch = "x86_64")
             && runs_side_by_side
             && tested.lack(Need::Syscalls).is_none(),
+        takes_images: are_images_possible(request, tested) && !request.has_steps(),
         has_failover: file.is_none_or(SystemFile::has_failover),
         shows_messages: is_routed,
         gaps: GAPS_OF_SERVERS.map(Duration::from_millis).to_vec(),

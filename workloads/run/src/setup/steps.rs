@@ -1,5 +1,6 @@
 //! Gives a run the steps of its scenario, and the settings that they ask for.
 
+use super::branching::branching_of;
 use super::effects::check_command;
 use super::power_loss::explain;
 use super::scenario_file::{ScenarioFile, mistake_at};
@@ -10,7 +11,7 @@ use crate::request::{Flag, Given, Request, ScenarioName, flags_of};
 use checker::text_file;
 use cluster::faults::{DiskTrouble, Fault, FaultSet, Shape};
 use cluster::testbed::Need;
-use harness::scenario::{Check, Mistake, Promise, Scenario, Source, Vocabulary};
+use harness::scenario::{Branching, Check, Mistake, Promise, Scenario, Source, Vocabulary};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,12 +149,14 @@ pub fn steps_of(
             deadline,
             seed,
             promise: Promise::default(),
+            branching: Branching::default(),
         }));
     };
     let mut check = Check::new(&vocabulary);
     for line in &file.lines {
         check.step(&line.step).map_err(|why: Mistake| mistake_at(&name, line.number, &why))?;
     }
+    let branching = branching_of(request, &**tested, &name, &file, &mut check)?;
     let faults = check.faults;
     let has_load = file.has_load();
     let source = Source::File { lines: file.lines, repeat: file.repeat };
@@ -167,6 +170,7 @@ pub fn steps_of(
         deadline,
         seed,
         promise: Promise::default(),
+        branching,
     }))
 }
 

@@ -60,6 +60,8 @@ pub(super) enum Kind {
     Long,
     /// Slow, cut and abandoned requests, and bursts of large ones.
     Rude,
+    /// Restarts from crash images.
+    Images,
 }
 
 impl Kind {
@@ -72,6 +74,7 @@ impl Kind {
             Kind::Rapid => "rapid",
             Kind::Long => "long",
             Kind::Rude => "rude",
+            Kind::Images => "image",
         }
     }
 }
@@ -237,7 +240,7 @@ impl<'a> Planner<'a> {
             .choose_weighted(&mut dice.rng, |kind| self.weight(*kind, space))
             .expect("a round can be mixed");
         match kind {
-            Kind::Tour | Kind::Mixed | Kind::Situations => {}
+            Kind::Tour | Kind::Mixed | Kind::Situations | Kind::Images => {}
             Kind::CrashPoints => self.crash_points(round, &mut dice),
             Kind::Rapid => self.rapid(round, &mut dice),
             Kind::Long => self.long(round, &mut dice, left),
@@ -254,7 +257,7 @@ impl<'a> Planner<'a> {
         let needs_many_faults = !space.has_failover || !knows_leader;
         let is_early = self.rounds.get(&kind).is_none_or(|rounds| *rounds < EARLY_ROUNDS);
         match kind {
-            Kind::Tour | Kind::Situations => 0,
+            Kind::Tour | Kind::Situations | Kind::Images => 0,
             Kind::Rapid if needs_many_faults && is_early => 50,
             Kind::Rapid if needs_many_faults => 24,
             Kind::Mixed if !needs_many_faults && is_early => 50,
@@ -270,7 +273,7 @@ impl<'a> Planner<'a> {
 
     fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
         match kind {
-            Kind::Tour | Kind::Mixed | Kind::Situations => true,
+            Kind::Tour | Kind::Mixed | Kind::Situations | Kind::Images => true,
             _ if has_own_pace(self.user) => false,
             Kind::CrashPoints => {
                 left >= STEPS_TIME && dice.space.shows_calls && crash_points::are_possible(dice)

@@ -1,11 +1,13 @@
 //! Starts the probes and rounds of a search side by side, and adds their results to its outcome.
 
+mod imaging;
 mod probes;
 mod touring;
 
 use super::budget::Budget;
 use super::capacity::Capacity;
 use super::doubt::{NoVerdict, has_doubt, lacks_evidence};
+use super::images::Images;
 use super::kinds::{Kind, Planner};
 use super::message_profile::MessageProfile;
 use super::novelty::Tried;
@@ -49,6 +51,8 @@ pub(super) struct Schedule<'a> {
     planner: Planner<'a>,
     budget: Budget,
     tried: Tried,
+    images: Images,
+    of_images: u64,
     capacity: Capacity,
     /// `None` if the search is too short for it.
     tour: Option<&'a mut Tour>,
@@ -144,6 +148,8 @@ impl<'a> Schedule<'a> {
             planner: Planner::new(setting.user, profile),
             budget,
             tried: Tried::default(),
+            images: Images::default(),
+            of_images: 0,
             capacity,
             tour,
             calm,
@@ -205,6 +211,9 @@ impl<'a> Schedule<'a> {
                 Job::Probe(variant) => self.add_probe(variant, trial, &out),
                 Job::Round(round) if round.kind == Kind::Tour => {
                     self.add_tour_round(round, &request, trial, &out, pool.is_overloaded())
+                }
+                Job::Round(round) if round.kind == Kind::Images && self.is_void_image_round(&trial, &out) => {
+                    false
                 }
                 Job::Round(round) => self.add_round(round, &request, trial, &out, pool.is_overloaded()),
             };
@@ -291,6 +300,7 @@ impl<'a> Schedule<'a> {
         }
         let is_touring = self.tour.as_ref().is_some_and(|tour| tour.is_open());
         let mut order = if self.is_tour_due() { self.round_of_tour() } else { None };
+        order = order.or_else(|| self.round_of_images());
         let is_probe_due = !is_touring || !self.is_named_due() && self.probes < self.under_load;
         if order.is_none() && is_probe_due {
             order = self.probe();
@@ -355,7 +365,7 @@ impl<'a> Schedule<'a> {
 
     fn new_round(&self, seed_offset: u64) -> Round {
         Round {
-            number: self.toured + self.of_situations + self.under_load + 1,
+            number: self.toured + self.of_situations + self.of_images + self.under_load + 1,
             seed: self.outcome.seed.wrapping_add(seed_offset),
             candidate: 0,
             ease: 0,

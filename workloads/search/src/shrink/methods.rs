@@ -68,6 +68,11 @@ pub struct Shrunk {
 /// If the folder cannot be read, or its flags are refused.
 pub fn shrink(folder: &Path, effort: Effort<'_>) -> Result<Shrunk, Failure> {
     let end = Instant::now() + effort.budget;
+    if folder.join(run::runner::IMAGE).is_dir() {
+        let why =
+            "the run begins at a crash image, so it is short already; repeat it with `assay run --replay`";
+        return Err(Failure::Usage(why.to_owned()));
+    }
     let stored = RunFolder::at(folder);
     let results = stored.results()?;
     let scratch = folder.join("shrink/0");

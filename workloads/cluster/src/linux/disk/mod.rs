@@ -5,13 +5,14 @@
 
 pub(crate) mod damage;
 pub mod files;
+mod stored;
 mod throttle;
 mod torn;
 pub mod work;
 
 use parking_lot::{Mutex, MutexGuard};
 pub use throttle::Throttle;
-use torn::Cached;
+pub(crate) use torn::Cached;
 
 use crate::linux::process::Cleanup;
 use crate::linux::tool::run;
@@ -52,10 +53,9 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Creates a disk with an empty file system in `nI.disk.img`, and mounts it at `nI.disk`.
-    pub async fn make(folder: &Path, node: NodeIndex) -> Result<Disk, ClusterError> {
+    fn at(folder: &Path, node: NodeIndex) -> Disk {
         let mount = mount_point(folder, node);
-        let disk = Disk {
+        Disk {
             node,
             image: folder.join(format!("{node}.disk.img")),
             // A `mount` that has outlived the harness may finish later than the first attempt.
@@ -65,7 +65,12 @@ impl Disk {
             ),
             mount,
             throttle: Mutex::default(),
-        };
+        }
+    }
+
+    /// Creates a disk with an empty file system in `nI.disk.img`, and mounts it at `nI.disk`.
+    pub async fn make(folder: &Path, node: NodeIndex) -> Result<Disk, ClusterError> {
+        let disk = Disk::at(folder, node);
         let making = || ClusterError::io(format!("making {}", disk.image.display()));
         fs::create_dir_all(&disk.mount).map_err(making())?;
         File::create(&disk.image).and_then(|image| image.set_len(SIZE_BYTES)).map_err(making())?;
@@ -204,7 +209,7 @@ pub(crate) fn try_write(folder: &Path) -> std::io::Result<()> {
 }
 
 /// Works on the files of a node without holding up the load. `doing` and the node's name describe an error.
-async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     doing: &str,
     node: NodeIndex,
     work: impl FnOnce() -> std::io::Result<T> + Send + 'static,

@@ -54,6 +54,14 @@ impl Cached {
         Ok(cached)
     }
 
+    /// The same for a copy of the disk, on which the folder `from` is at `to`.
+    pub(crate) fn moved(mut self, from: &Path, to: &Path) -> Cached {
+        for file in &mut self.0 {
+            file.path = to.join(file.path.strip_prefix(from).expect("the file was read below that folder"));
+        }
+        self
+    }
+
     /// Writes some of the lost sectors of each file, after the disk was mounted again: the first ones, or a random choice.
     pub(crate) fn tear(&self, rng: &mut impl Rng) -> io::Result<Torn> {
         let mut torn = Torn::default();

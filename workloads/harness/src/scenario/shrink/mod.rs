@@ -12,5 +12,6 @@ mod tests;
 
 pub use in_force::without;
 pub use load::with_requests;
+pub(super) use names::fields;
 pub use names::{on_three_nodes, with_plain_names};
 pub use simpler::{as_optional, simpler, with_long_sleeps, with_usual_deadlines, with_usual_waits};

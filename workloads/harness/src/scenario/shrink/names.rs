@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 const KEYS: [&str; 3] = ["x", "y", "z"];
 
-fn fields(step: &mut Step) -> Vec<&mut Nodes> {
+pub(in crate::scenario) fn fields(step: &mut Step) -> Vec<&mut Nodes> {
     match step {
         Step::Await(Await { at, peers, .. }) => at.iter_mut().chain([peers]).collect(),
         Step::Break(Break { damage, .. }) => match damage {
@@ -14,6 +14,7 @@ fn fields(step: &mut Step) -> Vec<&mut Nodes> {
             Damage::Isolate(nodes) => vec![nodes],
             Damage::Cut(from, to) | Damage::Intercept { from, to, .. } => vec![from, to],
         },
+        Step::Images(step) => vec![&mut step.at, &mut step.request.to],
         Step::Answer { at: nodes, .. }
         | Step::End(_, nodes)
         | Step::Request(Request { to: nodes, .. })

@@ -31,6 +31,8 @@ pub(super) struct Place<'a> {
     pub line: u64,
     /// Whether a fault may have damaged the node's files before.
     pub is_damaged: bool,
+    /// The number of earlier restarts from a crash image.
+    pub branch: usize,
 }
 
 impl Display for Place<'_> {
@@ -106,7 +108,7 @@ impl<'a> Ledger<'a> {
             return self.count(label, place, |tally| tally.is_excused = true);
         }
         let (key, value) = (canonical(key), canonical(value));
-        let (id, hash) = (hash_of((&name, &key)), hash_of(&value));
+        let (id, hash) = (hash_of((place.branch, &name, &key)), hash_of(&value));
         match self.first_values.get(&id) {
             Some(first) if first.hash == hash => {}
             Some(first) => {

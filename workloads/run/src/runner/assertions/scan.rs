@@ -19,9 +19,10 @@ const START: &str = "--- start ";
 const LOG_FULL: &[u8] = b"--- the log is full";
 
 /// Returns the check and the notes of a run in the folder `out`, or `None` if the store has no assertions. Each file comes
-/// with the time from which its node may have had damaged data.
+/// with the time from which its node may have had damaged data. Reports need to agree only between two `restores` of a crash image.
 pub(crate) fn judge(
     files: &[(AssertionFile, Option<SystemTime>)],
+    restores: &[SystemTime],
     out: &Path,
 ) -> Option<(Check, Vec<String>)> {
     let begun = Instant::now();
@@ -33,7 +34,8 @@ pub(crate) fn judge(
             ledger.skip(path.display(), loss);
         }
         let damaged_from = damaged.and_then(|since| first_byte_after(file, since)).unwrap_or(u64::MAX);
-        match scan(file, path, damaged_from, &mut ledger) {
+        let restores: Vec<u64> = restores.iter().filter_map(|time| first_byte_after(file, *time)).collect();
+        match scan(file, path, damaged_from, &restores, &mut ledger) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => ledger.skip(path.display(), error),
             _ => {}
         }
@@ -56,18 +58,20 @@ fn scan<'a>(
     file: &'a AssertionFile,
     path: &'a Path,
     damaged_from: u64,
+    restores: &[u64],
     ledger: &mut Ledger<'a>,
 ) -> io::Result<()> {
     let opened = File::open(&file.path)?;
     // A process that has escaped may still write.
     let mut input = BufReader::new((&opened).take(opened.metadata()?.len()));
-    let mut place = Place { writer: &file.writer, path, line: 0, is_damaged: false };
+    let mut place = Place { writer: &file.writer, path, line: 0, is_damaged: false, branch: 0 };
     let is_log = file.started.is_none();
     let mut has_reports = false;
     let mut full_at = None;
     let (mut line, mut offset) = (Vec::new(), 0);
     while input.by_ref().take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line)? > 0 {
         (place.line, place.is_damaged) = (place.line + 1, offset >= damaged_from);
+        place.branch = restores.partition_point(|restored| *restored <= offset);
         offset += line.len() as u64;
         if !line.ends_with(b"\n") {
             offset += input.skip_until(b'\n')? as u64;

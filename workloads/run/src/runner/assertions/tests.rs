@@ -26,7 +26,7 @@ fn judge_texts(
         fs::write(path.with_extension("log.times"), times).unwrap();
         files.push((AssertionFile { node: NodeIndex(at), writer, path, started, loss: None }, damaged));
     }
-    judge(&files, folder.path())
+    judge(&files, &[], folder.path())
 }
 
 fn check_logs(texts: &[&str]) -> Check {

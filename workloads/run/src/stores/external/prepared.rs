@@ -204,7 +204,8 @@ impl RunningProtocol {
         };
         let files: Vec<_> = files.iter().map(|file| (file.clone(), damaged(file.node))).collect();
         let out = self.spec.out.clone();
-        let judged = tokio::task::spawn_blocking(move || assertions::judge(&files, &out)).await;
+        let restores = self.testbed().map(|testbed| testbed.restores()).unwrap_or_default();
+        let judged = tokio::task::spawn_blocking(move || assertions::judge(&files, &restores, &out)).await;
         if let Some((check, notes)) = judged.expect("the check of assertions does not panic") {
             let mut collected = collected.lock();
             collected.observed.checks.push(check);

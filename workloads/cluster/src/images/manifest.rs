@@ -1,0 +1,91 @@
+//! The files of an image, and the facts about its cluster that the data may depend on.
+
+use crate::Node;
+use crate::testbed::Testbed;
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+const NAME: &str = "image.json";
+const VERSION: u32 = 1;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    v: u32,
+    pub(super) nodes: Vec<Origin>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Origin {
+    name: String,
+    address: IpAddr,
+    pub(super) data: PathBuf,
+}
+
+/// The masking of secrets leaves the subfolders of `nodes` alone, so it does not damage the data.
+pub(super) fn data_in(image: &Path, node: &Node) -> PathBuf {
+    image.join("nodes").join(&node.name)
+}
+
+impl Manifest {
+    pub(super) fn of(testbed: &Testbed) -> Manifest {
+        let origin = |node: &Node| Origin {
+            name: node.name.clone(),
+            address: testbed.hosts().address(node.index),
+            data: node.data.clone(),
+        };
+        Manifest { v: VERSION, nodes: testbed.nodes().iter().map(origin).collect() }
+    }
+
+    pub(super) fn write(&self, image: &Path) -> io::Result<()> {
+        fs::create_dir_all(image.join("nodes"))?;
+        fs::write(image.join(NAME), serde_json::to_vec(self)?)
+    }
+
+    /// Fails unless the image has the nodes of `cluster`, since stores keep the addresses of their members.
+    pub(super) fn read(image: &Path, cluster: &Manifest) -> io::Result<Manifest> {
+        let found: Manifest = serde_json::from_slice(&fs::read(image.join(NAME))?)?;
+        if found.v != VERSION {
+            return Err(io::Error::other(format!(
+                "it has version {}; use a later release of Assay",
+                found.v
+            )));
+        }
+        if found.members() != cluster.members() {
+            return Err(io::Error::other(format!(
+                "it has the nodes {}, and this run has {}; use the flags of the run that took it",
+                found.members(),
+                cluster.members()
+            )));
+        }
+        Ok(found)
+    }
+
+    fn members(&self) -> String {
+        let all = self.nodes.iter().map(|node| format!("{} at {}", node.name, node.address));
+        all.collect::<Vec<_>>().join(", ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cluster(host: u8, data: &str) -> Manifest {
+        let node = Origin { name: "n1".into(), address: [10, 0, 0, host].into(), data: data.into() };
+        Manifest { v: VERSION, nodes: vec![node] }
+    }
+
+    #[test]
+    fn image_fits_other_folders_but_no_other_addresses() {
+        let image = tempfile::tempdir().unwrap();
+        cluster(1, "/old").write(image.path()).unwrap();
+        assert_eq!(
+            Manifest::read(image.path(), &cluster(1, "/new")).unwrap().nodes[0].data,
+            Path::new("/old")
+        );
+        let error = Manifest::read(image.path(), &cluster(2, "/old")).unwrap_err().to_string();
+        assert!(error.contains("n1 at 10.0.0.1, and this run has n1 at 10.0.0.2"), "{error}");
+    }
+}
