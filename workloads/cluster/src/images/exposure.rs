@@ -4,7 +4,7 @@ use super::manifest::{Manifest, data_in};
 use crate::faults::{DiskTrouble, Fault, PowerLoss};
 use crate::linux::disk::{Cached, Disk, blocking, damage, files};
 use crate::testbed::Testbed;
-use crate::{ClusterError, NodeIndex};
+use crate::{ClusterError, NodeIndex, ProcessState};
 use futures_util::future::join_all;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -54,10 +54,13 @@ pub(super) async fn set_frozen(
     nodes: &[NodeIndex],
     is_frozen: bool,
 ) -> Result<(), ClusterError> {
-    let set = async |node: NodeIndex| match is_frozen {
-        true if testbed.pids(node).await.is_empty() => Ok(()),
-        true => testbed.pause(node).await.map(drop),
-        false => testbed.resume(node).await.map(drop),
+    let set = async |node: NodeIndex| {
+        if !is_frozen {
+            testbed.resume(node).await?;
+        } else if let ProcessState::Running { .. } | ProcessState::Paused { .. } = testbed.state(node).await {
+            testbed.pause(node).await?;
+        }
+        Ok(())
     };
     join_all(nodes.iter().copied().map(set)).await.into_iter().collect()
 }

@@ -9,7 +9,10 @@ use super::step::{Break, Images, Request};
 use crate::Flag;
 use checker::history::event::Event;
 use checker::history::recorder::Recorder;
+use cluster::NodeIndex;
+use cluster::faults::{Family, Fault};
 use cluster::images::{self, Album, Camera};
+use futures_util::future::{join_all, try_join_all};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -47,7 +50,7 @@ fn copy_history(recorder: &Recorder, image: &Path) -> io::Result<()> {
     fs::write(image.join(HISTORY), &text[..whole_lines])
 }
 
-impl Director<'_> {
+impl<'a> Director<'a> {
     /// Has each member serve a write, and takes an image of the healthy cluster. The usual first requests are not all writes.
     pub(super) async fn open_recording(
         &mut self,
@@ -76,9 +79,8 @@ impl Director<'_> {
     ) -> Result<Value, Miss> {
         let victim = self.any_nodes(at).await?[0];
         self.let_go().await;
-        self.await_launches().await?;
         let roles = self.roles.with_names();
-        let mut camera = Camera::attach(self.testbed, victim, losses).await?;
+        let mut camera = self.attach_camera(victim, losses).await?;
         let answered = Flag::new();
         let requests = async {
             let answers = self.request(request).await;
@@ -103,6 +105,24 @@ impl Director<'_> {
         played.skipped.extend(album.left_out.clone());
         shots?;
         answers.map(|_| json!({"images": played.images.len() - before}))
+    }
+
+    /// The other nodes stand still meanwhile, since a victim that has just started could catch up before the tracer sees it.
+    async fn attach_camera(&mut self, victim: NodeIndex, losses: &[Fault]) -> Result<Camera<'a>, Miss> {
+        if self.faults.iter().any(|applied| applied.in_force.fault().family() == Family::Pause) {
+            return Err(Miss::Unreached(
+                "an image would end the pause of a node; resume it first".to_owned(),
+            ));
+        }
+        let testbed = self.testbed;
+        let others = || testbed.indexes().filter(|node| *node != victim);
+        // It fails for a node that does not run.
+        join_all(others().map(|node| testbed.pause(node))).await;
+        let launched = self.await_launches().await;
+        let camera = Camera::attach(testbed, victim, losses).await;
+        try_join_all(others().map(|node| testbed.resume(node))).await?;
+        launched?;
+        Ok(camera?)
     }
 
     /// Kills all servers, and gives them the data of an image, and the workload its history.

@@ -17,6 +17,7 @@ use harness::scenario::{
 use judge::{Conclusion, Observations, Results};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use report::shell::quote;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -257,25 +258,26 @@ impl Trunk<'_> {
 
     /// Makes a branch the run.
     fn keep(&self, Ended { label, text, observed, .. }: Ended, image: &Image) -> io::Result<()> {
-        let RunSpec { out, args, .. } = self.phases.spec;
+        let RunSpec { out, args, command, .. } = self.phases.spec;
         let scratch = out.join(SCRATCH);
         let histories = observed.parts.iter().map(|part| part.history.as_path());
         for file in histories.chain([Path::new(SCENARIO)]) {
             fs::rename(scratch.join(file), out.join(file))?;
         }
         fs::rename(&image.folder, out.join(IMAGE))?;
-        let mut args = args.clone();
+        let mut plan = PlanFile::new(args.clone());
         if let Some(at) = args.iter().position(|word| word == "--scenario-text") {
-            args[at + 1] = text;
+            plan.header.args[at + 1] = text;
         }
-        PlanFile::new(args).write(out)?;
+        plan.write(out)?;
         let mut collected = self.collected.lock();
         collected.observed.parts = observed.parts;
         collected.observed.phases = observed.phases;
-        collected.notes.push(format!(
-            "the servers restarted from a crash image ({label}); `assay run --replay {}` begins there",
-            report::shell::quote(&out.to_string_lossy())
-        ));
+        collected.notes.push(format!("the servers restarted from a crash image ({label})"));
+        let name = args.iter().skip_while(|word| *word != "--scenario").nth(1);
+        let flag = |file: &str| format!("--scenario {}", quote(file));
+        let own = out.join(SCENARIO);
+        collected.command = name.map(|name| command.replacen(&flag(name), &flag(&own.to_string_lossy()), 1));
         Ok(())
     }
 }

@@ -12,6 +12,8 @@ use std::sync::Arc;
 #[derive(Default)]
 pub struct Collected {
     pub(crate) system: Option<String>,
+    /// Replaces the command that repeats the run.
+    pub(crate) command: Option<String>,
     pub(crate) nodes: Vec<NodeResult>,
     pub(crate) observed: Observations,
     pub(crate) usage: Option<String>,

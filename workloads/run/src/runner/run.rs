@@ -392,7 +392,7 @@ pub(super) fn skeleton(
         v: RESULTS_VERSION,
         verdict: Conclusion::Valid,
         run: Run {
-            command: spec.command.clone(),
+            command: collected.command.as_ref().unwrap_or(&spec.command).clone(),
             started: report::rfc3339_ms(started),
             duration_s: 0.0,
             seed: spec.seed,
