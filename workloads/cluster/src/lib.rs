@@ -14,6 +14,7 @@ pub mod etcd;
 pub mod events;
 pub mod faults;
 pub mod hosts;
+pub mod images;
 mod lack;
 mod links;
 pub mod linux;

@@ -20,6 +20,7 @@ mod episodes;
 pub mod events;
 mod finding;
 mod growth;
+mod images;
 mod kinds;
 mod memory;
 mod message_profile;

@@ -161,7 +161,9 @@ impl Tally {
         };
         // The name of a socket or pipe ends with its inode, which differs between runs.
         let call = format!("{name}({})", file.to_string_lossy().split(":[").next().unwrap_or_default());
-        if is_in(calls) && pattern.as_deref().is_none_or(|pattern| fits(pattern, below)) {
+        let letters = |report: &str| report.replace(char::is_numeric, "");
+        let is_excepted = failpoint.except.iter().any(|report| letters(report) == letters(&call));
+        if is_in(calls) && pattern.as_deref().is_none_or(|pattern| fits(pattern, below)) && !is_excepted {
             self.matching += 1;
             if when.is_none_or(|when| when == self.matching) {
                 return Some(call);

@@ -52,6 +52,7 @@ impl Tracers {
                 files: Vec::new(),
                 pattern: None,
                 is_by_peer: false,
+                except: Vec::new(),
                 reported: Vec::new(),
                 when: Some(nth),
                 action: if is_after { Action::HoldAfter } else { Action::HoldBefore },

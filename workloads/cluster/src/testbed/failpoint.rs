@@ -90,6 +90,7 @@ impl Failpoint {
             files: files.to_vec(),
             pattern: None,
             is_by_peer: false,
+            except: Vec::new(),
             reported: Vec::new(),
             when: self.when,
             action,

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::sync::Mutex;
 
 /// Hosts with their nodes, before any server has started.
@@ -66,6 +66,7 @@ pub struct Testbed {
     pub(super) tracers: Vec<TracerSlot>,
     /// The node that was last seen to lead.
     pub(crate) last_leader: SyncMutex<Option<NodeIndex>>,
+    pub(crate) restores: SyncMutex<Vec<SystemTime>>,
 }
 
 impl Testbed {
@@ -90,6 +91,7 @@ impl Testbed {
             unheard,
             hits,
             storages,
+            restores: SyncMutex::default(),
         }
     }
 
@@ -108,6 +110,11 @@ impl Testbed {
 
     pub fn node(&self, index: NodeIndex) -> &Node {
         &self.nodes[index.0]
+    }
+
+    /// The times at which all nodes got the data of a crash image, and so forgot what came after it.
+    pub fn restores(&self) -> Vec<SystemTime> {
+        self.restores.lock().clone()
     }
 
     pub fn database(&self) -> &dyn Database {

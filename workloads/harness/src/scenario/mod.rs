@@ -5,6 +5,7 @@
 //! ```
 
 mod ahead;
+mod branch;
 mod build;
 mod check;
 mod command;
@@ -13,6 +14,7 @@ mod director;
 mod faults;
 mod fields;
 mod final_reads;
+mod images;
 mod live;
 mod nodes;
 mod operations;
@@ -30,8 +32,10 @@ mod trail;
 mod version;
 mod waits;
 
+pub use branch::{Branch, Branching, Image};
 pub use check::{Check, Vocabulary};
 pub use fields::Mistake;
+pub use images::IMAGES;
 pub use nodes::Nodes;
 pub use outcome::{Played, SOME_SKIPPED};
 pub use own_client::Promise;
@@ -39,6 +43,6 @@ pub(crate) use play::Stage;
 pub use play::{Line, Scenario, Source};
 pub use print::toml_text;
 pub use seen::{SeenEvent, SeenKind, SeenNode};
-pub use step::{Await, Break, Request, Step};
+pub use step::{Await, Break, Images, Request, Step};
 pub use trail::{Executed, Reach};
 pub use version::{VERSION, check_version};

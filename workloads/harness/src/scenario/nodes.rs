@@ -51,6 +51,12 @@ impl Roles {
         self.given.iter().filter(|(_, nodes)| nodes.contains(&node)).map(|(role, _)| role.clone()).collect()
     }
 
+    /// The names of the nodes of each role.
+    pub(super) fn with_names(&self) -> BTreeMap<String, Vec<String>> {
+        let names = |nodes: &[NodeIndex]| nodes.iter().map(|node| self.name(*node).to_owned()).collect();
+        self.given.iter().map(|(role, nodes)| (role.clone(), names(nodes))).collect()
+    }
+
     pub(super) fn clear(&mut self) {
         self.given.clear();
     }

@@ -1,5 +1,6 @@
 //! A complete run, from starting the store to writing the report.
 
+use super::branches::Trunk;
 use super::collected::{Collected, SharedCollected};
 use super::kept::Kept;
 use super::observed;
@@ -350,6 +351,7 @@ async fn body(
                 break;
             }
         }
+        Trunk { phases: &phases, workloads: &store.phases()[0], collected: &collected }.branch().await;
     };
     while_hosts_last(all_phases, running.testbed(), &collected, &stop).await;
     let ends_cluster = running.testbed().is_some() && !collected.lock().wants_cluster();
@@ -391,7 +393,7 @@ pub(super) fn skeleton(
         v: RESULTS_VERSION,
         verdict: Conclusion::Valid,
         run: Run {
-            command: spec.command.clone(),
+            command: collected.command.as_ref().unwrap_or(&spec.command).clone(),
             started: report::rfc3339_ms(started),
             duration_s: 0.0,
             seed: spec.seed,

@@ -122,6 +122,12 @@ impl Cells {
         lesson
     }
 
+    /// Counts a restart from a crash image.
+    pub(crate) fn note_branch(&mut self, label: &str, has_arisen: bool, is_finding: bool) {
+        let tally = Tally { tries: 1, arose: has_arisen.into(), findings: is_finding.into(), took_ms: 0 };
+        self.note(["crash images".to_owned(), "image".to_owned()], label, tally);
+    }
+
     fn count(&mut self, setup: &Setup, entry: &Entry, tally: Tally) {
         if entry.situation.is_some() {
             self.ledger.add(&entry.name, &setup.name(), tally);

@@ -9,9 +9,12 @@ use super::watched::candidacy;
 use crate::acts::{Act, Stage, Variations};
 use crate::episodes::Episode;
 use crate::message_profile::MessageProfile;
+use checker::sort::SharedSort;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
+use run::request::Request;
 use run::setup::rounds::Space;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
@@ -158,6 +161,14 @@ impl Cells {
         *self.rounds.entry(setup.workload.clone()).or_default() += 1;
         let rounds = self.ledger.rounds.entry(setup.turn.clone()).or_default();
         *rounds = rounds.saturating_add(1);
+    }
+
+    /// Gives a round the settings that bring the most kinds of calls to the disk. Each further turn gets the next best.
+    pub(crate) fn apply_busiest_settings(&self, space: &Space, user: &Request, turn: usize, round: &mut Request) {
+        let mut groups = Settings::groups(space);
+        groups.retain(|settings| settings.is_default() || self.ledger.watched.added_by(settings) > 0);
+        groups.shared_sort_by_key(|settings| (Reverse(self.ledger.watched.added_by(settings)), settings.len()));
+        groups[turn % groups.len()].apply(space, user, round);
     }
 
     /// Whether a workload has had no round of cells.

@@ -45,6 +45,8 @@ pub(super) enum Kind {
     Long,
     /// Slow, cut and abandoned requests, and bursts of large ones.
     Rude,
+    /// Restarts from crash images.
+    Images,
 }
 
 impl Kind {
@@ -55,6 +57,7 @@ impl Kind {
             Kind::Rapid => "rapid",
             Kind::Long => "long",
             Kind::Rude => "rude",
+            Kind::Images => "image",
         }
     }
 }
@@ -134,7 +137,7 @@ impl<'a> Planner<'a> {
             .choose_weighted(&mut dice.rng, |kind| self.weight(*kind, space))
             .expect("a round can be mixed");
         match kind {
-            Kind::Cells | Kind::Mixed => {}
+            Kind::Cells | Kind::Images | Kind::Mixed => {}
             Kind::Rapid => self.rapid(round, &mut dice),
             Kind::Long => self.long(round, &mut dice, left),
             Kind::Rude => self.rude(round, &mut dice),
@@ -150,7 +153,7 @@ impl<'a> Planner<'a> {
         let needs_many_faults = !space.has_failover || !knows_leader;
         let is_early = self.rounds.get(&kind).is_none_or(|rounds| *rounds < EARLY_ROUNDS);
         match kind {
-            Kind::Cells => 0,
+            Kind::Cells | Kind::Images => 0,
             Kind::Rapid if needs_many_faults && is_early => 50,
             Kind::Rapid if needs_many_faults => 24,
             Kind::Mixed if !needs_many_faults && is_early => 50,
@@ -164,7 +167,7 @@ impl<'a> Planner<'a> {
 
     fn is_possible(&self, kind: Kind, dice: &Dice<'_>, left: Duration) -> bool {
         match kind {
-            Kind::Cells | Kind::Mixed => true,
+            Kind::Cells | Kind::Images | Kind::Mixed => true,
             _ if has_own_pace(self.user) => false,
             Kind::Rude => left >= STEPS_TIME && rude::faults(dice).next().is_some(),
             Kind::Rapid => Self::simple_faults(dice).next().is_some(),

@@ -58,7 +58,7 @@ impl Schedule<'_> {
             Lane::LongCells if self.of_long_cells % 3 == 1 => &[Pace::Loaded, Pace::Quiet],
             Lane::LongCells => &[Pace::Quiet],
             Lane::FullDisk => &[Pace::FullDisk],
-            Lane::Load => &[],
+            Lane::Load | Lane::Images => &[],
         };
         let order = paces.iter().find_map(|pace| self.round_of_pace(lane, *pace))?;
         self.of_long_cells += u64::from(lane == Lane::LongCells);

@@ -2,6 +2,7 @@
 
 mod cell_rounds;
 mod clocks;
+mod image_rounds;
 mod probes;
 mod progress;
 mod shares;
@@ -10,6 +11,7 @@ use super::budget::Budget;
 use super::capacity::Capacity;
 use super::cells::Cells;
 use super::doubt::{NoVerdict, OVERLOADED_MACHINE, has_doubt, lacks_evidence};
+use super::images::Images;
 use super::kinds::{Kind, Planner, has_own_pace};
 use super::message_profile::MessageProfile;
 use super::novelty::Tried;
@@ -58,6 +60,7 @@ pub(super) struct Schedule<'a> {
     cells: &'a mut Cells,
     shares: Shares,
     clocks: Clocks,
+    images: Images,
     calm: Calm,
     /// Whether any run has had answers. Until then, the folder and the beginning of the run whose cluster is starting.
     has_served: bool,
@@ -71,6 +74,7 @@ pub(super) struct Schedule<'a> {
     /// The numbers of rounds that have begun, without their retries.
     of_cells: u64,
     of_long_cells: u64,
+    of_images: u64,
     under_load: u64,
     rounds_for_named: usize,
     has_drawn_verdict: bool,
@@ -158,6 +162,7 @@ impl<'a> Schedule<'a> {
             cells,
             shares: Shares::default(),
             clocks: Clocks::default(),
+            images: Images::default(),
             calm,
             has_served,
             first_start: None,
@@ -168,6 +173,7 @@ impl<'a> Schedule<'a> {
             running: Vec::new(),
             of_cells: 0,
             of_long_cells: 0,
+            of_images: 0,
             under_load: 0,
             rounds_for_named: 0,
             has_drawn_verdict: false,
@@ -265,6 +271,9 @@ impl<'a> Schedule<'a> {
             Job::Round(round) if round.kind == Kind::Cells => {
                 self.add_round_of_cells(round, &request, trial, &out, is_overloaded)
             }
+            Job::Round(round) if round.kind == Kind::Images => {
+                self.add_round_of_images(round, &request, trial, &out, is_overloaded)
+            }
             Job::Round(round) => self.add_round(round, &request, trial, &out, is_overloaded),
         };
         if !is_kept {
@@ -318,7 +327,7 @@ impl<'a> Schedule<'a> {
             Job::Round(round) if round.kind == Kind::Cells => {
                 self.cells.gives_turn(round.seed, named, coverage)
             }
-            Job::Round(round) => round.has_due_faults || !lacks_fault,
+            Job::Round(round) => round.has_due_faults || !lacks_fault && round.kind != Kind::Images,
             Job::Probe(_) => false,
         };
         self.lacks_named()
@@ -366,6 +375,7 @@ impl<'a> Schedule<'a> {
         for lane in self.shares.in_order() {
             let order = match lane {
                 Lane::Load => self.round(),
+                Lane::Images => self.round_of_images(),
                 Lane::Cells if self.must_cells_wait() && !has_own_pace(self.setting.user) => return None,
                 Lane::Cells | Lane::LongCells | Lane::FullDisk => self.round_of_cells(lane),
             };
@@ -396,7 +406,7 @@ impl<'a> Schedule<'a> {
 
     fn new_round(&self, seed_offset: u64) -> Round {
         Round {
-            number: self.of_cells + self.under_load + 1,
+            number: self.of_cells + self.of_images + self.under_load + 1,
             seed: self.outcome.seed.wrapping_add(seed_offset),
             candidate: 0,
             ease: 0,
@@ -517,7 +527,7 @@ impl<'a> Schedule<'a> {
         let is_last = !may_repeat || round.ease == EASE_MAX;
         if is_last {
             self.unknown_in_a_row += 1;
-        } else {
+        } else if round.lane == Lane::Load {
             self.again.push(Round { ease: round.ease + 1, kind: Kind::Mixed, ..round });
         }
         self.outcome.add_unknown(kind, sentence, out, is_last)

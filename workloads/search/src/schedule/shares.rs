@@ -9,14 +9,19 @@ pub(super) enum Lane {
     Load,
     LongCells,
     FullDisk,
+    Images,
 }
 
 impl Lane {
-    const ALL: [Lane; 4] = [Lane::Cells, Lane::Load, Lane::LongCells, Lane::FullDisk];
+    const ALL: [Lane; 5] = [Lane::Cells, Lane::Load, Lane::LongCells, Lane::FullDisk, Lane::Images];
 
     /// The cost of its first round.
     fn guess_s(self) -> f64 {
-        if self == Lane::Load { 4.0 } else { 2.0 }
+        match self {
+            Lane::Cells | Lane::LongCells | Lane::FullDisk => 2.0,
+            Lane::Load => 4.0,
+            Lane::Images => 10.0,
+        }
     }
 
     fn share(self) -> f64 {
@@ -25,6 +30,7 @@ impl Lane {
             Lane::Load => 25.0,
             Lane::LongCells => 8.0,
             Lane::FullDisk => 1.5,
+            Lane::Images => 15.0,
         }
     }
 }
