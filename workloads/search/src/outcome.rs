@@ -140,7 +140,13 @@ impl Outcome {
         is_first
     }
 
-    pub(super) fn add_round_at(&mut self, results: &Results, run: &Path, kind: &str, cell: Option<String>) -> bool {
+    pub(super) fn add_round_at(
+        &mut self,
+        results: &Results,
+        run: &Path,
+        kind: &str,
+        cell: Option<String>,
+    ) -> bool {
         self.coverage.add_round(results, self.duration_s);
         if !self.lacks_leader {
             let leaders: Vec<&str> =

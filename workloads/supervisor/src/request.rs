@@ -115,10 +115,9 @@ pub struct Failpoint {
     pub pattern: Option<String>,
     /// Whether the file of a call with a descriptor is the IP address of its peer too. Calls on other files do not count then.
     pub is_by_peer: bool,
-    /// Calls that are [`Seen`] if they are not hit.
     /// Reports of calls that are not hit. Their digits do not count.
     pub except: Vec<String>,
-    /// Calls that are reported after [`Failpoint::UNAFFECTED`] if they are not hit, once for each kind of file.
+    /// Calls that are [`Seen`] if they are not hit.
     pub reported: Vec<String>,
     /// Number of the affected call among those of all its threads, from 1; `None` for every call.
     pub when: Option<u32>,

@@ -33,7 +33,7 @@ impl DiskCall {
     }
 
     /// Those of its system calls.
-    pub(super) fn names(self) -> impl Iterator<Item = String> {
+    pub(crate) fn names(self) -> impl Iterator<Item = String> {
         self.calls.split(',').map(str::to_owned)
     }
 }

@@ -11,11 +11,8 @@ use crate::{Armed, ClusterError, NodeIndex};
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use supervisor::{Action, Failpoint};
-use tokio::time::sleep;
 
-const POLL: Duration = Duration::from_millis(5);
 /// Each kind of call gets so many images, or one for each way to crash if those are more.
 const IMAGES_OF_KIND: usize = 2;
 /// Bounds the work for a store whose files have ever new names.
@@ -71,6 +68,7 @@ impl<'a> Camera<'a> {
             calls: calls.flat_map(DiskCall::names).collect(),
             files: vec![self.testbed.real_data_folder(self.victim)],
             pattern: None,
+            is_by_peer: false,
             except: self.except.clone(),
             reported: Vec::new(),
             when: Some(1),
@@ -83,12 +81,7 @@ impl<'a> Camera<'a> {
     /// Waits until a call is held, and returns its report. [`Camera::take`] or [`Camera::detach`] must follow.
     pub async fn next_call(&self) -> String {
         let Some(tracer) = &self.tracer else { return pending().await };
-        loop {
-            if let Some(report) = tracer.effects().pop() {
-                return report;
-            }
-            sleep(POLL).await;
-        }
+        tracer.first_effect().await
     }
 
     /// Takes an image at the held call, unless its kind has enough. `on_frozen` gets the folder while no server runs.

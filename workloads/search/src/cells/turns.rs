@@ -164,10 +164,17 @@ impl Cells {
     }
 
     /// Gives a round the settings that bring the most kinds of calls to the disk. Each further turn gets the next best.
-    pub(crate) fn apply_busiest_settings(&self, space: &Space, user: &Request, turn: usize, round: &mut Request) {
+    pub(crate) fn apply_busiest_settings(
+        &self,
+        space: &Space,
+        user: &Request,
+        turn: usize,
+        round: &mut Request,
+    ) {
         let mut groups = Settings::groups(space);
         groups.retain(|settings| settings.is_default() || self.ledger.watched.added_by(settings) > 0);
-        groups.shared_sort_by_key(|settings| (Reverse(self.ledger.watched.added_by(settings)), settings.len()));
+        groups
+            .shared_sort_by_key(|settings| (Reverse(self.ledger.watched.added_by(settings)), settings.len()));
         groups[turn % groups.len()].apply(space, user, round);
     }
 

@@ -22,13 +22,16 @@ const ROUNDS_BEFORE: u64 = 4;
 impl Schedule<'_> {
     pub(super) fn round_of_images(&mut self) -> Option<Order<Job>> {
         let user = self.setting.user;
-        let is_running = self.running.iter().any(|job| matches!(job, Job::Round(round) if round.kind == Kind::Images));
+        let is_running =
+            self.running.iter().any(|job| matches!(job, Job::Round(round) if round.kind == Kind::Images));
         let is_early = self.outcome.coverage.rounds < ROUNDS_BEFORE;
         if is_running || is_early || has_own_pace(user) || self.budget.left() < LENGTH_MIN {
             return None;
         }
-        let round = Round { kind: Kind::Images, lane: Lane::Images, ..self.new_round(SEEDS + self.of_images) };
-        let workload = self.space.workloads.iter().find(|one| self.images.is_possible(self.space, &one.name))?;
+        let round =
+            Round { kind: Kind::Images, lane: Lane::Images, ..self.new_round(SEEDS + self.of_images) };
+        let workload =
+            self.space.workloads.iter().find(|one| self.images.is_possible(self.space, &one.name))?;
         let mut base = calm(user, workload, Duration::ZERO, round.seed);
         self.cells.apply_busiest_settings(self.space, user, self.of_images as usize, &mut base);
         let request = self.images.next_round(self.space, base)?;
