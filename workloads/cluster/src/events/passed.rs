@@ -66,7 +66,9 @@ pub fn distinct(all: Vec<Passed>) -> Vec<Passed> {
     let mut joined = BTreeMap::new();
     for Passed { node, mut sort, first_at, count } in all {
         let pattern = patterns.get(&*sort.describe(node)).and_then(|pattern| pattern.split_once(' '));
-        if let (Sort::Disk { file, .. }, Some((_, pattern))) = (&mut sort, pattern) {
+        if let Sort::Disk { file, .. } = &mut sort
+            && let Some((_, pattern)) = pattern
+        {
             pattern.clone_into(file);
         }
         let (earliest, sum) = joined.entry((node, sort)).or_insert((first_at, 0));

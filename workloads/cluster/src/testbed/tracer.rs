@@ -128,7 +128,7 @@ async fn converse(
                     input.shutdown().await?;
                     continue;
                 };
-                if let (Order::Arm(number, _), Some(progress)) = (&order, progress) {
+                if let Order::Arm(number, _) = &order && let Some(progress) = progress {
                     failpoints.insert(*number, progress);
                 }
                 input.write_all((serde_json::to_string(&order)? + "\n").as_bytes()).await?;
