@@ -65,18 +65,20 @@ impl Roles {
         self.given.insert(role.to_owned(), nodes);
     }
 
-    /// Among the remaining members, those without a role get one first.
+    /// Among the remaining members, those without a role get one first, and then those at which the event was `awaited`.
     pub(super) fn bind(
         &mut self,
         Binding { name, others }: &Binding,
         node: NodeIndex,
         peer: Option<NodeIndex>,
+        awaited: &[NodeIndex],
     ) {
         self.given.retain(|role, _| !others.contains(role));
         name.iter().for_each(|name| self.give(name, vec![node]));
         let rest = (0..self.members).map(NodeIndex).filter(|other| *other != node && Some(*other) != peer);
         let has_role = |other: &NodeIndex| self.given.values().any(|nodes| nodes.contains(other));
-        let rest: BTreeSet<_> = rest.map(|other| (has_role(&other), other)).collect();
+        let rest: BTreeSet<_> =
+            rest.map(|other| ((has_role(&other), !awaited.contains(&other)), other)).collect();
         for (name, other) in
             others.iter().zip(peer.into_iter().chain(rest.into_iter().map(|(_, other)| other)))
         {
@@ -119,10 +121,20 @@ mod tests {
     use rand::SeedableRng;
 
     #[test]
+    fn node_that_the_step_leaves_out_is_the_last_to_get_a_role() {
+        let mut roles = Roles::new(["n1", "n2", "n3"].map(String::from).to_vec(), 3);
+        roles.give("isolated", vec![NodeIndex(0)]);
+        roles.give("restarted", vec![NodeIndex(2)]);
+        let awaited = [NodeIndex(1), NodeIndex(2)];
+        roles.bind(&Binding { name: None, others: vec!["voter".into()] }, NodeIndex(1), None, &awaited);
+        assert_eq!(roles.of(NodeIndex(2)), ["restarted", "voter"]);
+    }
+
+    #[test]
     fn words_choose_nodes_by_name_role_and_exclusion() {
         let mut roles = Roles::new(["n1", "n2", "n3", "filer1"].map(String::from).to_vec(), 3);
-        roles.bind(&Binding { name: Some("a".into()), others: vec!["b".into()] }, NodeIndex(1), None);
-        roles.bind(&Binding { name: None, others: vec!["c".into()] }, NodeIndex(1), None);
+        roles.bind(&Binding { name: Some("a".into()), others: vec!["b".into()] }, NodeIndex(1), None, &[]);
+        roles.bind(&Binding { name: None, others: vec!["c".into()] }, NodeIndex(1), None, &[]);
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         for (words, expected) in [
             ("a", vec![1]),

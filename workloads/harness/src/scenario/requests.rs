@@ -207,7 +207,7 @@ impl Director<'_> {
                         refusal = Some(miss)
                     }
                     judged => {
-                        self.roles.bind(binding, node, None);
+                        self.roles.bind(binding, node, None, &nodes);
                         self.logs.skip();
                         return judged
                             .map(|()| last_answers(vec![to_json(self.roles.name(node), &completion)]));

@@ -57,7 +57,7 @@ impl<'a> Director<'a> {
         if !matches!(event, Event::Log(_)) {
             self.logs.skip();
         }
-        self.roles.bind(binding, sighting.node, sighting.peer);
+        self.roles.bind(binding, sighting.node, sighting.peer, &at);
         let answer =
             json!({"node": self.roles.name(sighting.node), "event": self.nemesis.with_names(&sighting.text)});
         self.is_before_send = matches!(event, Event::Message { point: Point::BeforeSend, .. });

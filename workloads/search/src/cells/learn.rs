@@ -23,14 +23,12 @@ pub(crate) struct Lesson {
     pub(crate) at_anomaly: Option<String>,
 }
 
-/// Whether all that the steps demand has happened.
-fn has_arisen(entry: &Entry, run: &EpisodeRun) -> bool {
-    let is_met = |(at, step): (usize, &Step)| {
-        let is_optional =
-            matches!(step, Step::Await(_) | Step::Break(_)) && shrink::as_optional(step) == *step;
-        is_optional || run.has_reached(at)
-    };
-    entry.steps.steps().iter().enumerate().all(is_met)
+/// The first step whose demand was not met; `None` if the situation arose.
+fn unmet<'a>(entry: &'a Entry, run: &EpisodeRun) -> Option<&'a Step> {
+    let is_optional =
+        |step: &Step| matches!(step, Step::Await(_) | Step::Break(_)) && shrink::as_optional(step) == *step;
+    let mut steps = entry.steps.steps().iter().enumerate();
+    steps.find(|(at, step)| !run.has_reached(*at) && !is_optional(step)).map(|(_, step)| step)
 }
 
 impl Cells {
@@ -85,7 +83,8 @@ impl Cells {
             if !is_finding && !run.is_complete() {
                 continue;
             }
-            let arose = is_finding || has_arisen(entry, run);
+            let unmet = unmet(entry, run);
+            let arose = is_finding || unmet.is_none();
             let took_ms = (run.took_s() * 1e3) as u32;
             self.count(
                 &setup,
@@ -99,7 +98,15 @@ impl Cells {
                 lesson.at_anomaly = Some(entry.name.clone());
                 *self.findings.entry(setup.turn.clone()).or_default() += 1;
             }
-            tracing::debug!(arose, took_ms, is_finding, setup = setup.name(), "{}", entry.name);
+            tracing::debug!(
+                arose,
+                took_ms,
+                is_finding,
+                setup = setup.name(),
+                unmet = unmet.map(ToString::to_string),
+                "{}",
+                entry.name
+            );
             let Some(situation) = &entry.situation else { continue };
             let stage = self.stage(space, profile, &setup, &Events::new());
             let takeover = takeover(&stage);
