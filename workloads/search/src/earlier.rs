@@ -30,7 +30,7 @@ pub(crate) struct Earlier {
     pub(crate) sentence: String,
     /// The entries of `findings.toml` that accepted it when it last occurred.
     pub(crate) accepted: Vec<String>,
-    /// Whether any replay has ever shown it.
+    /// Whether it has ever occurred a second time.
     pub(crate) has_recurred: bool,
     /// The replays of this search that were valid.
     pub(crate) passed_replays: u32,
@@ -62,7 +62,7 @@ impl Earlier {
         match self.state {
             State::New | State::Ongoing => "occurred again".to_owned(),
             State::Gone if self.has_recurred => format!("{passed}; {outlook}"),
-            State::Gone => format!("{passed}, but no replay has ever shown it; {outlook}"),
+            State::Gone => format!("{passed}, but it had occurred only once; {outlook}"),
             State::Dormant => format!("{passed}, but the store seems unchanged; {outlook}"),
             State::Unchecked => {
                 format!("{passed} of {TRIES}; the others lacked time, a verdict, or its faults and workload")

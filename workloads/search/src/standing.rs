@@ -91,7 +91,7 @@ impl Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use judge::{Anomaly, Check, Conclusion, Fact, Proposal, Results};
+    use judge::{Anomaly, Check, Conclusion, Fact, FaultResult, Proposal, Results};
     use std::path::Path;
 
     fn entry(name: &str) -> Acceptance {
@@ -146,10 +146,11 @@ mod tests {
 
     #[test]
     fn finding_that_resembles_an_entry_fails_the_gate_and_does_not_end_the_search() {
-        let similar = |case: &str| {
-            let proposal =
-                Proposal { name: "c".into(), cases: [case.into()].into(), resembles: ["a".into()].into() };
-            Results { facts: vec![Fact::Proposal(proposal)], ..round(None) }
+        let similar = |fault: &str| {
+            let proposal = Proposal { name: "c".into(), cases: [].into(), resembles: ["a".into()].into() };
+            let faults =
+                vec![FaultResult { f: fault.into(), proof: "seen".into(), ..FaultResult::default() }];
+            Results { facts: vec![Fact::Proposal(proposal)], faults, ..round(None) }
         };
         let outcome = search(&[round(Some(entry("a"))), similar("x"), similar("y"), similar("x")], None);
         assert_eq!((outcome.exit_code(), outcome.new_findings(), outcome.findings.len()), (1, 0, 3));

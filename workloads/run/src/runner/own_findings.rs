@@ -1,7 +1,6 @@
 //! The `findings.toml` beside the user's system file. An entry with a ticket accepts anomalies, and the others are recognised like those of
 //! a ready store.
 
-use super::identity::may_be_secret;
 use super::known_findings;
 use crate::failure::Failure;
 use crate::ready_stores::case::Case;
@@ -42,9 +41,8 @@ impl OwnFindings {
         let mut own = OwnFindings::parse(&path, &text)?;
         if let Some((system, _)) = request.store.read_system_file()? {
             let is_varied = |(name, value): &&(String, String)| {
-                system.varied().contains_key(name)
+                system.varied().get(name).is_some_and(|values| values.contains(value))
                     && system.variable(name) != Some(value)
-                    && !may_be_secret(name, value)
             };
             let varied = request.store.env.iter().filter(is_varied);
             own.varied = varied.map(|(name, value)| format!("{name}={value}")).collect();

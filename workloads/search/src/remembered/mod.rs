@@ -11,7 +11,7 @@ mod record;
 mod tests;
 
 use crate::announce::announce;
-use crate::doubt::NoVerdict;
+use crate::doubt::{NoVerdict, shows_wrong_answer};
 use crate::earlier::{Earlier, SEARCHES, State, TRIES};
 use crate::finding::Finding;
 use crate::outcome::Outcome;
@@ -31,6 +31,8 @@ use std::{fs, io};
 
 /// The subfolder of a store's ledger.
 const FOLDER: &str = "findings";
+/// A search may inject this fault although the promise lacks it.
+const FULL_DISK: &str = "disk-full";
 
 pub(super) struct Remembered {
     /// The file of this search; `None` if it remembers nothing.
@@ -119,8 +121,14 @@ impl Remembered {
         self.order(replay).inspect_err(|error| tracing::warn!(%error, "a finding is not replayed")).ok()
     }
 
+    fn allowed_faults(&self) -> Vec<String> {
+        let mut names = self.space.faults.names();
+        names.extend(self.space.may_fill_disk.then(|| FULL_DISK.to_owned()));
+        names
+    }
+
     fn allows(&self, record: &Record) -> bool {
-        let allowed = self.space.faults.names();
+        let allowed = self.allowed_faults();
         let Request { load, hosts, .. } = &record.drawn;
         let nodes = hosts.nodes.as_ref().map(Nodes::count);
         record.promise.iter().all(|fault| allowed.contains(fault))
@@ -207,12 +215,11 @@ impl Remembered {
         let mut records = Vec::new();
         for finding in &mut outcome.findings {
             let earlier = self.tests.iter_mut().find(|test| test.record.signature == finding.signature);
-            let has_recurred = earlier.as_ref().is_some_and(|test| test.has_failed);
             if let Some(test) = earlier {
                 test.has_failed = true;
                 finding.state = State::Ongoing;
             }
-            records.extend(self.record(finding, has_recurred));
+            records.extend(self.record(finding));
         }
         outcome.earlier = self.tests.iter().map(Test::conclusion).collect();
         for (Test { record, .. }, finding) in self.tests.iter().zip(&outcome.earlier) {
@@ -237,7 +244,8 @@ impl Remembered {
         }
     }
 
-    fn record(&self, finding: &Finding, has_recurred: bool) -> Option<Record> {
+    fn record(&self, finding: &Finding) -> Option<Record> {
+        let earlier = self.tests.iter().find(|test| test.record.signature == finding.signature);
         let folder = self.out.join(&finding.smallest);
         let plan = RunFolder::at(&folder).plan().ok()?;
         let results = RunFolder::at(&folder).results().ok()?;
@@ -245,7 +253,11 @@ impl Remembered {
         let planned = plan.file.lines.iter().map(|line| line.planned.fault.to_string());
         let families: BTreeSet<_> =
             planned.chain(finding.faults.iter().cloned()).map(|fault| family(&fault)).collect();
-        let promised = self.space.faults.names().into_iter();
+        let promised = self.allowed_faults().into_iter();
+        // A finding without a time is that of a calm run, a probe or a replay.
+        let is_probe = earlier.map_or(finding.found_s.is_none(), |test| test.record.may_crash);
+        let has_filled_disk =
+            self.space.may_fill_disk && finding.faults.iter().any(|fault| fault == FULL_DISK);
         Some(Record {
             signature: finding.signature.clone(),
             finding: Earlier {
@@ -253,12 +265,15 @@ impl Remembered {
                 kind: finding.kind.clone(),
                 sentence: finding.sentence.clone(),
                 accepted: finding.accepted.iter().map(|entry| entry.name.clone()).collect(),
-                has_recurred: has_recurred || finding.came_again > 0 || finding.smallest != finding.first,
+                has_recurred: earlier.is_some()
+                    || finding.came_again > 0
+                    || finding.smallest != finding.first,
                 ..Earlier::default()
             },
             updated_ms: self.now_ms,
             build: build_of(&results),
             promise: promised.filter(|fault| families.contains(&family(fault))).collect(),
+            may_crash: (is_probe || has_filled_disk) && shows_wrong_answer(&results),
             drawn: self.with_drawn(&Request::default(), &plan.request),
             faults: plan.file.lines,
         })
@@ -268,7 +283,7 @@ impl Remembered {
 impl Test {
     /// Returns whether the folder of the run is needed.
     fn add_verdict(&mut self, results: &Results, out: &Path, outcome: &mut Outcome) -> bool {
-        if results.verdict == Conclusion::Valid {
+        if results.verdict == Conclusion::Valid || self.record.may_crash && !shows_wrong_answer(results) {
             self.passed += 1;
             self.has_same_build |= build_of(results) == self.record.build;
             return false;

@@ -25,6 +25,8 @@ pub(super) struct Record {
     pub(super) build: Vec<String>,
     /// The faults that a search must allow for the finding to be a bug.
     pub(super) promise: BTreeSet<String>,
+    /// Whether its run tried something that the store need not survive, so that only a wrong answer counts.
+    pub(super) may_crash: bool,
     /// Only the parts that a search draws. It names no store, and has no secret.
     pub(super) drawn: Request,
     pub(super) faults: Vec<PlanLine>,

@@ -150,7 +150,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
                 && cluster::netns::allows_virtual_time(),
             width,
             out: out.clone(),
-            memory: Some("store/ledger/store".into()),
+            memory: None,
             stop,
         }
         .run(&mut outcome)?;
