@@ -9,7 +9,7 @@ use report::figures;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// A textbook for more types of messages would take the whole search.
+/// The cells of more types of messages would take the whole search.
 const TYPES_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default)]

@@ -220,7 +220,10 @@ impl Cells {
         events: &Events,
     ) -> Vec<(Situation, bool)> {
         let setup_name = setup.name();
-        let mut all = Situation::all(stage, events);
+        let mut all = Situation::of_edges(stage);
+        if order.pace == Pace::Short {
+            all.extend(Situation::of_protocol(stage, events));
+        }
         all.retain(|situation| pace_of(situation) == order.pace);
         let mut scored = Vec::new();
         for situation in all {

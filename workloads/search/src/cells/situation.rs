@@ -30,9 +30,13 @@ pub(super) struct Protocol {
 }
 
 impl Situation {
+    pub(super) fn of_edges(stage: &Stage<'_>) -> Vec<Situation> {
+        Edge::all(stage).into_iter().map(Situation::Edge).collect()
+    }
+
     /// Some may be beyond the store's promise.
-    pub(super) fn all(stage: &Stage<'_>, events: &Events) -> Vec<Situation> {
-        let mut all: Vec<Situation> = Edge::all(stage).into_iter().map(Situation::Edge).collect();
+    pub(super) fn of_protocol(stage: &Stage<'_>, events: &Events) -> Vec<Situation> {
+        let mut all = Vec::new();
         let of_write = events.get(&Episode::Write).map_or(&[][..], Vec::as_slice);
         for episode in Episode::ALL {
             let mut add = |moment: &Moment, disturbance, exposure| {

@@ -229,7 +229,7 @@ impl Cells {
             setup.members.clone_from(&space.members);
             let events = self.ledger.watched.events(None);
             let stage = self.stage(space, profile, &setup, &events);
-            for situation in Situation::all(&stage, &events) {
+            for situation in [Situation::of_edges(&stage), Situation::of_protocol(&stage, &events)].concat() {
                 if Entry::of(&situation, &stage, "", rng).is_some() {
                     let area = self.map.area(situation.place());
                     area.known += 1;

@@ -50,7 +50,7 @@ impl Schedule<'_> {
     }
 
     pub(super) fn round_of_cells(&mut self, lane: Lane) -> Option<Order<Job>> {
-        if has_own_pace(self.setting.user) {
+        if has_own_pace(self.setting.user) || self.exhausted.contains(&lane) {
             return None;
         }
         let paces: &[Pace] = match lane {
@@ -60,9 +60,10 @@ impl Schedule<'_> {
             Lane::FullDisk => &[Pace::FullDisk],
             Lane::Load | Lane::Images => &[],
         };
-        let order = paces.iter().find_map(|pace| self.round_of_pace(lane, *pace))?;
-        self.of_long_cells += u64::from(lane == Lane::LongCells);
-        Some(order)
+        let order = paces.iter().find_map(|pace| self.round_of_pace(lane, *pace));
+        self.exhausted.extend(order.is_none().then_some(lane));
+        self.of_long_cells += u64::from(order.is_some() && lane == Lane::LongCells);
+        order
     }
 
     fn round_of_pace(&mut self, lane: Lane, pace: Pace) -> Option<Order<Job>> {

@@ -83,6 +83,8 @@ pub(super) struct Schedule<'a> {
     again: Vec<Round>,
     /// Rounds after which the store did not recover on a busy machine.
     unconfirmed: Vec<Order<Job>>,
+    /// The lanes for which no cell fitted since the last run ended. Asking again would only cost CPU time.
+    exhausted: Vec<Lane>,
     has_warned: bool,
     unknown_in_a_row: u32,
 }
@@ -180,6 +182,7 @@ impl<'a> Schedule<'a> {
             is_winding_up: false,
             again: Vec::new(),
             unconfirmed: Vec::new(),
+            exhausted: Vec::new(),
             has_warned: false,
             unknown_in_a_row: 0,
         }
@@ -239,6 +242,7 @@ impl<'a> Schedule<'a> {
         is_overloaded: bool,
     ) -> bool {
         self.running.retain(|other| *other != job);
+        self.exhausted.clear();
         self.outcome.duration_s = self.setting.start.elapsed().as_secs_f64();
         if let Job::Round(round) = job {
             let cost = trial.as_ref().map(|trial| self.cost(trial)).unwrap_or_default();
