@@ -31,17 +31,21 @@ pub(super) fn write(finding: &Finding<'_>, path: &Path) -> io::Result<()> {
     if let Some(text) = finding.scenario() {
         fs::write(folder.join(SCENARIO), secrets.hide(&text))?;
     }
+    let image = if finding.files.lacking.contains_key(Path::new(IMAGE)) { None } else { image::of(run) };
+    if let Some(image) = &image {
+        let [manifest, history] = image::RECORDS.map(Path::new);
+        copy(image, history, &folder.join(IMAGE), secrets)?;
+        fs::copy(image.join(manifest), folder.join(IMAGE).join(manifest))?;
+    }
     fs::copy(run.join(PAGE), folder.join(PAGE))?;
     let mut tar = tar::Builder::new(GzEncoder::new(File::create(path)?, Compression::default()));
     // Without owners and times.
     tar.mode(tar::HeaderMode::Deterministic);
     tar.append_dir_all(FOLDER, folder)?;
-    if let Some(image) = image::of(run)
-        && !finding.files.lacking.contains_key(Path::new(IMAGE))
-    {
+    if let Some(image) = image {
         // A link among the store's files may lead to any file of this machine.
         tar.follow_symlinks(false);
-        tar.append_dir_all(Path::new(FOLDER).join(IMAGE), image)?;
+        tar.append_dir_all(Path::new(FOLDER).join(IMAGE).join(image::DATA), image.join(image::DATA))?;
     }
     tar.into_inner()?.finish().map(drop)
 }

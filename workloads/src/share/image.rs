@@ -1,9 +1,13 @@
-//! The crash image from which a failing run has begun. Its files are packed unchanged or not at all, since a hidden word would damage them.
+//! The crash image from which a failing run has begun. The store's files are packed unchanged or not at all, since a hidden word would damage them.
 
 use super::redaction::Secrets;
 use run::runner::{IMAGE, SCENARIO};
 use std::fs;
 use std::path::{Path, PathBuf};
+
+/// The parts of an image: the data of the nodes, and the files that Assay has written.
+pub(super) const DATA: &str = "nodes";
+pub(super) const RECORDS: [&str; 2] = ["image.json", "history.jsonl"];
 
 /// `None` if the run has none.
 pub(super) fn of(run: &Path) -> Option<PathBuf> {
@@ -27,9 +31,10 @@ pub(super) fn may_hold_secrets(path: &Path, secrets: &Secrets) -> bool {
         return false;
     }
     let Ok(bytes) = fs::read(path) else { return true };
-    // Stores reserve space with zeros.
-    let parts: Vec<&[u8]> = bytes.split(|byte| *byte == 0).filter(|part| !part.is_empty()).collect();
-    secrets.are_in(path, &String::from_utf8_lossy(&parts.join(&b'\n')))
+    let text = String::from_utf8_lossy(&bytes);
+    // Random bytes have the shapes of secrets too often.
+    let is_binary = text.contains(['\0', char::REPLACEMENT_CHARACTER]);
+    if is_binary { secrets.are_repeated_in(&text.replace('\0', "")) } else { secrets.are_in(path, &text) }
 }
 
 #[cfg(test)]
@@ -41,7 +46,7 @@ mod tests {
         let image = tempfile::tempdir().unwrap();
         let data = image.path().join("n1");
         fs::create_dir(&data).unwrap();
-        fs::write(data.join("log"), "\0\0entry 7\0").unwrap();
+        fs::write(data.join("log"), "\0\0token=a8Xk2qPz7\0").unwrap();
         assert!(!may_hold_secrets(image.path(), &Secrets::default()));
         fs::write(data.join("db.conf"), "requirepass birch").unwrap();
         assert!(may_hold_secrets(image.path(), &Secrets::default()));

@@ -67,9 +67,9 @@ impl<'a> Finding<'a> {
         secrets.add_files(
             results.tested_files().map(PathBuf::from).chain(files.packed.values().cloned()).collect(),
         );
-        if image::of(run)
-            .is_some_and(|image| !is_revealed(IMAGE) && image::may_hold_secrets(&image, &secrets))
-        {
+        if image::of(run).is_some_and(|image| {
+            !is_revealed(IMAGE) && image::may_hold_secrets(&image.join(image::DATA), &secrets)
+        }) {
             files.lacking.insert(IMAGE.into(), Lack::Secret);
         }
         let mut plan = plan.clone();

@@ -90,14 +90,18 @@ impl Secrets {
     /// Whether a file has a secret of its own, or repeats one. A weak password may stand in any text by chance, so it counts only
     /// in the place of a value.
     pub(super) fn are_in(&self, path: &Path, text: &str) -> bool {
+        in_file(path, text).into_iter().any(|secret| !spellings(secret).is_empty())
+            || self.are_repeated_in(text)
+    }
+
+    pub(super) fn are_repeated_in(&self, text: &str) -> bool {
         let is_chance = |word: &str| {
             let is_weak = word.len() < CHARS_MIN || word.len() <= VARIABLE_CHARS_MIN && is_plain(word);
             let places =
                 [format!("\"{word}\""), format!("'{word}'"), format!("={word}"), format!("-p{word}")];
             is_number(word) || is_weak && !places.iter().any(|place| text.contains(place))
         };
-        in_file(path, text).into_iter().any(|secret| !spellings(secret).is_empty())
-            || self.likely.replace(text, HIDDEN, &is_chance) != text
+        self.likely.replace(text, HIDDEN, &is_chance) != text
     }
 
     /// For text of the store, such as a log.
