@@ -237,7 +237,8 @@ impl Writer<'_> {
             self.stage.candidacy.as_ref().filter(|_| self.stage.has_leader()).ok_or(BeyondPromise)?;
         let is_first = event.point == *candidacy && event.at == Role::Actor;
         let stands = candidacy.step(is_first && matches!(act.stop, Stop::After(_)));
-        let stands = stands.at(self.cast.company(act.side, act.company)).within(self.stage.patience());
+        let within = Duration::from_millis(self.stage.election_ms() + self.stage.catch_up_ms());
+        let stands = stands.at(self.cast.company(act.side, act.company)).within(within);
         if is_first {
             self.lead(self.held(stands, act), act.side, act.company);
             self.stopped = Some(self.cast.actor(act.side));
