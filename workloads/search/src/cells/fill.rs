@@ -30,6 +30,7 @@ use std::time::Duration;
 const STREAM: u64 = 0x0063_656c_6c73;
 /// Leaves room in a scenario file for the last situation, and for the settings.
 const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
+const WATCHING_MAX: Duration = Duration::from_secs(15);
 const SITUATIONS_MAX: usize = 60;
 /// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
 const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
@@ -185,7 +186,11 @@ impl Cells {
             let waits =
                 if let Situation::Edge(edge) = situation { edge.waits(&stage) } else { Duration::ZERO };
             let is_needed = !entries.iter().any(has_fault) || *is_urgent && fault_of(situation).is_some();
-            let is_full = took + order.each + waits > order.length[usize::from(is_needed)];
+            // The cells of its events wait for the end of a round that watches.
+            let is_awaited = entries.iter().any(|entry| entry.is_first_watch)
+                && took >= WATCHING_MAX.max(order.space.start_up * 3);
+            let is_full =
+                took + order.each + waits > order.length[usize::from(is_needed)] || is_awaited && !is_needed;
             if entries.len() == SITUATIONS_MAX || bytes > ROUND_BYTES || is_full && waits.is_zero() {
                 break;
             }
@@ -194,6 +199,7 @@ impl Cells {
             else {
                 continue;
             };
+            entry.is_first_watch = *is_urgent && situation.watches().is_some();
             if !is_urgent && order.pace == Pace::Short && rng.random_bool(varied_share) {
                 match self.variation(&stage, &basics, &events, &key, rng) {
                     Some(varied) => entry = varied,

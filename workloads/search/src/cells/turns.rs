@@ -5,7 +5,7 @@ use super::ledger::{Ledger, Tally};
 use super::map::CellMap;
 use super::settings::Settings;
 use super::situation::{Events, Situation};
-use super::watched::candidacy;
+use super::watched::{Watched, candidacy};
 use crate::acts::{Act, Stage, Variations};
 use crate::episodes::Episode;
 use crate::message_profile::MessageProfile;
@@ -57,6 +57,7 @@ pub(super) struct Entry {
     pub(super) steps: Episode,
     /// The words for the first actor and for the shared node.
     pub(super) cast: [String; 2],
+    pub(super) is_first_watch: bool,
 }
 
 pub(super) struct Playing {
@@ -178,6 +179,10 @@ impl Cells {
         groups[turn % groups.len()].apply(space, user, round);
     }
 
+    pub(crate) fn knows_events(&self) -> bool {
+        self.ledger.watched != Watched::default()
+    }
+
     /// Whether a workload has had no round of cells.
     pub(crate) fn lacks_workload(&self, space: &Space) -> bool {
         space.workload_names().any(|name| !self.rounds.contains_key(&name))
@@ -282,6 +287,7 @@ impl Entry {
             acts: Vec::new(),
             steps,
             cast: Default::default(),
+            is_first_watch: false,
         }
     }
 }

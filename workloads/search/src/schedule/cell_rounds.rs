@@ -19,9 +19,10 @@ use run::trial::{Order, Trial};
 
 /// Rounds of cells have seeds of their own, so that those of the other rounds do not depend on them.
 const SEEDS: u64 = 500_000;
-/// A round lasts half as long as the search has run, within these limits: the first ones must soon tell the store's events.
-const LENGTH: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(60)];
-/// But at least as long as this number of starts.
+/// The time of a round: until the search knows the store's events, which only the end of a round tells, and from then on.
+const LENGTH: [Duration; 2] = [Duration::from_secs(15), Duration::from_secs(50)];
+const LONG_LENGTH: Duration = Duration::from_secs(60);
+/// A round lasts at least as long as this number of starts.
 const STARTS: u32 = 6;
 /// The most situations in a round on virtual time, which cannot be wound up. The first of servers is only a trial.
 const VIRTUAL_SITUATIONS: u32 = 20;
@@ -78,8 +79,8 @@ impl Schedule<'_> {
                 each * VIRTUAL_SITUATIONS
             }
             _ if is_virtual => each * TRIAL_SITUATIONS,
-            Pace::Short => (self.setting.start.elapsed() / 2).clamp(LENGTH[0], LENGTH[1]),
-            Pace::Quiet | Pace::Loaded => LENGTH[1] + each * 2,
+            Pace::Short => LENGTH[usize::from(self.cells.knows_events() || !self.space.shows_calls)],
+            Pace::Quiet | Pace::Loaded => LONG_LENGTH + each * 2,
             Pace::FullDisk => each,
         };
         let round = self.new_round(SEEDS + self.of_cells);
