@@ -151,12 +151,8 @@ fn never_killed<'a>(faults: &[FaultResult], members: &'a [String]) -> Vec<&'a st
 }
 
 pub(super) fn of_bench(Case { observed, availability, .. }: &Case<'_>, findings: &mut Findings) {
-    let Some(bench) = observed.bench.as_ref().filter(|bench| bench.has_objectives) else { return };
-    if bench.is_closed_loop && observed.nodes.len() > 1 {
-        let what = "a node that hangs: its --clients stall, and so add few slow operations; use --rate";
-        findings.left_out.push(what.to_owned());
-    }
-    if observed.terms.store.has_adapters && availability.served < availability.due {
+    let has_objectives = observed.bench.as_ref().is_some_and(|bench| bench.has_objectives);
+    if has_objectives && observed.terms.store.has_adapters && availability.served < availability.due {
         let what = "answers that come after the adapter's own timeout; keep that above the objectives";
         findings.left_out.push(what.to_owned());
     }

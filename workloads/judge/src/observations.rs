@@ -224,8 +224,6 @@ pub struct Bench {
     /// Reasons why the figures are not those of the store.
     pub flaws: Vec<String>,
     pub has_objectives: bool,
-    /// Whether each client waits for its answer before it sends again.
-    pub is_closed_loop: bool,
 }
 
 /// The median load of the machine during the run.

@@ -586,14 +586,6 @@ fn valid_names_its_blind_spots() {
         (|run| run.terms().store.lacks_ready_script = true, "turns to other servers"),
         (|run| run.observed.parts[0].name = "total-queue".into(), "how often"),
         (|run| run.plan("pause-one", Fate::NotReached), "no fault of the kind pause"),
-        (
-            |run| {
-                let bench = run.bench();
-                bench.has_objectives = true;
-                bench.is_closed_loop = true;
-            },
-            "a node that hangs",
-        ),
     ];
     for (change, words) in cases {
         let results = judged(change);

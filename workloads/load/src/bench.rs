@@ -6,9 +6,10 @@ use super::drive::{Load, Plan, drive_part};
 use super::end::End;
 use super::files::{Journal, write_results};
 use super::interval::{Interval, Tally};
-use super::mix::{Action, Kind, Workload};
+use super::mix::{Kind, Workload};
 use super::outage::Timeline;
 use super::part::{Part, PartResults};
+use super::preload::{PreloadError, preload};
 use super::resources::{MachineUse, MonitoredServer, Sampler, Usage};
 use super::summary::{ADAPTER_CLIENT, BenchResults, Collected, Machine, Row};
 use super::watchers::Watchers;
@@ -19,11 +20,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 use std::{fmt, io};
-
-const PRELOAD_CLIENTS: usize = 256;
-
-/// Consecutive intervals without a single written key after which the run gives up.
-const PRELOAD_IDLE_MAX: u32 = 10;
 
 pub(super) const EVENT: &str = "watch-event";
 
@@ -63,7 +59,7 @@ pub struct Bench {
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
     #[error("the keys could not be written before the load: {0}")]
-    Preload(String),
+    Preload(#[from] PreloadError),
     /// The watches or the compactions beside the load could not start.
     #[error("{0}")]
     BackgroundTasks(String),
@@ -129,7 +125,7 @@ impl Bench {
         stop: &AtomicBool,
     ) -> Result<(), BenchError> {
         if self.plan.workload.preload {
-            self.preload(adapters, Part::WHOLE, stop)?;
+            preload(&self.plan, adapters, Part::WHOLE, stop)?;
             let workload = Workload { preload: false, ..(*self.plan.workload).clone() };
             self.plan.workload = Arc::new(workload);
         }
@@ -142,7 +138,7 @@ impl Bench {
         if !workload.preload || workload.key_count <= part.index as u64 {
             return Ok(());
         }
-        self.preload(None, Part { checked_keys: 0, ..part }, stop)
+        Ok(preload(&self.plan, None, Part { checked_keys: 0, ..part }, stop)?)
     }
 
     /// Generates one part of a load of [`Kind::Calls`], without watches. `begin` waits for time 0 of the schedule, and
@@ -253,6 +249,7 @@ impl Bench {
             add(&mut collected, interval);
         }
         let sum = collected.sum.clone();
+        let names = collected.names.clone();
         let client = adapters.map_or_else(|| self.client.to_string(), |_| ADAPTER_CLIENT.to_owned());
         let mut results = collected.finish(results, &client);
         results.invalid.extend(error);
@@ -296,46 +293,6 @@ impl Bench {
             }
             (Kind::Store, _) => store_drive::drive(&self.plan, stop, take),
         }
-    }
-
-    /// Writes every initial key once.
-    fn preload(&self, adapters: Option<&Adapters>, part: Part, stop: &AtomicBool) -> Result<(), BenchError> {
-        if let Some(adapters) = adapters {
-            adapters.wait_for_service(&self.plan, stop).map_err(BenchError::Preload)?;
-        }
-        // Every thread needs a client.
-        let clients =
-            adapters.map_or(PRELOAD_CLIENTS.max(self.plan.workers * part.of), Adapters::sweep_clients);
-        let mut plan = self.plan.sweep(Action::Put, self.plan.workload.key_count, clients);
-        plan.trace = adapters.and(plan.trace);
-        let mut ok = 0;
-        let mut failed = 0;
-        let mut error = None;
-        let mut idle = 0;
-        let failing = AtomicBool::new(false);
-        let take = &mut |interval: Interval| {
-            ok += interval.ok();
-            failed += interval.failed();
-            idle = if interval.ok() > 0 { 0 } else { idle + 1 };
-            error = interval.error.or(error.take());
-            // A store that accepts no writes for this long cannot be benchmarked.
-            let hopeless = idle >= PRELOAD_IDLE_MAX;
-            failing.store(hopeless || stop.load(Ordering::Relaxed), Ordering::Relaxed);
-        };
-        match adapters {
-            Some(adapters) => adapters.drive(&plan, &failing, take),
-            None => {
-                drive_part(&plan, part, Box::new(Instant::now), &Arc::default(), &plan.end(), &failing, take)
-            }
-        }
-        if let Some(refusal) = plan.refusal() {
-            return Err(BenchError::Preload(refusal));
-        }
-        if ok == 0 || failed * 100 > ok || idle >= PRELOAD_IDLE_MAX {
-            let text = error.unwrap_or_else(|| "no answers".to_owned());
-            return Err(BenchError::Preload(format!("{failed} of {} failed: {text}", ok + failed)));
-        }
-        Ok(())
     }
 }
 

@@ -11,7 +11,7 @@ use super::keys::Distribution;
 use super::mix::{Action, Kind, Mix, Workload};
 use super::part::Part;
 use super::schedule::{Arrivals, Schedule, Shape};
-use super::source::{KeySpace, Source};
+use super::source::{KeySpace, Source, Sweep};
 use super::trace::Trace;
 use super::transport::{Pace, Transport};
 use super::worker::{Settings, Worker};
@@ -39,6 +39,18 @@ pub enum Load {
         /// Maximum number of operations of all clients together.
         operations_max: Option<u64>,
     },
+}
+
+impl Load {
+    /// The same load, with a warm-up before its shape.
+    pub fn after(self, warmup: Duration) -> Load {
+        match self {
+            Load::Open { shape, arrivals } => {
+                Load::Open { shape: shape.after(warmup.as_secs_f64()), arrivals }
+            }
+            Load::Closed { .. } => self,
+        }
+    }
 }
 
 /// Configuration of a load.
@@ -70,6 +82,8 @@ pub struct Plan {
     pub budget: Option<Arc<WriteBudget>>,
     /// Set when the first operation is due. This is time 0 of all measurements.
     pub began: Arc<OnceLock<Instant>>,
+    /// Set while the initial keys are written.
+    pub sweep: Option<Arc<Sweep>>,
 }
 
 impl Plan {
@@ -89,6 +103,7 @@ impl Plan {
             trace: None,
             budget: None,
             began: Arc::default(),
+            sweep: None,
         }
     }
 
@@ -146,7 +161,7 @@ pub(super) fn drive_part(
     each: &mut dyn FnMut(Interval),
 ) {
     assert!(!plan.endpoints.is_empty(), "a load needs an endpoint");
-    let space = Arc::new(KeySpace::of_part(plan.workload.key_count, part));
+    let space = Arc::new(KeySpace::of_part(plan.workload.key_count, part, plan.sweep.clone()));
     let workers = plan.workers.max(1);
     let connections = plan.connections.max(workers);
     let transport = |number| {
@@ -228,6 +243,7 @@ impl Plan {
             deadline_ns: ns(self.deadline),
             in_flight_max: share(self.in_flight_max).max(1),
             budget: self.budget.clone(),
+            sweep: self.sweep.clone(),
             backlog: WorkerGauge::new(&totals.backlog),
             in_flight: WorkerGauge::new(&totals.in_flight),
         };

@@ -7,14 +7,10 @@ use base64::Engine;
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 use hdrhistogram::serialization::{Deserializer, Serializer, V2DeflateSerializer};
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
-
-/// Content of a histogram log: for each tag its intervals, with their start times in s.
-pub(crate) type TaggedHistograms = BTreeMap<String, Vec<(f64, Histogram<u64>)>>;
 
 /// File name of the histogram log in a run's folder.
 pub(crate) const HLOG: &str = "intervals.hlog";
@@ -71,12 +67,18 @@ impl Journal {
     /// # Errors
     /// If a file cannot be written.
     pub fn add(&mut self, interval: &Interval, row: &Row) -> io::Result<()> {
+        if let Some(names) = &interval.names {
+            self.names.clone_from(names);
+        }
         let mut serializer = V2DeflateSerializer::new();
         for (op, (name, tally)) in self.names.iter().zip(&interval.tallies).enumerate() {
-            if let Some(times) = interval.failures(op) {
-                write_hlog(&mut self.hlog, &mut serializer, &format!("{name}-failed"), row, times)?;
-            }
-            for (kind, histogram) in [("response", &tally.response), ("service", &tally.service)] {
+            for (kind, histogram) in [
+                ("failed", interval.failures(op)),
+                ("refused", tally.refused()),
+                ("response", Some(&tally.response)),
+                ("service", Some(&tally.service)),
+            ] {
+                let Some(histogram) = histogram else { continue };
                 let tag = format!("{name}-{kind}");
                 write_hlog(&mut self.hlog, &mut serializer, &tag, row, histogram)?;
             }
@@ -110,19 +112,47 @@ fn write_hlog(
     writeln!(out, "Tag={tag},{:.3},{:.3},{:.3},{text}", row.t_s, row.length_s, to_ms(histogram.max()))
 }
 
-/// Reads a histogram log.
-///
-/// # Errors
-/// A text that names the file and the error.
-pub(crate) fn read_hlog(path: &Path) -> Result<TaggedHistograms, String> {
-    let mut tags = TaggedHistograms::new();
-    let visit = |tag: &str, start_s, times| tags.entry(tag.to_owned()).or_default().push((start_s, times));
-    visit_hlog(path, visit).map_err(|error| error.to_string())?;
-    Ok(tags)
+/// The operations of one kind that have ended in one row. Times are ascending pairs of ns and a count.
+pub(crate) struct Cell<'a> {
+    pub(crate) row: &'a Row,
+    pub(crate) kind: &'a str,
+    /// The response times of all of them, with the refusals.
+    pub(crate) response: &'a [(u64, u64)],
+    pub(crate) service: &'a [(u64, u64)],
+    /// The response times of the failed operations alone.
+    pub(crate) failed: &'a [(u64, u64)],
+}
+
+/// Passes on each cell of the histogram log that belongs to these rows.
+pub(crate) fn visit_cells(path: &Path, rows: &[Row], visit: &mut dyn FnMut(&Cell<'_>)) -> io::Result<()> {
+    let mut response = Vec::new();
+    let mut failed = Vec::new();
+    visit_hlog(path, |tag, start_s, times| {
+        let buckets =
+            times.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()));
+        match tag.rsplit_once('-') {
+            Some((_, "failed")) => failed.extend(buckets),
+            Some((_, "refused" | "response")) => response.extend(buckets),
+            // The service times are the last entry of a cell.
+            Some((kind, "service")) => {
+                response.sort_unstable();
+                // The log rounds its times to ms.
+                if let Some(row) =
+                    rows.get(rows.partition_point(|row| row.t_s + row.length_s / 2.0 < start_s))
+                {
+                    let service: Vec<_> = buckets.collect();
+                    visit(&Cell { row, kind, response: &response, service: &service, failed: &failed });
+                }
+                response.clear();
+                failed.clear();
+            }
+            _ => {}
+        }
+    })
 }
 
 /// Passes on each interval of a histogram log, with its tag and its start in s.
-pub(super) fn visit_hlog(path: &Path, mut visit: impl FnMut(&str, f64, Histogram<u64>)) -> io::Result<()> {
+fn visit_hlog(path: &Path, mut visit: impl FnMut(&str, f64, Histogram<u64>)) -> io::Result<()> {
     let name = path.display();
     let octets =
         std::fs::read(path).map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))?;
@@ -239,7 +269,10 @@ mod tests {
         let fields: Vec<&str> = line.split(',').collect();
         assert_eq!((fields[1], fields[2], fields.len()), ("0.000", "1.000", 5));
         assert!((fields[3].parse::<f64>().unwrap() - 1000.0).abs() < 1.0, "{}", fields[3]);
-        let tags = read_hlog(&dir.path().join(HLOG)).unwrap();
+        let mut tags = std::collections::BTreeMap::<String, Vec<_>>::new();
+        let visit =
+            |tag: &str, start_s, times| tags.entry(tag.to_owned()).or_default().push((start_s, times));
+        visit_hlog(&dir.path().join(HLOG), visit).unwrap();
         assert_eq!(tags.keys().collect::<Vec<_>>(), ["put-response", "put-service"]);
         let response = &tags["put-response"];
         assert_eq!(response.iter().map(|(start, _)| *start).collect::<Vec<_>>(), [0.0, 1.0, 2.0]);
@@ -250,7 +283,9 @@ mod tests {
         let csv = std::fs::read_to_string(dir.path().join("series.csv")).unwrap();
         assert_eq!(csv.lines().count(), 4);
         std::fs::write(dir.path().join("broken"), "Tag=a,0,1,2,!!\n").unwrap();
-        assert!(read_hlog(&dir.path().join("broken")).unwrap_err().contains("broken"));
+        assert!(
+            visit_hlog(&dir.path().join("broken"), |_, _, _| {}).unwrap_err().to_string().contains("broken")
+        );
     }
 
     #[test]

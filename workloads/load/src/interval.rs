@@ -22,20 +22,37 @@ pub struct Tally {
     /// Number of failed operations, by error.
     #[serde(with = "crate::coded::failures")]
     pub errors: BTreeMap<Failure, u64>,
-    /// Time from the due time to the outcome, including errors.
+    /// Time from the due time to a success or a timeout.
     #[serde(with = "crate::coded::histogram")]
     pub response: Histogram<u64>,
-    /// Time from sending the first call to the outcome. Operations that were never sent are not included.
+    /// The same from sending the first call. Operations that were never sent are not included.
     #[serde(with = "crate::coded::histogram")]
     pub service: Histogram<u64>,
     /// Total size of the response messages, in bytes.
     pub answer_bytes: u64,
+    /// Time from the due time to any other failure. Most tallies have none, and a histogram is large.
+    refused: Option<FailureTimes>,
 }
 
 impl Tally {
     /// An empty tally.
     pub fn new() -> Tally {
-        Tally { ok: 0, errors: BTreeMap::new(), response: histogram(), service: histogram(), answer_bytes: 0 }
+        Tally {
+            ok: 0,
+            errors: BTreeMap::new(),
+            response: histogram(),
+            service: histogram(),
+            answer_bytes: 0,
+            refused: None,
+        }
+    }
+
+    pub(super) fn refused(&self) -> Option<&Histogram<u64>> {
+        self.refused.as_ref().map(|FailureTimes(times)| times)
+    }
+
+    fn refused_mut(&mut self) -> &mut Histogram<u64> {
+        &mut self.refused.get_or_insert_with(|| FailureTimes(histogram())).0
     }
 
     /// Number of failed operations.
@@ -51,6 +68,9 @@ impl Tally {
         }
         add(&mut self.response, &other.response);
         add(&mut self.service, &other.service);
+        if let Some(refused) = other.refused() {
+            add(self.refused_mut(), refused);
+        }
         self.answer_bytes += other.answer_bytes;
     }
 }
@@ -96,6 +116,9 @@ pub struct Interval {
     failures: Vec<FailureTimes>,
     /// Only for a closed loop, and only for one interval.
     pub(super) nodes: Vec<NodeTimes>,
+    /// The names of the tallies, if the load learns them only while it runs.
+    #[serde(skip)]
+    pub(super) names: Option<Vec<&'static str>>,
 }
 
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -117,6 +140,7 @@ impl Interval {
             is_throttled: false,
             failures: Vec::new(),
             nodes: Vec::new(),
+            names: None,
         }
     }
 
@@ -143,7 +167,14 @@ impl Interval {
         self.in_flight_max = self.in_flight_max.max(other.in_flight_max);
     }
 
+    pub(super) fn ensure_tallies(&mut self, count: usize) {
+        if count > self.tallies.len() {
+            self.tallies.resize_with(count, Tally::new);
+        }
+    }
+
     fn add(&mut self, other: &Interval) {
+        self.ensure_tallies(other.operations().len());
         for (to, from) in self.tallies.iter_mut().zip(&other.tallies) {
             to.add(from);
         }
@@ -207,20 +238,25 @@ impl Interval {
         now_ns: u64,
         outcome: &Result<Answer, Failure>,
     ) {
-        let tally = &mut self.tallies[usize::from(op)];
+        let op = usize::from(op);
+        let response_ns = now_ns.saturating_sub(due_ns);
+        self.ensure_tallies(op + 1);
         match outcome {
             Ok(answer) => {
-                tally.ok += 1;
-                tally.answer_bytes += answer.bytes as u64;
+                self.tallies[op].ok += 1;
+                self.tallies[op].answer_bytes += answer.bytes as u64;
             }
-            Err(failure) => *tally.errors.entry(*failure).or_default() += 1,
+            Err(failure) => {
+                *self.tallies[op].errors.entry(*failure).or_default() += 1;
+                self.failures_mut(op).saturating_record(response_ns);
+                if !Failure::TIMEOUTS.contains(failure) {
+                    return self.tallies[op].refused_mut().saturating_record(response_ns);
+                }
+            }
         }
-        tally.response.saturating_record(now_ns.saturating_sub(due_ns));
+        self.tallies[op].response.saturating_record(response_ns);
         if let Some(sent_ns) = sent_ns {
-            tally.service.saturating_record(now_ns.saturating_sub(sent_ns));
-        }
-        if outcome.is_err() {
-            self.failures_mut(op.into()).saturating_record(now_ns.saturating_sub(due_ns));
+            self.tallies[op].service.saturating_record(now_ns.saturating_sub(sent_ns));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The composition of a load: weighted operations, and named workloads.
 
-use super::keys::Distribution;
+use super::keys::{Distribution, THETA};
 use super::values::Size;
 use super::watchers::Watching;
 use serde::{Deserialize, Serialize};
@@ -269,12 +269,14 @@ impl Workload {
             "txn-put" => Workload { mix: Mix::only(Action::TxnPut), preload: false, ..base },
             "txn-mixed" => Workload { mix: Mix(vec![(Action::Get, 1), (Action::TxnPut, 1)]), ..base },
             "stm" => Workload { mix: Mix::only(Action::Stm), key_count: 1, ..base },
-            "ycsb-a" => ycsb(&[(Action::Get, 50), (Action::Put, 50)], Distribution::Scrambled),
-            "ycsb-b" => ycsb(&[(Action::Get, 95), (Action::Put, 5)], Distribution::Scrambled),
-            "ycsb-c" => ycsb(&[(Action::Get, 100)], Distribution::Scrambled),
-            "ycsb-d" => ycsb(&[(Action::Get, 95), (Action::Insert, 5)], Distribution::Latest),
-            "ycsb-e" => ycsb(&[(Action::Scan, 95), (Action::Insert, 5)], Distribution::Scrambled),
-            "ycsb-f" => ycsb(&[(Action::Get, 50), (Action::ReadModifyWrite, 50)], Distribution::Scrambled),
+            "ycsb-a" => ycsb(&[(Action::Get, 50), (Action::Put, 50)], Distribution::Scrambled(THETA)),
+            "ycsb-b" => ycsb(&[(Action::Get, 95), (Action::Put, 5)], Distribution::Scrambled(THETA)),
+            "ycsb-c" => ycsb(&[(Action::Get, 100)], Distribution::Scrambled(THETA)),
+            "ycsb-d" => ycsb(&[(Action::Get, 95), (Action::Insert, 5)], Distribution::Latest(THETA)),
+            "ycsb-e" => ycsb(&[(Action::Scan, 95), (Action::Insert, 5)], Distribution::Scrambled(THETA)),
+            "ycsb-f" => {
+                ycsb(&[(Action::Get, 50), (Action::ReadModifyWrite, 50)], Distribution::Scrambled(THETA))
+            }
             "watch" => Workload { preload: false, watching: Some(watching(10, 100, false)), ..base },
             "watch-latency" => Workload { preload: false, watching: Some(watching(10, 10, true)), ..base },
             "watch-get" => Workload { preload: false, kind: Kind::Replay { events: 8 }, ..base },
@@ -292,7 +294,7 @@ impl Workload {
                 // One watch cache per resource type on each of three API servers.
                 watching: Some(watching(3, 1, true)),
                 compact_every: Some(Duration::from_secs(5)),
-                keys: Distribution::Scrambled,
+                keys: Distribution::Scrambled(THETA),
                 prefix: "/registry/pods/default/".to_owned(),
                 key_bytes: 40,
                 values: Size::Zipfian(500, 8000),

@@ -129,7 +129,7 @@ mod tests {
         let own = read("based-on = \"ycsb-a\"\nvalue-size = 10\n[mix]\nget = 9\nput = 1\n").unwrap();
         assert_eq!((own.name.as_str(), &own.values), ("own", &Size::Constant(10)));
         assert_eq!(own.mix.0, [(Action::Get, 9), (Action::Put, 1)]);
-        assert_eq!((own.keys, own.hashed), (Distribution::Scrambled, true));
+        assert_eq!((own.keys, own.hashed), (Distribution::Scrambled(0.99), true));
         let watched = read("watch = \"2x3:all\"\n[mix]\nput = 1\n").unwrap();
         assert_eq!(watched.watching.map(|watching| watching.to_string()), Some("2x3:all".to_owned()));
     }

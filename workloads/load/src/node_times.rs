@@ -23,21 +23,24 @@ pub struct NodeTimes {
 #[derive(Debug)]
 pub(super) struct NodeRecorder {
     nodes: Vec<String>,
-    ops: usize,
-    /// By node, operation and outcome. Empty until its first time.
+    /// By operation, node and outcome. Empty until its first time.
     counts: Vec<Vec<u32>>,
 }
 
 impl NodeRecorder {
-    pub(super) fn new(nodes: Vec<String>, ops: usize) -> NodeRecorder {
-        NodeRecorder { counts: vec![Vec::new(); nodes.len() * ops * 2], nodes, ops }
+    pub(super) fn new(nodes: Vec<String>) -> NodeRecorder {
+        NodeRecorder { counts: Vec::new(), nodes }
     }
 
     /// Other failures than timeouts say nothing about a node's speed, and are left out.
     pub(super) fn record(&mut self, node: usize, op: usize, ns: u64, outcome: &Result<Answer, Failure>) {
         let timed_out = matches!(outcome, Err(Failure::Deadline));
         if outcome.is_ok() || timed_out {
-            let counts = &mut self.counts[(node * self.ops + op) * 2 + usize::from(timed_out)];
+            let at = (op * self.nodes.len() + node) * 2 + usize::from(timed_out);
+            if at >= self.counts.len() {
+                self.counts.resize(at + 1, Vec::new());
+            }
+            let counts = &mut self.counts[at];
             counts.resize(BUCKETS, 0);
             counts[bucket(ns)] += 1;
         }
@@ -49,8 +52,8 @@ impl NodeRecorder {
         let times = |(at, counts): (usize, &mut Vec<u32>)| {
             let buckets = counts.drain(..).enumerate().filter(|(_, count)| *count > 0);
             NodeTimes {
-                node: self.nodes[at / 2 / self.ops].clone(),
-                op: at / 2 % self.ops,
+                node: self.nodes[at / 2 % self.nodes.len()].clone(),
+                op: at / 2 / self.nodes.len(),
                 timed_out: at % 2 == 1,
                 times: buckets.map(|(bucket, count)| (start_ns(bucket), count.into())).collect(),
             }
@@ -83,7 +86,7 @@ mod tests {
 
     #[test]
     fn times_stay_with_their_node_and_operation() {
-        let mut recorder = NodeRecorder::new(vec!["n1".into(), "n2".into()], 3);
+        let mut recorder = NodeRecorder::new(vec!["n1".into(), "n2".into()]);
         recorder.record(1, 2, 1024, &Err(Failure::Deadline));
         recorder.record(0, 1, 64, &Err(Failure::Lost));
         let timeout = NodeTimes { node: "n2".into(), op: 2, timed_out: true, times: vec![(1024, 1)] };

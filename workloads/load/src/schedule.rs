@@ -14,6 +14,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 const NS_PER_S: f64 = 1e9;
+/// The due time of the next operation after the rate has ended at 0: three years. So the load still lasts for its whole time.
+const NEVER_S: f64 = 1e8;
 
 /// The rate over time.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -56,9 +58,28 @@ pub enum Shape {
         #[serde(with = "crate::coded::shared")]
         due_ns: Arc<Vec<u64>>,
     },
+    /// Evenly spread operations, and then a shape from its start.
+    WarmedUp {
+        /// A whole number.
+        operations: f64,
+        warmup_s: f64,
+        shape: Box<Shape>,
+    },
 }
 
 impl Shape {
+    /// Puts a warm-up before the shape, at the rate with which the shape begins.
+    pub(super) fn after(self, warmup_s: f64) -> Shape {
+        let operations = match &self {
+            _ if warmup_s == 0.0 => return self,
+            Shape::Constant { .. } | Shape::WarmedUp { .. } => return self,
+            Shape::Steps { per_s, .. } => per_s[0] * warmup_s,
+            Shape::Ramp { from: per_s, .. } | Shape::Sine { mean: per_s, .. } => per_s * warmup_s,
+            Shape::Trace { .. } => self.count_at(1.0) * warmup_s,
+        };
+        Shape::WarmedUp { operations: operations.round(), warmup_s, shape: Box::new(self) }
+    }
+
     /// Number of operations due within the first `t_s` seconds.
     pub(super) fn count_at(&self, t_s: f64) -> f64 {
         match self {
@@ -76,35 +97,49 @@ impl Shape {
                 mean * t_s + amplitude * period_s / TAU * (1.0 - (TAU * t_s / period_s).cos())
             }
             Shape::Trace { due_ns, .. } => due_ns.partition_point(|&due| due as f64 <= t_s * NS_PER_S) as f64,
+            Shape::WarmedUp { operations, warmup_s, .. } if t_s <= *warmup_s => operations * t_s / warmup_s,
+            Shape::WarmedUp { operations, warmup_s, shape } => operations + shape.count_at(t_s - warmup_s),
         }
     }
 
-    /// Time in ns at which the number of due operations reaches `mark`; `None` if it never does.
+    /// Time in ns at which the number of due operations passes `mark`; `None` after the end of a trace.
     fn time_of(&self, mark: f64) -> Option<u64> {
         let t_s = match self {
             Shape::Constant { per_s } => mark / per_s,
             Shape::Trace { due_ns, .. } => return due_ns.get(mark as usize).copied(),
-            Shape::Steps { .. } | Shape::Ramp { .. } | Shape::Sine { .. } => self.search(mark)?,
+            Shape::Steps { .. } | Shape::Ramp { .. } | Shape::Sine { .. } => self.search(mark),
+            Shape::WarmedUp { operations, warmup_s, .. } if mark < *operations => {
+                mark / operations * warmup_s
+            }
+            Shape::WarmedUp { operations, warmup_s, shape } => {
+                return Some(shape.time_of(mark - operations)? + (warmup_s * NS_PER_S) as u64);
+            }
         };
         Some((t_s * NS_PER_S) as u64)
     }
 
     /// Finds the time by bisection, with an error below 1 ns in a run of several days.
-    fn search(&self, mark: f64) -> Option<f64> {
+    fn search(&self, mark: f64) -> f64 {
         let mut high = 1.0;
-        while self.count_at(high) < mark {
+        while self.count_at(high) <= mark {
             high *= 2.0;
-            // Three years: the rate must have ended at 0.
-            if high > 1e8 {
-                return None;
+            if high > NEVER_S {
+                return NEVER_S;
             }
         }
         let mut low = if high > 1.0 { high / 2.0 } else { 0.0 };
         for _ in 0..64 {
             let middle = f64::midpoint(low, high);
-            if self.count_at(middle) < mark { low = middle } else { high = middle }
+            if self.count_at(middle) <= mark { low = middle } else { high = middle }
         }
-        Some(high)
+        high
+    }
+
+    fn is_trace(&self) -> bool {
+        match self {
+            Shape::WarmedUp { shape, .. } => shape.is_trace(),
+            shape => matches!(shape, Shape::Trace { .. }),
+        }
     }
 
     /// Reads a file with one due time per line, in seconds from the start.
@@ -145,6 +180,7 @@ impl fmt::Display for Shape {
             Shape::Ramp { from, to, over_s } => write!(f, "ramp:{from}-{to}:{over_s}s"),
             Shape::Sine { mean, amplitude, period_s } => write!(f, "sine:{mean},{amplitude}:{period_s}s"),
             Shape::Trace { name, .. } => write!(f, "trace:{name}"),
+            Shape::WarmedUp { shape, .. } => shape.fmt(f),
         }
     }
 }
@@ -156,10 +192,11 @@ impl FromStr for Shape {
         let wrong = || {
             format!(
                 "`{text}` is no rate: write 5000, steps:1000,2000:10s, ramp:1000-9000:30s, sine:5000,2000:10s or \
-                 trace:FILE, with rates of 0.001 to 1000000000"
+                 trace:FILE, with rates of 0.001 to 1000000000; some steps, or one end of a ramp, may be 0"
             )
         };
         let rate = |text: &str| text.parse::<f64>().ok().filter(|rate| (0.001..1e9).contains(rate));
+        let rate_or_zero = |text: &str| if text.parse() == Ok(0.0) { Some(0.0) } else { rate(text) };
         let seconds = |text: &str| {
             text.trim_end_matches('s').parse::<f64>().ok().filter(|seconds| (0.001..1e7).contains(seconds))
         };
@@ -173,11 +210,11 @@ impl FromStr for Shape {
         let time_s = seconds(time).ok_or_else(wrong)?;
         match kind {
             "steps" => {
-                let per_s: Option<Vec<f64>> = values.split(',').map(rate).collect();
+                let per_s: Option<Vec<f64>> = values.split(',').map(rate_or_zero).collect();
                 per_s.map(|per_s| Shape::Steps { per_s, each_s: time_s })
             }
             "ramp" => values.split_once('-').and_then(|(from, to)| {
-                Some(Shape::Ramp { from: rate(from)?, to: rate(to)?, over_s: time_s })
+                Some(Shape::Ramp { from: rate_or_zero(from)?, to: rate_or_zero(to)?, over_s: time_s })
             }),
             "sine" => values.split_once(',').and_then(|(mean, amplitude)| {
                 let (mean, amplitude) = (rate(mean)?, rate(amplitude)?);
@@ -185,6 +222,7 @@ impl FromStr for Shape {
             }),
             _ => None,
         }
+        .filter(|shape| shape.count_at(NEVER_S) > 0.0)
         .ok_or_else(wrong)
     }
 }
@@ -218,7 +256,7 @@ impl Schedule {
         workers: usize,
     ) -> Schedule {
         let poisson = match arrivals {
-            Arrivals::Poisson if !matches!(shape, Shape::Trace { .. }) => {
+            Arrivals::Poisson if !shape.is_trace() => {
                 let mut rng = ChaCha8Rng::seed_from_u64(seed);
                 rng.set_stream(1000 + worker as u64);
                 Some(rng)
@@ -266,6 +304,8 @@ mod tests {
             ("1000", &[(0.0, 1.0, 1000), (9.0, 10.0, 1000)][..]),
             ("steps:100,300,200:2s", &[(0.0, 2.0, 200), (2.0, 4.0, 600), (4.0, 6.0, 400), (6.0, 8.0, 400)]),
             ("ramp:100-300:4s", &[(0.0, 4.0, 800), (0.0, 2.0, 300), (4.0, 6.0, 600)]),
+            ("ramp:0-200:4s", &[(0.0, 2.0, 100), (2.0, 4.0, 300)]),
+            ("steps:0,100,0,50,0:2s", &[(2.0, 4.0, 200), (6.0, 8.0, 100)]),
             ("sine:100,100:8s", &[(0.0, 8.0, 800), (0.0, 4.0, 654), (4.0, 8.0, 145)]),
         ] {
             let due = due(shape, Arrivals::Uniform, 10.0);
@@ -273,6 +313,29 @@ mod tests {
                 let got = between(&due, from, to);
                 assert!(got.abs_diff(count) <= 1, "{shape} has {got} in {from}..{to} s, not {count}");
             }
+        }
+    }
+
+    #[test]
+    fn nothing_is_due_while_the_rate_is_zero() {
+        for arrivals in [Arrivals::Uniform, Arrivals::Poisson] {
+            let due = due("steps:0,100,0,50,0:2s", arrivals, 1000.0);
+            assert_eq!(
+                [(0.0, 2.0), (4.0, 6.0), (8.0, 1000.0)].map(|(from, to)| between(&due, from, to)),
+                [0; 3]
+            );
+        }
+    }
+
+    #[test]
+    fn warm_up_takes_nothing_from_a_shape() {
+        let trace = Shape::Trace { name: String::new(), due_ns: Arc::new(vec![0, 5, 3_000_000_000]) };
+        let parsed = |text: &str| text.parse::<Shape>().unwrap();
+        for (shape, warmup) in [(parsed("steps:50,200:2s"), 100), (parsed("ramp:0-200:4s"), 0), (trace, 4)] {
+            let due = |shape| Schedule::new(shape, Arrivals::Uniform, 1, 0, 1);
+            let shifted = due(shape.clone()).take(500).map(|ns| ns + 2_000_000_000);
+            assert!(due(shape.clone().after(2.0)).skip(warmup).take(500).eq(shifted), "{shape}");
+            assert_eq!(shape.clone().after(2.0).count_at(6.0), shape.count_at(4.0) + warmup as f64);
         }
     }
 
@@ -300,9 +363,18 @@ mod tests {
 
     #[test]
     fn invalid_rates_are_refused() {
-        for text in
-            ["", "0", "-5", "fast", "ramp:1-2", "sine:10,20:5s", "steps::1s", "steps:1,0:1s", "wave:1:1s"]
-        {
+        for text in [
+            "",
+            "0",
+            "-5",
+            "fast",
+            "ramp:1-2",
+            "sine:10,20:5s",
+            "steps::1s",
+            "steps:0,0:1s",
+            "ramp:0-0:1s",
+            "wave:1:1s",
+        ] {
             assert!(text.parse::<Shape>().unwrap_err().contains("is no rate"), "{text}");
         }
         for text in ["5000", "steps:1,2:3s", "ramp:1-2:3s", "sine:2,1:3s"] {

@@ -1,28 +1,15 @@
-//! Finds the highest rate at which a service level objective (SLO) holds.
-//!
-//! The rate is doubled until the objective is violated. Then the interval is bisected until it is narrow, and the
-//! result is confirmed by a longer run. A rate fails only after two violations in three attempts. Attempts in which the
-//! generator itself was late are repeated a few times.
+//! A service level objective (SLO): the limits that a benchmark must keep.
 
+use super::capacity::Probe;
 use super::files::HLOG;
 use super::objective::{self, Bound, Judged, Measurement, Objective, Outcome, Period};
-use super::summary::{BenchResults, Quantiles};
-use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 use std::{fmt, io};
 
-/// The search ends when the upper limit is at most this factor above the lower one.
-const NARROW: f64 = 1.02;
-/// Maximum number of attempts per rate that are ignored because the generator was late.
-const EXCUSED_MAX: u32 = 2;
-/// Maximum numbers of doublings and of failed confirmations.
-const DOUBLINGS_MAX: u32 = 24;
-const CONFIRMATIONS_MAX: u32 = 6;
-
-/// An objective. All its limits must hold.
-#[derive(Clone, Debug, PartialEq)]
+/// An objective. All its limits must hold. The default has only the limits that hold for every benchmark.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Slo {
     parts: Vec<Objective>,
     text: String,
@@ -47,41 +34,13 @@ impl FromStr for Slo {
     }
 }
 
-/// Result of a run at one rate.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Probe {
-    /// Due operations per second.
-    pub rate: f64,
-    /// Successful operations per second.
-    pub per_s: f64,
-    /// Share of failed operations.
-    pub errors: f64,
-    /// Response times.
-    pub response: Quantiles,
-    /// Whether the objective held.
-    pub kept: bool,
-    /// Why the run is invalid, for example because the generator was late; empty if it is valid.
-    #[serde(default)]
-    pub invalid: Vec<String>,
-}
-
-impl Probe {
-    /// Extracts the result from a run at this rate.
-    pub fn of(rate: f64, results: &BenchResults) -> Probe {
-        let all = &results.all;
-        let errors = all.failed as f64 / (all.ok + all.failed).max(1) as f64;
-        let invalid = results.invalid.clone();
-        Probe { rate, per_s: results.per_s, errors, response: all.response, kept: false, invalid }
-    }
-}
-
 impl Slo {
     /// Judges each part by the measurement of a benchmark, and by the histograms in its folder.
     pub fn judge(&self, measurement: Measurement<'_>, dir: &Path) -> io::Result<Vec<Judged>> {
         objective::judge_files(&self.parts, measurement, &dir.join(HLOG))
     }
 
-    /// The result of a benchmark at this rate, for [`search`]. It is invalid if it neither meets nor misses the objective.
+    /// The result of a benchmark at this rate, for [`search`](crate::search). It is invalid if it neither meets nor misses the objective.
     pub fn probe(&self, rate: f64, measurement: Measurement<'_>, dir: &Path) -> io::Result<Probe> {
         let judged = self.judge(measurement, dir)?;
         let worst = judged.iter().map(|one| one.outcome).max();
@@ -137,208 +96,9 @@ impl Slo {
     }
 }
 
-/// Result of a search.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Found {
-    /// Highest rate at which the objective held, also in a longer run; `None` if there is none.
-    pub rate: Option<f64>,
-    /// Lowest rate that violated the objective; `None` if there is none.
-    pub broken_at: Option<f64>,
-    /// All attempts, in order.
-    pub probes: Vec<Probe>,
-}
-
-impl Found {
-    /// Reasons why the server may not be the bottleneck: no valid attempt violated the objective at the failing rate.
-    /// Empty if one did.
-    pub fn doubts(&self) -> Vec<String> {
-        let mut doubts = Vec::new();
-        for probe in self.probes.iter().filter(|probe| Some(probe.rate) == self.broken_at) {
-            match probe.invalid.first() {
-                Some(reason) => doubts.push(format!("at {:.0}/s: {reason}", probe.rate)),
-                None if probe.kept => {}
-                None => return Vec::new(),
-            }
-        }
-        doubts
-    }
-}
-
-/// Searches upwards from `start`, to at most `rate_max` operations per second. `probe` runs a rate; its second argument
-/// requests a longer run. It returns `None` to end the search.
-pub fn search(start: f64, rate_max: f64, mut probe: impl FnMut(f64, bool) -> Option<Probe>) -> Found {
-    let mut found = Found::default();
-    let (mut low, mut high) = (None, None);
-    let mut rate = start.min(rate_max);
-    for _ in 0..DOUBLINGS_MAX {
-        match holds_at(rate, false, &mut probe, &mut found) {
-            None => return found,
-            Some(true) => {
-                low = Some(rate);
-                if rate >= rate_max {
-                    break;
-                }
-            }
-            Some(false) => high = Some(rate),
-        }
-        match (low, high) {
-            (Some(_), Some(_)) => break,
-            (Some(_), None) => rate = (rate * 2.0).min(rate_max),
-            // Already the first rate is too high, so the search goes down.
-            (None, _) => rate /= 2.0,
-        }
-        if rate < 1.0 {
-            break;
-        }
-    }
-    let Some(mut best) = low else {
-        found.broken_at = high;
-        return found;
-    };
-    while let Some(broken) = high.filter(|broken| broken / best > NARROW) {
-        let middle = (best * broken).sqrt();
-        match holds_at(middle, false, &mut probe, &mut found) {
-            None => return found,
-            Some(true) => best = middle,
-            Some(false) => high = Some(middle),
-        }
-    }
-    for _ in 0..CONFIRMATIONS_MAX {
-        match holds_at(best, true, &mut probe, &mut found) {
-            None => return found,
-            Some(true) => {
-                found.rate = Some(best);
-                break;
-            }
-            Some(false) => {
-                high = Some(best);
-                best /= NARROW;
-            }
-        }
-    }
-    found.broken_at = high;
-    found
-}
-
-/// Whether the objective holds at a rate. After a violation, the best of three attempts decides. An invalid attempt
-/// never counts as success.
-fn holds_at(
-    rate: f64,
-    longer: bool,
-    probe: &mut impl FnMut(f64, bool) -> Option<Probe>,
-    found: &mut Found,
-) -> Option<bool> {
-    let mut kept = 0;
-    let mut broken = 0;
-    let mut excused = 0;
-    loop {
-        let tried = probe(rate, longer)?;
-        let votes = match tried.kept {
-            true if tried.invalid.is_empty() => &mut kept,
-            _ if !tried.invalid.is_empty() && excused < EXCUSED_MAX => &mut excused,
-            // The objective may hold, but this attempt does not prove it.
-            _ => &mut broken,
-        };
-        *votes += 1;
-        found.probes.push(tried);
-        // A success at the first attempt needs no repetition.
-        if kept > broken || kept == 2 {
-            return Some(true);
-        }
-        if broken == 2 {
-            return Some(false);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interval::histogram;
-
-    /// Simulates a server with one queue and a throughput of `knee` operations per second, with evenly spaced arrivals
-    /// for `seconds`. The objective is a p99 below 10 ms.
-    fn queue(knee: f64, rate: f64, seconds: f64) -> Probe {
-        let mut response = histogram();
-        let (mut free, mut done) = (0.0f64, 0);
-        for n in 0..(rate * seconds) as u64 {
-            let due = n as f64 / rate;
-            free = free.max(due) + 1.0 / knee;
-            response.saturating_record(((free - due) * 1e9) as u64);
-            done += u64::from(free <= seconds);
-        }
-        let (per_s, response) = (done as f64 / seconds, Quantiles::of(&response));
-        Probe {
-            rate,
-            per_s,
-            response,
-            kept: response.p99_ms < 10.0 && per_s >= rate * 0.98,
-            ..Probe::default()
-        }
-    }
-
-    #[test]
-    fn search_finds_the_maximum_rate_of_a_queue() {
-        for (knee, start) in [(3000.0, 100.0), (777.0, 100.0), (50_000.0, 1000.0), (400.0, 10_000.0)] {
-            let found =
-                search(start, 1e6, |rate, longer| Some(queue(knee, rate, if longer { 8.0 } else { 2.0 })));
-            let rate = found.rate.expect("a rate");
-            assert!((rate / knee - 1.0).abs() < 0.03, "found {rate}, the knee is {knee}");
-            assert!(found.broken_at.is_some_and(|broken| broken > rate && broken / rate < 1.05));
-            assert!(found.probes.len() < 40, "{}", found.probes.len());
-        }
-    }
-
-    #[test]
-    fn late_generator_casts_doubt_on_the_found_rate() {
-        let mut late = |rate: f64, _| {
-            let invalid = if rate > 3000.0 { vec!["the generator was late".to_owned()] } else { Vec::new() };
-            Some(Probe { invalid, ..queue(3000.0, rate, 2.0) })
-        };
-        let found = search(1000.0, 1e6, &mut late);
-        let doubts = found.doubts();
-        assert!(found.rate.is_some() && doubts.len() >= 2 && doubts[0].contains("was late"), "{doubts:?}");
-        let honest = search(1000.0, 1e6, |rate, _| Some(queue(3000.0, rate, 2.0)));
-        assert!(honest.doubts().is_empty());
-    }
-
-    #[test]
-    fn an_invalid_probe_never_gives_the_rate() {
-        // The server handles every rate, but the generator is late above 500/s.
-        let found = search(100.0, 1000.0, |rate, _| {
-            let invalid = if rate > 500.0 { vec!["the generator was late".to_owned()] } else { Vec::new() };
-            Some(Probe { invalid, ..queue(1e6, rate, 1.0) })
-        });
-        assert!(found.rate.is_some_and(|rate| (400.0..=500.0).contains(&rate)), "{found:?}");
-        assert!(!found.doubts().is_empty(), "{found:?}");
-    }
-
-    #[test]
-    fn invalid_probes_do_not_count_as_violations() {
-        let mut tries = 0;
-        let found = search(500.0, 1000.0, |rate, _| {
-            tries += 1;
-            let late = tries % 3 != 0;
-            let invalid = if late { vec!["the generator was late".to_owned()] } else { Vec::new() };
-            Some(Probe { invalid, ..queue(if late { 1.0 } else { 1e6 }, rate, 1.0) })
-        });
-        assert_eq!((found.rate, found.broken_at), (Some(1000.0), None));
-    }
-
-    #[test]
-    fn single_failed_probe_is_ignored_and_rate_max_holds() {
-        let mut tries = 0;
-        let found = search(100.0, 1000.0, |rate, _| {
-            tries += 1;
-            let knee = if tries % 3 == 0 { 1.0 } else { 1e6 };
-            Some(queue(knee, rate, 1.0))
-        });
-        assert_eq!((found.rate, found.broken_at), (Some(1000.0), None));
-        assert_eq!(search(100.0, 1000.0, |_, _| None).rate, None);
-        let hopeless = search(100.0, 1000.0, |rate, _| Some(queue(0.5, rate, 10.0)));
-        assert_eq!(hopeless.rate, None);
-    }
-
     #[test]
     fn empty_objective_is_refused() {
         assert!("".parse::<Slo>().is_err());

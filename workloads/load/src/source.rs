@@ -47,6 +47,14 @@ impl Token {
     }
 }
 
+/// One pass over keys that notes its failures, so that the next pass can repeat them.
+#[derive(Debug, Default)]
+pub struct Sweep {
+    /// The keys in place of the numbers from 0. Empty in the first pass.
+    pub(super) keys: Vec<u64>,
+    pub(super) failed: parking_lot::Mutex<Vec<u64>>,
+}
+
 /// The number of keys. It is shared by all workers, and grows with inserts.
 #[derive(Debug)]
 pub(super) struct KeySpace {
@@ -55,15 +63,16 @@ pub(super) struct KeySpace {
     /// Number of acknowledged keys.
     count: AtomicU64,
     part: Part,
+    sweep: Option<Arc<Sweep>>,
 }
 
 impl KeySpace {
     pub(super) fn new(count: u64) -> KeySpace {
-        KeySpace::of_part(count, Part::WHOLE)
+        KeySpace::of_part(count, Part::WHOLE, None)
     }
 
-    pub(super) fn of_part(count: u64, part: Part) -> KeySpace {
-        KeySpace { next: AtomicU64::new(count), count: AtomicU64::new(count), part }
+    pub(super) fn of_part(count: u64, part: Part, sweep: Option<Arc<Sweep>>) -> KeySpace {
+        KeySpace { next: AtomicU64::new(count), count: AtomicU64::new(count), part, sweep }
     }
 }
 
@@ -143,7 +152,11 @@ impl Source {
             Action::Insert | Action::Event => self.space.next.fetch_add(1, Ordering::Relaxed),
             _ => self.keys.draw(self.space.count.load(Ordering::Relaxed), &mut self.rng),
         };
-        (u8::try_from(op).unwrap_or(u8::MAX), self.space.part.key(key, self.workload.key_count))
+        let listed = self.space.sweep.as_ref().and_then(|sweep| sweep.keys.get(key as usize).copied());
+        (
+            u8::try_from(op).unwrap_or(u8::MAX),
+            listed.unwrap_or_else(|| self.space.part.key(key, self.workload.key_count)),
+        )
     }
 
     pub(super) fn action(&self, op: u8) -> Action {

@@ -41,6 +41,7 @@ pub(super) fn drive(plan: &Plan, stop: &AtomicBool, mut each: impl FnMut(Interva
         let due_ns = match schedule.as_mut().map(Iterator::next) {
             None => now_ns(),
             Some(None) => break,
+            Some(Some(due)) if due >= end_ns => break,
             Some(Some(due)) => {
                 thread::sleep(Duration::from_nanos(due.saturating_sub(now_ns())));
                 interval.lag.saturating_record(now_ns().saturating_sub(due));

@@ -3,7 +3,7 @@
 use super::compactor::Compactions;
 use super::flaw::{Flaw, FlawKind};
 use super::http2::Failure;
-use super::interval::{Interval, LATENCY_NS_MAX, Tally};
+use super::interval::{Interval, LATENCY_NS_MAX, Tally, histogram};
 use super::node_times::NodeTimes;
 use super::outage::Outage;
 use super::resources::Usage;
@@ -21,6 +21,8 @@ const LAG_MS_FREE: f64 = 0.2;
 /// Maximum busy share of a worker's time. Above it, the worker may miss its schedule.
 const BUSY_MAX: f64 = 0.95;
 const MACHINE_SHARE_MAX: f64 = 0.5;
+/// A node is slow if its median is this many times the p90 of all nodes.
+const SLOW_NODE: f64 = 2.0;
 
 /// Name of the client for adapters, which has one worker.
 pub(super) const ADAPTER_CLIENT: &str = "JSON";
@@ -75,10 +77,13 @@ pub struct OpSummary {
     pub failed: u64,
     /// Number of failed operations by kind of error.
     pub errors: BTreeMap<String, u64>,
-    /// Time from the due time to the outcome, including errors.
+    /// Time from the due time to a success or a timeout.
     pub response: Quantiles,
-    /// Time from sending to the outcome, including errors.
+    /// Time from sending to a success or a timeout.
     pub service: Quantiles,
+    /// Time from the due time to any other failure. Release 0.1.0 has these among the times above.
+    #[serde(default)]
+    pub refused: Quantiles,
     /// Total size of the response messages, in bytes.
     pub answer_bytes: u64,
 }
@@ -92,6 +97,7 @@ impl OpSummary {
             errors: tally.errors.iter().map(|(failure, count)| (failure.kind(), *count)).collect(),
             response: Quantiles::of(&tally.response),
             service: Quantiles::of(&tally.service),
+            refused: tally.refused().map(Quantiles::of).unwrap_or_default(),
             answer_bytes: tally.answer_bytes,
         }
     }
@@ -306,6 +312,9 @@ pub struct BenchResults {
     pub ops: BTreeMap<String, OpSummary>,
     /// Results of all operations together.
     pub all: OpSummary,
+    /// In a closed loop, the response times of each node that is far slower than `all` shows.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub slow_nodes: BTreeMap<String, Quantiles>,
     /// Maximum number of operations that were due but not sent.
     pub backlog_max: u64,
     /// Number of connections that were lost or could not be established.
@@ -389,11 +398,7 @@ impl BenchResults {
                 " {count} were never sent: no connection took them within the deadline, for want of room or of a server."
             ),
         };
-        Some(format!(
-            "the rate was not met: {:.0}/s of {due:.0}/s succeeded in time.{not_sent} What is late or failed is in the \
-             response times.",
-            self.per_s
-        ))
+        Some(format!("the rate was not met: {:.0}/s of {due:.0}/s succeeded in time.{not_sent}", self.per_s))
     }
 }
 
@@ -402,7 +407,7 @@ impl BenchResults {
 pub struct Collected {
     /// The sum of all measured intervals.
     pub sum: Interval,
-    names: Vec<&'static str>,
+    pub(super) names: Vec<&'static str>,
     length_s: f64,
     first: u64,
     end: u64,
@@ -425,6 +430,9 @@ impl Collected {
     /// Operations that end after the last measured interval are still included in the sum, because leaving out the
     /// slowest ones would make the results look better. Their rows are marked as outside.
     pub fn add(&mut self, interval: &Interval) -> &Row {
+        if let Some(names) = &interval.names {
+            self.names.clone_from(names);
+        }
         let outside = self.count(interval);
         self.rows.push(Row::of(interval, &self.names, self.length_s, outside));
         self.rows.last().expect("a row was added")
@@ -472,6 +480,7 @@ impl Collected {
         results.per_s = if measured_s > 0.0 { in_time as f64 / measured_s } else { 0.0 };
         results.ops = summaries(&self.names, &self.sum.tallies);
         results.all = OpSummary::of(&all);
+        results.slow_nodes = slow_nodes(&self.rows, &results.all.response);
         results.backlog_max = self.sum.backlog_max;
         results.throttled = self.sum.is_throttled;
         results.disconnects = self.sum.disconnects;
@@ -492,8 +501,19 @@ impl Collected {
     }
 }
 
+/// A slow node gets few requests in a closed loop, so it hardly shows in the percentiles of all nodes.
+fn slow_nodes(rows: &[Row], all: &Quantiles) -> BTreeMap<String, Quantiles> {
+    let mut nodes: BTreeMap<&str, Histogram<u64>> = BTreeMap::new();
+    for (_, one) in rows.iter().skip_while(|row| row.outside).flat_map(|row| &row.nodes) {
+        let times = nodes.entry(&one.node).or_insert_with(histogram);
+        one.times.iter().for_each(|(ns, count)| times.saturating_record_n(*ns, *count));
+    }
+    let nodes = nodes.into_iter().map(|(node, times)| (node.to_owned(), Quantiles::of(&times)));
+    nodes.filter(|(_, times)| times.p50_ms > SLOW_NODE * all.p90_ms).collect()
+}
+
 /// Points of a percentile curve, evenly spaced on a logarithmic axis of 1/(1-p).
-fn curve(histogram: &Histogram<u64>) -> Vec<(f64, f64)> {
+pub(super) fn curve(histogram: &Histogram<u64>) -> Vec<(f64, f64)> {
     if histogram.is_empty() {
         return Vec::new();
     }
@@ -597,6 +617,39 @@ mod tests {
         silent.record(0, 0, Some(0), 1_000_000, &Err(Failure::Deadline));
         let why = &collect(&[silent]).invalid;
         assert!(why.iter().any(|reason| reason.contains("no operation succeeded: 1 x")), "{why:?}");
+    }
+
+    #[test]
+    fn percentiles_are_of_successes_and_timeouts() {
+        let mut mixed = interval(1, &[100; 30], 0);
+        for (count, ms, failure) in [(60, 1, Failure::of_adapter(11)), (10, 900, Failure::of_adapter(0))] {
+            (0..count).for_each(|_| mixed.record(0, 0, Some(0), ms * 1_000_000, &Err(failure)));
+        }
+        let OpSummary { response, refused, failed, .. } = collect(&[mixed]).all;
+        assert_eq!([response.count, refused.count, failed], [40, 60, 70]);
+        assert_eq!([response.p50_ms, response.p90_ms, refused.max_ms].map(f64::round), [100.0, 900.0, 1.0]);
+    }
+
+    #[test]
+    fn kind_that_appears_during_the_load_gets_its_row() {
+        let mut later = interval(2, &[1], 0);
+        later.record(1, 0, Some(0), 1000, &Ok(Default::default()));
+        later.names = Some(vec!["put", "scan"]);
+        let results = collect(&[interval(1, &[1], 0), later]);
+        assert_eq!([results.ops["put"].ok, results.ops["scan"].ok], [2, 1]);
+    }
+
+    #[test]
+    fn slow_node_of_a_closed_loop_gets_its_row() {
+        let mut one = interval(1, &[5; 100], 0);
+        let times = |node: &str, ms: u64| NodeTimes {
+            node: node.into(),
+            op: 0,
+            timed_out: false,
+            times: vec![(ms * 1_000_000, 1)],
+        };
+        one.nodes = vec![times("n1", 6), times("n2", 3000)];
+        assert!(collect(&[one]).slow_nodes.keys().eq(["n2"]));
     }
 
     #[test]

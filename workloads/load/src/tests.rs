@@ -87,12 +87,13 @@ fn operations_of_several_calls_are_one_operation() {
 }
 
 #[test]
-fn errors_are_counted_by_kind_and_stay_in_the_latency() {
+fn refusals_are_counted_by_kind_and_timed_apart() {
     let server = NullServer::start(Behaviour::Status(14)).unwrap();
     let sum = run(&plan(&server, "put", open(500.0), Duration::from_secs(1)));
     assert_eq!((sum.ok(), sum.failed()), (0, 500));
     assert_eq!(sum.tallies[0].errors.get(&Failure::Status(14)), Some(&500));
-    assert_eq!(sum.tallies[0].response.len(), 500);
+    assert!(sum.tallies[0].response.is_empty());
+    assert_eq!(sum.tallies[0].refused().map(|times| times.len()), Some(500));
 }
 
 #[test]

@@ -10,6 +10,15 @@ pub(crate) fn to_ms(ns: u64) -> f64 {
     ns as f64 / 1e6
 }
 
+/// The first `wanted` of ascending times.
+pub(crate) fn shortest(times: &[(u64, u64)], mut wanted: u64) -> impl Iterator<Item = (u64, u64)> {
+    times.iter().map(move |(ns, count)| {
+        let taken = wanted.min(*count);
+        wanted -= taken;
+        (*ns, taken)
+    })
+}
+
 impl Times {
     pub(crate) fn len(&self) -> u64 {
         self.0.values().sum()

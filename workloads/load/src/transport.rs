@@ -4,8 +4,9 @@ use super::http2::{Answer, Failure};
 use super::interval::Interval;
 use super::node_times::NodeRecorder;
 use super::schedule::Schedule;
-use super::source::Token;
+use super::source::{Sweep, Token};
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Number of consecutive operations of a schedule on one connection. One write per operation would cost more than
@@ -18,6 +19,11 @@ pub(super) trait Transport {
     fn maintain(&mut self, ledger: &mut Ledger, now: u64);
 
     fn nodes(&self) -> Vec<String>;
+
+    /// The names of the kinds of operations so far, if further ones can appear during the load.
+    fn kinds(&self) -> Option<Vec<&'static str>> {
+        None
+    }
 
     fn established(&self) -> usize;
 
@@ -77,6 +83,7 @@ pub(super) struct Ledger {
     pub in_flight: usize,
     pub interval: Interval,
     pub nodes: NodeRecorder,
+    pub sweep: Option<Arc<Sweep>>,
 }
 
 impl Ledger {
@@ -89,6 +96,9 @@ impl Ledger {
         self.in_flight -= 1;
         if let Pace::Closed { idle, .. } = &mut self.pace {
             *idle += 1;
+            if let (Err(_), Some(sweep)) = (outcome, &self.sweep) {
+                sweep.failed.lock().push(token.key);
+            }
             self.nodes.record(token.node.into(), token.op.into(), now.saturating_sub(token.due_ns), outcome);
         }
     }

@@ -10,6 +10,7 @@ use super::gauge::WorkerGauge;
 use super::http2::Failure;
 use super::interval::Interval;
 use super::node_times::NodeRecorder;
+use super::source::Sweep;
 use super::transport::{Ledger, Pace, RUN, RunMax, Transport, Turn};
 use nix::time::{ClockId, clock_gettime};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ pub(super) struct Settings {
     pub deadline_ns: u64,
     pub in_flight_max: usize,
     pub budget: Option<Arc<WriteBudget>>,
+    pub sweep: Option<Arc<Sweep>>,
     /// Number of operations that are due but not sent.
     pub backlog: WorkerGauge,
     pub in_flight: WorkerGauge,
@@ -68,7 +70,8 @@ impl<'a, T: Transport> Worker<'a, T> {
             turn: Turn::default(),
             in_flight: 0,
             interval: Interval::new(0, ops),
-            nodes: NodeRecorder::new(transport.nodes(), ops),
+            nodes: NodeRecorder::new(transport.nodes()),
+            sweep: settings.sweep.clone(),
         };
         Worker { settings, transport, ledger, intervals, stop, cpu_ns: 0 }
     }
@@ -133,6 +136,10 @@ impl<'a, T: Transport> Worker<'a, T> {
         self.ledger.interval.cpu_ns = cpu - self.cpu_ns;
         self.cpu_ns = cpu;
         self.ledger.interval.nodes = self.ledger.nodes.take();
+        if let Some(names) = self.transport.kinds() {
+            self.ledger.interval.ensure_tallies(names.len());
+            self.ledger.interval.names = Some(names);
+        }
         let next = Interval::new(self.ledger.interval.index + 1, self.ledger.interval.tallies.len());
         // Sending fails only if the collector has stopped, and then the interval is not needed.
         let _ = self.intervals.send(std::mem::replace(&mut self.ledger.interval, next));

@@ -10,7 +10,7 @@ use cluster::task::WaitFor;
 use judge::{
     Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, Fact, Results, WorkloadResult,
 };
-use load::{self, Checked, FlawKind, Judged, Outcome, Slo};
+use load::{self, Checked, FlawKind, Judged, Outcome};
 use run::failure::Failure;
 use run::output::tell_ci;
 use run::runner;
@@ -41,8 +41,8 @@ impl Session<'_> {
         })?;
         let mut objectives = Vec::new();
         let mut judge_and_write = || {
-            if let Some(slo) = &self.args.required() {
-                objectives = slo.judge(measured.measurement(), dir)?;
+            if !self.args.require.is_empty() || !measured.figures.partial {
+                objectives = self.args.required().unwrap_or_default().judge(measured.measurement(), dir)?;
             }
             let judged = self.join(&measured, results.clone(), objectives.clone());
             self.write(dir, &judged, &results).map(|()| judged)
@@ -79,7 +79,9 @@ impl Session<'_> {
                 Availability { due: sum.due.max(sum.served) as u64, served: sum.served as u64 }
             });
         }
-        if measured.figures.stopped_for_quota.is_some() && measured.figures.all.response.count == 0 {
+        if measured.figures.stopped_for_quota.is_some()
+            && measured.figures.all.ok + measured.figures.all.failed == 0
+        {
             // The load has ended in its warm-up, so there is no figure to doubt.
             measured.figures.invalid.clear();
         }
@@ -91,7 +93,6 @@ impl Session<'_> {
         evidence.bench.flaws = flaws.map(|flaw| flaw.sentence.clone()).collect();
         evidence.store_full.clone_from(&figures.stopped_for_quota);
         evidence.bench.has_objectives = !self.args.require.is_empty();
-        evidence.bench.is_closed_loop = matches!(self.load, load::Load::Closed { .. });
         evidence.bench.load.name.clone_from(&bench.plan.workload.name);
         for (name, op) in &figures.ops {
             evidence.bench.load.counts.insert(name.clone(), Counts { ok: op.ok, fail: 0, info: op.failed });
@@ -124,8 +125,8 @@ impl Session<'_> {
         let doubts = results.doubts.iter().map(|doubt| &doubt.sentence);
         let failed = results.checks.iter().filter(|check| check.verdict != Conclusion::Valid);
         let invalid: Vec<String> = failed.flat_map(sentences).chain(doubts).cloned().collect();
-        if let Some(slo) = &self.args.required() {
-            results.add_check(sum_up(slo, &objectives, invalid.is_empty()));
+        if !objectives.is_empty() {
+            results.add_check(self.sum_up(&objectives, invalid.is_empty()));
         }
         figures.invalid.retain(|flaw| !invalid.contains(flaw));
         figures.invalid.splice(..0, invalid);
@@ -156,6 +157,43 @@ impl Session<'_> {
         }
     }
 
+    /// Without `--require`, the user has named no promise that the store could break. A miss then only says that the store has not
+    /// served the load.
+    fn check_of(&self, Judged { objective, outcome, sentence, .. }: &Judged) -> Check {
+        let check = Check { name: objective.clone(), ..Check::default() };
+        match outcome {
+            Outcome::Met => check,
+            Outcome::Missed if !self.args.require.is_empty() => {
+                let anomaly = Anomaly {
+                    kind: "missed-objective".into(),
+                    sentence: sentence.clone(),
+                    ..Anomaly::default()
+                };
+                Check { verdict: Conclusion::Anomaly, anomalies: vec![anomaly], ..check }
+            }
+            Outcome::Undecided | Outcome::Missed => {
+                Check { verdict: Conclusion::Unknown, reasons: vec![sentence.clone()], ..check }
+            }
+        }
+    }
+
+    /// `is_valid` tells whether the run around the load has no doubt.
+    fn sum_up(&self, objectives: &[Judged], is_valid: bool) -> Check {
+        let verdict = if is_valid { Conclusion::Valid } else { Conclusion::Unknown };
+        let decided_by = self.args.required().unwrap_or_default().to_string();
+        let mut all = Check { name: OBJECTIVE.into(), decided_by, verdict, ..Check::default() };
+        for one in objectives {
+            let check = self.check_of(&Judged {
+                sentence: format!("{}: {}", one.objective, one.sentence),
+                ..one.clone()
+            });
+            all.verdict = all.verdict.max(check.verdict);
+            all.anomalies.extend(check.anomalies);
+            all.reasons.extend(check.reasons);
+        }
+        all
+    }
+
     /// `results` are those of the run around the load.
     fn write(&self, dir: &Path, judged: &JudgedBench, results: &Results) -> io::Result<()> {
         let objective = judged.checks.iter().filter(|check| check.name == OBJECTIVE);
@@ -164,7 +202,7 @@ impl Session<'_> {
         secrets::write(dir.join(report::PAGE), bench::judged_html(judged))?;
         let mut for_ci = results.clone();
         for objective in &judged.objectives {
-            for_ci.add_check(check_of(objective));
+            for_ci.add_check(self.check_of(objective));
         }
         write_junit(dir, &for_ci)?;
         if self.second.is_some() {
@@ -182,35 +220,6 @@ pub(super) fn write_junit(dir: &Path, results: &Results) -> io::Result<()> {
 
 fn sentences(check: &Check) -> impl Iterator<Item = &String> {
     check.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(&check.reasons)
-}
-
-fn check_of(Judged { objective, outcome, sentence, .. }: &Judged) -> Check {
-    let check = Check { name: objective.clone(), ..Check::default() };
-    match outcome {
-        Outcome::Met => check,
-        Outcome::Undecided => {
-            Check { verdict: Conclusion::Unknown, reasons: vec![sentence.clone()], ..check }
-        }
-        Outcome::Missed => {
-            let anomaly =
-                Anomaly { kind: "missed-objective".into(), sentence: sentence.clone(), ..Anomaly::default() };
-            Check { verdict: Conclusion::Anomaly, anomalies: vec![anomaly], ..check }
-        }
-    }
-}
-
-/// `is_valid` tells whether the run around the load has no doubt.
-fn sum_up(slo: &Slo, objectives: &[Judged], is_valid: bool) -> Check {
-    let verdict = if is_valid { Conclusion::Valid } else { Conclusion::Unknown };
-    let mut all = Check { name: OBJECTIVE.into(), decided_by: slo.to_string(), verdict, ..Check::default() };
-    for one in objectives {
-        let check =
-            check_of(&Judged { sentence: format!("{}: {}", one.objective, one.sentence), ..one.clone() });
-        all.verdict = all.verdict.max(check.verdict);
-        all.anomalies.extend(check.anomalies);
-        all.reasons.extend(check.reasons);
-    }
-    all
 }
 
 /// Sums up the checks of the histories, if there are any.

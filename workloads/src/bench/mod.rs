@@ -1,5 +1,6 @@
 //! Carries out a benchmark: starts its store, generates its load, and judges the figures.
 
+pub(crate) mod comparison;
 mod job;
 mod measure;
 mod objective;
@@ -8,6 +9,7 @@ pub(crate) mod request;
 mod session;
 mod setup;
 pub(crate) mod suites;
+pub(crate) mod trend;
 mod workers;
 
 pub(crate) use report::{BenchMetrics, Dashboard, Search};

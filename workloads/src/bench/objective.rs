@@ -6,24 +6,20 @@ use super::session::Session;
 use crate::bench;
 use crate::bench::Search;
 use crate::bench::request::BenchArgs;
-use checker::sort::SharedSort;
 use cluster::task::WaitFor;
 use judge::{Check, Conclusion};
-use load::{Found, Load, Machine, Probe, Shape, Slo, Workload, search};
+use load::{Found, Load, Machine, Shape, Slo, Workload, search};
 use run::failure::Failure;
 use run::output::{print, tell_ci};
 use run::request::Format;
 use run::runner::{Evidence, Started};
 use std::io::Write;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Duration of each attempt in a search, unless its objectives need more.
 const PROBE: Duration = Duration::from_secs(3);
 const RATE_MAX: f64 = 1e6;
-/// The terminal shows the last attempts, which are nearest to the result. The report has all.
-const PROBES_SHOWN: usize = 15;
 
 impl BenchArgs {
     /// Refuses an objective about operations or faults that the load cannot have.
@@ -68,9 +64,6 @@ impl Session<'_> {
         if let Some(error) = failure {
             return Err(error);
         }
-        for reason in &results.reasons {
-            let _ = writeln!(secrets::stderr(), "INVALID    {}", report::inert_line(reason));
-        }
         let command = self.slo_command(slo);
         let search = Search {
             target: &name,
@@ -79,9 +72,9 @@ impl Session<'_> {
             machine: &Machine::here(),
             found: &found,
         };
-        secrets::write(self.dir.join("report.html"), bench::judged_curve_html(&search, &results))?;
-        let text = told(&found, slo, &command, &self.dir);
-        results.add_check(check_of(&found, slo, &text));
+        results.add_check(check_of(&found, slo, &search.headline()));
+        secrets::write(self.dir.join(report::PAGE), bench::judged_curve_html(&search, &results))?;
+        let text = search.text(&results, &self.dir);
         write_junit(&self.dir, &results)?;
         let summary =
             format!("## Assay, bench: {}\n\n{}\n", results.verdict, report::fenced(text.trim_end()));
@@ -127,7 +120,11 @@ impl Session<'_> {
         };
         let found = search(start, RATE_MAX, |rate, longer| match probe(rate, longer) {
             Ok(probe) => {
-                let kept = if probe.kept { "kept" } else { "broken" };
+                let kept = match (probe.invalid.is_empty(), probe.kept) {
+                    (false, _) => "INVALID",
+                    (true, true) => "kept",
+                    (true, false) => "broken",
+                };
                 let figures = format!(
                     "{:>9.0}/s done  p99 {:>8.2} ms  {:>6.2} % failed",
                     probe.per_s,
@@ -146,58 +143,20 @@ impl Session<'_> {
     }
 }
 
-/// A search is valid if it has found a rate, and the server has bounded that. The first line of `text` is its result.
-fn check_of(found: &Found, slo: &Slo, text: &str) -> Check {
+/// A search is valid if it has found a rate, and the server has bounded that.
+fn check_of(found: &Found, slo: &Slo, headline: &str) -> Check {
     let mut check = Check { name: slo.to_string(), ..Check::default() };
     if found.rate.is_none() || !found.doubts().is_empty() {
         check.verdict = Conclusion::Unknown;
-        check.reasons = text.lines().take(1).map(str::to_owned).chain(found.doubts()).collect();
+        check.reasons = [vec![headline.to_owned()], found.doubts()].concat();
     }
     check
-}
-
-/// The result of a search, with its attempted rates: the curve of latency over throughput.
-fn told(found: &Found, slo: &Slo, command: &str, dir: &Path) -> String {
-    // The two rates may be only 2 % apart.
-    let per_s = |rate: f64| if rate < 100.0 { format!("{rate:.1}/s") } else { format!("{rate:.0}/s") };
-    let broken = found.broken_at.map_or("nothing that was tried".to_owned(), per_s);
-    let breaks = if found.doubts().is_empty() { "breaks it" } else { "could not be measured" };
-    let mut text = match found.rate {
-        Some(rate) => format!("{} keeps {slo}; {broken} {breaks}\n", per_s(rate)),
-        None if found.doubts().is_empty() => format!("no rate keeps {slo}; {broken} {breaks}\n"),
-        None => format!("no rate is known to keep {slo}; {broken} {breaks}\n"),
-    };
-    let mut line = |line: String| {
-        text.push_str(&line);
-        text.push('\n');
-    };
-    line("    rate/s      done/s    p50 ms    p99 ms    errors  objective".to_owned());
-    let mut probes = found.probes[found.probes.len().saturating_sub(PROBES_SHOWN)..].to_vec();
-    probes.shared_sort_by(|a, b| a.rate.total_cmp(&b.rate));
-    for Probe { rate, per_s, errors, response, kept, invalid } in &probes {
-        line(format!(
-            "{rate:>10.0}{per_s:>12.0}{:>10.2}{:>10.2}{:>9.2}%  {}{}",
-            response.p50_ms,
-            response.p99_ms,
-            errors * 100.0,
-            if *kept { "kept" } else { "broken" },
-            if invalid.is_empty() { "" } else { ", INVALID" }
-        ));
-    }
-    for doubt in found.doubts() {
-        line(format!(
-            "INVALID    what bounds the rate may not be the server: {}",
-            report::inert_line(&doubt)
-        ));
-    }
-    line(format!("\nreport     {}", dir.join("report.html").display()));
-    line(format!("\nagain      {command}"));
-    text
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use load::Probe;
 
     #[test]
     fn search_is_valid_only_with_a_rate_that_the_server_bounds() {
@@ -212,25 +171,5 @@ mod tests {
             let found = Found { rate, broken_at: Some(1000.0), probes };
             assert_eq!(check_of(&found, &slo, "a result").verdict, verdict, "{rate:?} {flaw:?}");
         }
-    }
-
-    #[test]
-    fn a_search_tells_its_bracket_its_curve_and_its_doubts() {
-        let probe = |rate, kept| Probe { rate, per_s: rate, kept, ..Probe::default() };
-        let probes = vec![probe(1000.0, false), probe(900.0, true)];
-        let mut found = Found { rate: Some(900.0), broken_at: Some(1000.0), probes };
-        let slo: Slo = "p99<10ms".parse().unwrap_or_else(|_| panic!("an objective"));
-        let text = told(&found, &slo, "assay bench --slo X", Path::new("out"));
-        assert!(text.starts_with("900/s keeps p99<10ms; 1000/s breaks it\n"), "{text}");
-        assert!(text.find("kept") < text.find("broken"), "{text}");
-        assert!(text.ends_with("again      assay bench --slo X\n"), "{text}");
-        found.rate = None;
-        found.probes[0].invalid.push("the generator was late".into());
-        let text = told(&found, &slo, "again", Path::new("out"));
-        assert!(
-            text.starts_with("no rate is known to keep p99<10ms; 1000/s could not be measured\n"),
-            "{text}"
-        );
-        assert!(text.contains("at 1000/s: the generator was late"), "{text}");
     }
 }

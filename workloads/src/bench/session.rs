@@ -82,6 +82,10 @@ impl<'a> Session<'a> {
         })
     }
 
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn config(&self, setup: &Setup) -> BTreeMap<String, String> {
         self.args.config(setup.config(), &self.workload, &self.load)
     }

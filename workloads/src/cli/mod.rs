@@ -80,7 +80,7 @@ enum Command {
     Requirements(requirements::RequirementsArgs),
     /// Measure latency and throughput of a cluster or a running store.
     Bench(Box<BenchArgs>),
-    /// Compare benchmarks, with statistical significance.
+    /// Compare two benchmarks, or follow more of them over time.
     Compare(compare::CompareArgs),
     /// Check stored histories.
     Check(check::CheckArgs),

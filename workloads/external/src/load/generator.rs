@@ -16,14 +16,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// The kinds of a model's requests, whose types are not known before the load.
-const OF_MODEL: [&str; 2] = ["write", "read"];
-
 /// Draws requests, and learns from their answers.
 pub struct Generator {
     pub(crate) workload: Box<dyn Sender>,
     rng: ChaCha8Rng,
+    /// A model's types are added as its requests appear.
     names: Vec<&'static str>,
+    is_model: bool,
     /// By client, with the `i` of the invocation if it is recorded.
     in_flight: BTreeMap<usize, (Request, Option<u64>)>,
     /// The recorded requests whose clients have given up, by `msg_id`.
@@ -46,8 +45,9 @@ impl Generator {
     pub(crate) fn of(chosen: &Chosen, seed: u64, nodes: &[String]) -> Generator {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(STREAM);
-        let mut names = chosen.built_in().map_or(OF_MODEL.to_vec(), WorkloadName::request_types);
-        if names.is_empty() {
+        let mut names = chosen.built_in().map(WorkloadName::request_types).unwrap_or_default();
+        let is_model = chosen.built_in().is_none();
+        if names.is_empty() && !is_model {
             names.push(chosen.create(seed, nodes).next(&mut rng.clone()).f);
         }
         let workload = chosen.create(seed, nodes);
@@ -55,6 +55,7 @@ impl Generator {
             workload,
             rng,
             names,
+            is_model,
             in_flight: BTreeMap::new(),
             overdue: BTreeMap::new(),
             recorder: None,
@@ -82,14 +83,28 @@ impl Generator {
         let request = self.workload.next(&mut self.rng);
         let body = serde_json::to_vec(&request.body).expect("JSON values can be written");
         fields.extend_from_slice(&body[1..body.len() - 1]);
-        let kind = self.names.iter().position(|name| request.body["type"] == *name);
-        let kind = if request.is_verbatim { usize::from(request.read_only) } else { kind.unwrap_or(0) };
+        let kind = if self.is_model {
+            self.kind_of(request.f)
+        } else {
+            self.names.iter().position(|name| request.body["type"] == *name).unwrap_or(0)
+        };
         let invocation = self.append(|| {
             let Request { f, key, value, .. } = request.clone();
             What::Invoke { p: client as u64, node: None, f: f.to_owned(), key, value: value.into() }
         });
         self.in_flight.insert(client, (request, invocation));
         kind
+    }
+
+    /// The index of a model's type. Its name becomes part of file names, tags and objectives, so it keeps only harmless characters.
+    fn kind_of(&mut self, kind: &str) -> usize {
+        let harmless = |letter: char| if letter.is_alphanumeric() || letter == '-' { letter } else { '_' };
+        let letters = || kind.chars().map(harmless);
+        self.names.iter().position(|name| name.chars().eq(letters())).unwrap_or_else(|| {
+            // A model has few types, so little is leaked.
+            self.names.push(letters().collect::<String>().leak());
+            self.names.len() - 1
+        })
     }
 
     /// Takes the body of the answer to a client, or `None` if there is none. Returns whether the request succeeded.
@@ -101,7 +116,7 @@ impl Generator {
             completion = Completion::Fail(error);
         }
         // The other workloads keep outcomes only for their final reads, in memory that grows.
-        if self.names.len() > 1 || self.recorder.is_some() {
+        if self.is_model || self.names.len() > 1 || self.recorder.is_some() {
             self.workload.learn(&request, &completion);
         }
         let is_ok = matches!(completion, Completion::Ok(..));
@@ -126,9 +141,9 @@ impl Generator {
         }
     }
 
-    /// Draws a request that is not sent, and returns its kind. A model is not asked, since it may be the bottleneck.
+    /// Draws a request that is not sent, and returns its kind. A model is asked only for the first one, since it may be the bottleneck.
     pub fn skip(&mut self, client: usize) -> usize {
-        if self.recorder.is_some() || self.names == OF_MODEL {
+        if (self.recorder.is_some() || self.is_model) && !self.names.is_empty() {
             return 0;
         }
         let kind = self.next(client, &mut Vec::new());

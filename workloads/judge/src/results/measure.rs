@@ -11,6 +11,9 @@ use std::collections::BTreeMap;
 /// Maximum delay with which an operation still counts as sent when it was due, in ns.
 const PUNCTUAL_NS: u64 = 10_000_000;
 
+/// The error kinds of a wait that the client or the store has ended.
+const TIMEOUTS: [&str; 3] = ["deadline", "timeout", "server_timeout"];
+
 /// Sets all fields of a workload's result that are computed from its history.
 pub fn measure(history: &History, result: &mut WorkloadResult) {
     let rate = Rate::new(result.rate_per_s.max(1)).expect("at least 1");
@@ -35,14 +38,14 @@ pub fn measure(history: &History, result: &mut WorkloadResult) {
         // first may be due slightly after the event that starts the phase.
         let due = (from + due_ns(n, rate)).min(invoked);
         n += 1;
+        if let (Some(response), Some(ended)) = (&mut response, success_or_timeout(operation)) {
+            response.record_ns(ended.saturating_sub(due));
+        }
         let Outcome::Ok { at: ended, .. } = &operation.outcome else { continue };
         let service = ended.t.saturating_sub(invoked);
         function.service.get_or_insert_with(Latencies::new).record_ns(service);
         if invoked - due <= PUNCTUAL_NS {
             function.punctual.get_or_insert_with(Latencies::new).record_ns(service);
-        }
-        if let Some(response) = &mut response {
-            response.record_ns(ended.t.saturating_sub(due));
         }
     }
     for (f, Function { counts, service, punctual }) in functions {
@@ -52,6 +55,17 @@ pub fn measure(history: &History, result: &mut WorkloadResult) {
     }
     if let Some(response) = response {
         result.response = response.percentiles();
+    }
+}
+
+/// When an operation ended, if its response time counts. A quick refusal would make the store look faster, and so would leaving out a timeout.
+fn success_or_timeout(operation: &Operation) -> Option<u64> {
+    match &operation.outcome {
+        Outcome::Ok { at, .. } => Some(at.t),
+        Outcome::Info { at: Some(at), error: Some(error) } if TIMEOUTS.contains(&error.kind.as_str()) => {
+            Some(at.t)
+        }
+        Outcome::Info { .. } | Outcome::Fail { .. } => None,
     }
 }
 

@@ -144,7 +144,7 @@ pub struct WorkloadResult {
     /// outage, and were then sent all at once, which made them slow.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub punctual: BTreeMap<String, Percentiles>,
-    /// Time from the due time to the response of the same operations, all functions together.
+    /// Time from the due time to a success or a timeout, all functions together.
     pub response: Percentiles,
 }
 

@@ -120,8 +120,9 @@ impl Adapters {
         each: &mut dyn FnMut(Interval),
     ) {
         self.carry(plan, warmup, end, stop, each);
+        let names = self.names(plan);
         let ongoing = &mut self.lock().0;
-        ongoing.measured = (std::mem::take(&mut ongoing.waits), ongoing.inside.times());
+        ongoing.measured = (std::mem::take(&mut ongoing.waits), ongoing.inside.times(&names));
     }
 
     fn carry(
@@ -132,15 +133,16 @@ impl Adapters {
         stop: &AtomicBool,
         each: &mut dyn FnMut(Interval),
     ) {
-        let names = self.names(plan);
-        let (ops, nodes) = (names.len(), self.nodes.names().len());
+        let ops = self.names(plan).len();
+        let nodes = self.nodes.names().len();
         let (ongoing, requests) = &mut *self.lock();
         ongoing.waits = Waits::new(nodes);
-        ongoing.inside = Inside::new(nodes, &names, u64::try_from(warmup.as_nanos()).unwrap_or(u64::MAX));
+        ongoing.inside = Inside::new(nodes, u64::try_from(warmup.as_nanos()).unwrap_or(u64::MAX));
         let generator = match requests {
             Some(requests) => Generator::Own(&mut **requests),
             None => {
-                let space = Arc::new(KeySpace::new(plan.workload.key_count));
+                let space =
+                    Arc::new(KeySpace::of_part(plan.workload.key_count, Part::WHOLE, plan.sweep.clone()));
                 let source = Source::new(Arc::clone(&plan.workload), space, plan.seed, 0, 1);
                 Generator::LinKv(Box::new(LinKv::new(source)))
             }

@@ -36,14 +36,13 @@ struct Adapter {
 pub(super) struct Inside {
     adapters: Vec<Adapter>,
     /// By kind of operation.
-    times: Vec<(&'static str, Histogram<u64>)>,
+    times: Vec<Histogram<u64>>,
     warmup_ns: u64,
 }
 
 impl Inside {
-    pub(super) fn new(nodes: usize, names: &[&'static str], warmup_ns: u64) -> Inside {
-        let times = names.iter().map(|name| (*name, histogram())).collect();
-        Inside { adapters: (0..nodes).map(|_| Adapter::default()).collect(), times, warmup_ns }
+    pub(super) fn new(nodes: usize, warmup_ns: u64) -> Inside {
+        Inside { adapters: (0..nodes).map(|_| Adapter::default()).collect(), times: Vec::new(), warmup_ns }
     }
 
     pub(super) fn on_sent(&mut self, node: usize, id: u64, bytes: usize) {
@@ -85,17 +84,21 @@ impl Inside {
             // A quick answer comes before the next look.
             let is_seen = begun.back().is_some_and(|(last, _)| *last >= id);
             let begun_ns = if is_seen { begun[begun.partition_point(|(last, _)| *last < id)].1 } else { now };
-            self.times[usize::from(op)].1.saturating_record(now.saturating_sub(begun_ns));
+            let op = usize::from(op);
+            if op >= self.times.len() {
+                self.times.resize_with(op + 1, histogram);
+            }
+            self.times[op].saturating_record(now.saturating_sub(begun_ns));
         }
     }
 
-    pub(super) fn times(&self) -> InsideTimes {
-        let of_kind = |(name, times): &(&str, Histogram<u64>)| {
+    pub(super) fn times(&self, names: &[&str]) -> InsideTimes {
+        let of_kind = |(name, times): (&&str, &Histogram<u64>)| {
             let buckets =
                 times.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()));
             ((*name).to_owned(), buckets.collect())
         };
-        InsideTimes(self.times.iter().map(of_kind).collect())
+        InsideTimes(names.iter().zip(&self.times).map(of_kind).collect())
     }
 }
 
@@ -108,7 +111,7 @@ mod tests {
     /// An adapter gets a request every 5 ms for 10 s, and reads up to `buffer` of them at once. Each takes `takes_ms` in one of its
     /// threads. Returns the median and the maximum of the measured times.
     fn measure(buffer: u64, threads: usize, takes_ms: u64) -> [f64; 2] {
-        let mut inside = Inside::new(1, &["put"], 0);
+        let mut inside = Inside::new(1, 0);
         let (mut sent, mut read, mut begun) = (0, 0, 0);
         let mut busy = VecDeque::new();
         for ms in 0..10_000 {
@@ -130,7 +133,7 @@ mod tests {
             }
             inside.look(0, 50 * (sent - read) as usize, ms * MS, 0);
         }
-        let times = &inside.times().0["put"];
+        let times = &inside.times(&["put"]).0["put"];
         [times.at_ms(begun / 2), times.at_ms(begun)]
     }
 

@@ -87,6 +87,13 @@ impl Transport for Lines<'_> {
         self.nodes.names()
     }
 
+    fn kinds(&self) -> Option<Vec<&'static str>> {
+        match &self.generator {
+            Generator::LinKv(_) => None,
+            Generator::Own(requests) => Some(requests.names()),
+        }
+    }
+
     fn established(&self) -> usize {
         self.links.iter().filter(|link| link.is_ready).count()
     }

@@ -41,7 +41,7 @@ pub trait Pipes: Send {
 
 /// Generates requests in place of a mix of operations. Each client has one request at a time.
 pub trait Requests: Send {
-    /// Names of the kinds of requests in results.
+    /// Names of the kinds of requests in results. A request may add one at the end.
     fn names(&self) -> Vec<&'static str>;
 
     /// Appends the fields of a client's next request, without braces and `msg_id`. Returns its index in the names.

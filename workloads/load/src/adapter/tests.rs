@@ -209,3 +209,25 @@ fn loads_that_need_the_api_of_etcd_are_refused() {
     let error = Adapters::check(&Workload::named("ycsb-e").unwrap()).unwrap_err();
     assert!(error.contains("`scan`") && error.contains("put, insert, get"), "{error}");
 }
+
+#[test]
+fn preload_repeats_only_the_refused_writes() {
+    let written = Arc::<Mutex<Vec<u64>>>::default();
+    let log = Arc::clone(&written);
+    let mut count = 0;
+    let adapters = adapters(move |request| {
+        count += 1;
+        if count % 3 == 0 {
+            return Some(vec![json!({ "type": "error", "code": 11 })]);
+        }
+        log.lock().unwrap().push(request["key"].as_u64().unwrap());
+        Some(vec![json!({ "type": "write_ok" })])
+    });
+    let mut plan = plan("get", Size::Constant(8), 1, 1);
+    Arc::make_mut(&mut plan.workload).key_count = 40;
+    crate::preload::preload(&plan, Some(&adapters), crate::Part::WHOLE, &AtomicBool::new(false)).unwrap();
+    // The first write only shows that the store serves.
+    let mut keys = written.lock().unwrap().split_off(1);
+    keys.sort_unstable();
+    assert!(keys.iter().copied().eq(0..40), "{keys:?}");
+}

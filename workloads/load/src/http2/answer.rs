@@ -83,6 +83,10 @@ impl Failure {
         Failure::Status(Failure::ADAPTER_BASE.saturating_add(code))
     }
 
+    /// The failures that end a wait: for the answer, for a connection, or inside the store. Any other one is a refusal.
+    pub(crate) const TIMEOUTS: [Failure; 4] =
+        [Failure::Deadline, Failure::NotSent, Failure::Status(4), Failure::Status(Failure::ADAPTER_BASE)];
+
     /// Name of the error kind in results.
     pub fn kind(self) -> String {
         match self {

@@ -223,6 +223,6 @@ pub(super) fn keeps_up(rate: f64, tolerated_ms: f64, results: &BenchResults) -> 
     } else if suffices(tolerated_ms.min(results.measured_s * 1000.0 * SLOW_END_SHARE)) {
         remark(Outcome::Undecided, "the store may only have been slow at the end, so raise --time-limit")
     } else {
-        remark(Outcome::Missed, "a limit for `rate` allows a lower one")
+        remark(Outcome::Missed, "lower --rate, or allow less with a limit for `rate` in --require")
     }
 }

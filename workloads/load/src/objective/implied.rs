@@ -4,11 +4,19 @@ use super::syntax::{Bound, Objective, Period};
 use crate::bench::EVENT;
 use crate::summary::BenchResults;
 
-/// No operation may fail, in each kind and period that has no limit for errors.
+/// The share of each kind of operation that may fail outside faults, if the user has written no objective at all.
+const FEW_ERRORS: f64 = 0.01;
+
+/// No operation may fail, in each kind and period that has no limit for errors. Without any objective, a few may.
 pub(super) fn errors(written: &[Objective], results: &BenchResults) -> Vec<Objective> {
+    if written.is_empty() {
+        let period = if results.faults.is_empty() { Period::Whole } else { Period::OutsideFaults };
+        let failing = results.ops.iter().filter(|(_, op)| op.failed > 0);
+        return failing.map(|(kind, _)| limit_errors(Some(kind), period, FEW_ERRORS)).collect();
+    }
     let is_limit = |one: &Objective| matches!(one.bound, Bound::Errors(_)) && one.ambiguity().is_none();
     let has_limits = written.iter().any(is_limit);
-    let mut implied = if has_limits { Vec::new() } else { vec![none_fails(None, Period::Whole)] };
+    let mut implied = if has_limits { Vec::new() } else { vec![limit_errors(None, Period::Whole, 0.0)] };
     for (kind, _) in results.ops.iter().filter(|(kind, op)| op.failed > 0 && (has_limits || *kind == EVENT)) {
         let within = |period| written.iter().filter(move |one| one.has_kind(kind) && one.covers(period));
         let outside = within(Period::OutsideFaults).any(is_limit);
@@ -21,15 +29,16 @@ pub(super) fn errors(written: &[Objective], results: &BenchResults) -> Vec<Objec
             (false, true) => Period::OutsideFaults,
             (false, false) => Period::Whole,
         };
-        implied.push(none_fails(Some(kind), period));
+        implied.push(limit_errors(Some(kind), period, 0.0));
     }
     implied
 }
 
-fn none_fails(kind: Option<&str>, period: Period) -> Objective {
+fn limit_errors(kind: Option<&str>, period: Period, most: f64) -> Objective {
     let filters = kind.into_iter().chain(period.filter()).collect::<Vec<_>>().join(",");
-    let text = if filters.is_empty() { "errors<=0".to_owned() } else { format!("errors{{{filters}}}<=0") };
-    Objective { bound: Bound::Errors(0.0), kind: kind.map(str::to_owned), period, text }
+    let subject = if filters.is_empty() { "errors".to_owned() } else { format!("errors{{{filters}}}") };
+    let text = if most > 0.0 { format!("{subject}<={}%", most * 100.0) } else { format!("{subject}<=0") };
+    Objective { bound: Bound::Errors(most), kind: kind.map(str::to_owned), period, text }
 }
 
 /// The shortest response time that the objectives allow to all kinds of operations, in ms.

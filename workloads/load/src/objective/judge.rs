@@ -2,10 +2,10 @@
 
 use super::decision::{Decision, Despite, Measurement, Outcome};
 use super::periods::{Periods, patience_s};
-use super::sample::{Cell, Sample};
+use super::sample::Sample;
 use super::syntax::{Bound, Objective, Period};
 use super::{counts, implied, response_time, stalls};
-use crate::files::visit_hlog;
+use crate::files::{Cell, visit_cells};
 use crate::http2::Failure;
 use crate::summary::BenchResults;
 use serde::Serialize;
@@ -32,32 +32,7 @@ pub(crate) fn judge_files(
     measurement: Measurement<'_>,
     hlog: &Path,
 ) -> io::Result<Vec<Judged>> {
-    let rows = &measurement.results.rows;
-    judge(written, measurement, |offer| {
-        // The service times are the last entry of a cell.
-        let mut response = Vec::new();
-        let mut failed = Vec::new();
-        visit_hlog(hlog, |tag, start_s, times| {
-            let buckets =
-                times.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()));
-            // The log rounds its times to ms.
-            let row = rows.get(rows.partition_point(|row| row.t_s + row.length_s / 2.0 < start_s));
-            match (tag.strip_suffix("-service"), row) {
-                (Some(kind), Some(row)) => {
-                    let service = &buckets.collect::<Vec<_>>();
-                    offer(&Cell {
-                        row,
-                        kind,
-                        response: &response,
-                        service,
-                        failed: &std::mem::take(&mut failed),
-                    })
-                }
-                _ if tag.ends_with("-failed") => failed = buckets.collect(),
-                _ => response = buckets.collect(),
-            }
-        })
-    })
+    judge(written, measurement, |offer| visit_cells(hlog, &measurement.results.rows, offer))
 }
 
 /// Judges the objectives, and those that they imply. `visit` passes on each cell of the load.
@@ -106,7 +81,12 @@ pub(super) fn judge(
     for sample in of_implied.iter().filter(|sample| sample.failed > 0 || sample.objective.kind.is_none()) {
         let mut decision = decide(sample, measurement);
         if decision.outcome == Outcome::Missed {
-            decision.remarks.push("no limit for `errors` allows that".to_owned());
+            let remark = if written.is_empty() {
+                "--require with a limit for `errors` allows more"
+            } else {
+                "no limit for `errors` allows that"
+            };
+            decision.remarks.push(remark.to_owned());
         }
         add(&sample.objective.text, decision, true);
     }
@@ -114,8 +94,9 @@ pub(super) fn judge(
         let decision = counts::keeps_up(rate, implied::tolerated_ms(written), results);
         add("the due rate", if results.throttled { decision.blame_in_flight() } else { decision }, true);
     }
-    if let Some(decision) = periods.recovery().or_else(|| counts::final_outage(patience_s(written), results))
-    {
+    // Only a load with written objectives lasts long enough after its last fault to decide a recovery.
+    let recovery = if written.is_empty() { None } else { periods.recovery() };
+    if let Some(decision) = recovery.or_else(|| counts::final_outage(patience_s(written), results)) {
         add("recovery", decision, true);
     }
     Ok(all)

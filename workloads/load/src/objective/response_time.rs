@@ -113,6 +113,9 @@ fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Meas
     if sample.quick_failures > 0 {
         remark(format!("{} of them failed sooner than the limit, and do not count", sample.quick_failures));
     }
+    if sample.slow_failures > 0 {
+        remark(format!("{} of them failed later than the limit, and count as slow", sample.slow_failures));
+    }
     match outcome {
         Outcome::Undecided if measured >= limit_ms => remark(format!(
             "it may be {without_lag:.3} ms without the generator's lag, so free the machine, or lower the rate"

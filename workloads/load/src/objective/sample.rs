@@ -2,20 +2,11 @@
 
 use super::periods::Periods;
 use super::syntax::{Bound, Objective, Period};
+use crate::files::Cell;
 use crate::http2::Failure;
 use crate::outage::ns;
 use crate::summary::{BenchResults, Row};
-use crate::times::{Times, to_ms};
-
-/// The operations of one kind that have ended in one row. Times are ascending pairs of ns and a count.
-pub(super) struct Cell<'a> {
-    pub(super) row: &'a Row,
-    pub(super) kind: &'a str,
-    pub(super) response: &'a [(u64, u64)],
-    pub(super) service: &'a [(u64, u64)],
-    /// The response times of the failed operations alone.
-    pub(super) failed: &'a [(u64, u64)],
-}
+use crate::times::{Times, shortest, to_ms};
 
 pub(super) struct Sample<'a> {
     pub(super) objective: &'a Objective,
@@ -31,6 +22,8 @@ pub(super) struct Sample<'a> {
     pub(super) left_out: u64,
     /// Number of the errors that came sooner than the objective's limit for response times. They must not help to meet it.
     pub(super) quick_failures: u64,
+    /// Number of the errors that came later, and so count as slow.
+    pub(super) slow_failures: u64,
     /// Empty unless the objective limits them. The response times lack the quick failures.
     pub(super) response: Times,
     pub(super) service: Times,
@@ -52,6 +45,7 @@ impl<'a> Sample<'a> {
             unanswered: 0,
             left_out: 0,
             quick_failures: 0,
+            slow_failures: 0,
             response: Times::default(),
             service: Times::default(),
         }
@@ -107,8 +101,10 @@ impl<'a> Sample<'a> {
             Bound::Errors(_) | Bound::Rate(_) | Bound::Outage(_) => 0.0,
         };
         for &(ns, count) in response {
-            let quick = if to_ms(ns) < limit_ms { refusals.take(ns, count) } else { 0 };
+            let refused = refusals.take(ns, count);
+            let quick = if to_ms(ns) < limit_ms { refused } else { 0 };
             self.quick_failures += quick;
+            self.slow_failures += refused - quick;
             self.response.extend([(ns, count - quick)]);
         }
     }
@@ -159,13 +155,4 @@ impl<'a> Sample<'a> {
         let noun = if self.count == 1 { "operation" } else { "operations" };
         format!("{} {noun} ({}){period}", self.count, kinds.join(", "))
     }
-}
-
-/// The first `wanted` of ascending times.
-fn shortest(times: &[(u64, u64)], mut wanted: u64) -> impl Iterator<Item = (u64, u64)> {
-    times.iter().map(move |(ns, count)| {
-        let taken = wanted.min(*count);
-        wanted -= taken;
-        (*ns, taken)
-    })
 }

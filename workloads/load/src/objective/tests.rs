@@ -360,3 +360,13 @@ fn mistakes_name_their_part() {
         assert_eq!(error.contains("add the unit"), text == "p99<10", "{error}");
     }
 }
+
+#[test]
+fn bench_without_objectives_allows_few_errors_outside_faults() {
+    let missed = |fails: fn(u64, u64) -> bool| {
+        let all = judged("", |second, kind, number| (0, 1, kind == 1 || !fails(second, number)));
+        all.into_iter().filter(|one| one.outcome != Met).map(|one| one.objective).collect::<Vec<_>>()
+    };
+    assert_eq!(missed(|second, number| second == 5 || (second, number) == (2, 0)), [""; 0]);
+    assert_eq!(missed(|_, number| number < 5), ["errors{put,outside-faults}<=1%"]);
+}

@@ -3,12 +3,15 @@
 use super::bootstrap::draw;
 use super::correlation::correlation_time;
 use super::sample::{Metric, Run};
+use super::student;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use std::fmt;
 
 const DRAWS: usize = 1000;
+/// With so many degrees of freedom, Student's distribution is the normal one.
+const NORMAL_DEGREES: usize = 1000;
 
 /// Criteria for a difference.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -62,11 +65,11 @@ pub struct Comparison {
     pub after: f64,
     /// Value of the second system divided by that of the first.
     pub ratio: f64,
-    /// Confidence interval of the ratio, with confidence 1 - alpha.
+    /// Confidence interval of the ratio. The true ratio lies beyond either end with a probability of at most alpha.
     pub interval: (f64, f64),
     /// Probability of such a difference by chance, corrected for the number of metrics.
     pub p: f64,
-    /// Effective number of independent intervals of the first and the second system.
+    /// Effective number of independent intervals or rounds of the first and the second system.
     pub effective: (f64, f64),
     /// The result.
     pub verdict: Verdict,
@@ -100,7 +103,11 @@ pub fn compare(before: &[Run], after: &[Run], rules: Rules) -> Vec<Comparison> {
         let (a, b): (Vec<f64>, Vec<f64>) = (of(&a), of(&b));
         compare_metric((before, &a), (after, &b), metric, rules)
     };
-    let mut compared: Vec<Comparison> = Metric::ALL.into_iter().map(compare_metric).collect();
+    conclude(Metric::ALL.into_iter().map(compare_metric).collect(), rules)
+}
+
+/// Corrects the p-values for the number of metrics, and gives each metric its verdict.
+pub(super) fn conclude(mut compared: Vec<Comparison>, rules: Rules) -> Vec<Comparison> {
     correct(&mut compared);
     for comparison in &mut compared {
         comparison.verdict = verdict(comparison, rules);
@@ -174,26 +181,10 @@ fn correction(sides: [&[Run]; 2], metric: Metric, alpha: f64) -> f64 {
         runs => runs.len() as f64,
     });
     let missed = parts.map(|n| (n / (n - 1.0)).sqrt()).into_iter().fold(1.0, f64::max);
-    let degrees = (parts[0] + parts[1] - 2.0).max(1.0);
+    let degrees = (parts[0] + parts[1] - 2.0).round().max(1.0) as usize;
     // The smallest p-value is multiplied by the number of metrics.
-    let z = normal_quantile(alpha / (2 * Metric::ALL.len()) as f64);
-    missed * student_quantile(z, degrees) / z
-}
-
-/// The value z that a normal variable exceeds with probability `p` < 0.5. Abramowitz and Stegun, 26.2.23.
-pub(super) fn normal_quantile(p: f64) -> f64 {
-    let t = (-2.0 * p.ln()).sqrt();
-    let above = 2.515_517 + t * (0.802_853 + t * 0.010_328);
-    t - above / (1.0 + t * (1.432_788 + t * (0.189_269 + t * 0.001_308)))
-}
-
-/// The quantile of Student's distribution that corresponds to z: the first terms of its expansion, Abramowitz and
-/// Stegun, 26.7.5.
-pub(super) fn student_quantile(z: f64, degrees: f64) -> f64 {
-    let first = (z.powi(3) + z) / 4.0;
-    let second = (5.0 * z.powi(5) + 16.0 * z.powi(3) + 3.0 * z) / 96.0;
-    let third = (3.0 * z.powi(7) + 19.0 * z.powi(5) + 17.0 * z.powi(3) - 15.0 * z) / 384.0;
-    z + first / degrees + second / degrees.powi(2) + third / degrees.powi(3)
+    let p = alpha / (2 * Metric::ALL.len()) as f64;
+    missed * student::quantile(p, degrees) / student::quantile(p, NORMAL_DEGREES)
 }
 
 /// Holm's correction: the smallest of `n` p-values is multiplied by `n`, the next one by `n - 1` and so on, and none
@@ -255,16 +246,6 @@ mod tests {
             alarms += u32::from(alarmed);
         }
         assert!(alarms <= 5, "{alarms} false alarms in 100");
-    }
-
-    #[test]
-    fn quantiles_match_published_tables() {
-        for (p, z) in [(0.025, 1.960), (0.005, 2.576), (0.001, 3.090)] {
-            assert!((normal_quantile(p) - z).abs() < 0.001, "{p}: {}", normal_quantile(p));
-        }
-        for (degrees, t) in [(5.0, 2.571), (10.0, 2.228), (30.0, 2.042)] {
-            assert!((student_quantile(1.960, degrees) - t).abs() < 0.01, "{degrees}");
-        }
     }
 
     #[test]

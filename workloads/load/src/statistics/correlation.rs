@@ -24,7 +24,7 @@ pub(super) fn mean(series: &[f64]) -> f64 {
     series.iter().sum::<f64>() / series.len() as f64
 }
 
-fn variance(series: &[f64]) -> f64 {
+pub(super) fn variance(series: &[f64]) -> f64 {
     let mean = mean(series);
     series.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (series.len() as f64 - 1.0).max(1.0)
 }

@@ -1,9 +1,10 @@
 //! Compares the share of errors of each kind of operation. A store that refuses an operation answers it fast, so
 //! throughput and latency may hide that.
 
-use super::compare::{Rules, Verdict, normal_quantile, student_quantile};
+use super::compare::{Rules, Verdict};
 use super::correlation::correlation_time;
 use super::sample::{Outcomes, Run};
+use super::student;
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -27,6 +28,11 @@ pub struct ErrorComparison {
 }
 
 impl ErrorComparison {
+    /// Whether the share has risen by a relevant amount, even if that may be chance.
+    pub fn has_risen(&self) -> bool {
+        self.after - self.before > CHANGE_MIN
+    }
+
     /// Whether the confidence interval excludes a relevant rise.
     pub fn rules_out_regression(&self, rules: Rules) -> bool {
         self.interval.1 <= relevant_change(self.before, rules)
@@ -40,13 +46,14 @@ fn relevant_change(before: f64, rules: Rules) -> f64 {
 /// Compares the errors of each kind of operation that both systems received.
 pub fn compare_errors(before: &[Run], after: &[Run], rules: Rules) -> Vec<ErrorComparison> {
     let operations: BTreeSet<&String> = before.iter().flat_map(|run| run.outcomes.keys()).collect();
-    let z = normal_quantile(rules.alpha / (2 * operations.len().max(1)) as f64);
+    let p = rules.alpha / (2 * operations.len().max(1)) as f64;
     let compare = |operation: &String| {
         let one = Share::of(before, operation)?;
         let other = Share::of(after, operation)?;
         let pooled = one.total.plus(other.total).error_share();
         let deviation = (one.variance(pooled) + other.variance(pooled)).sqrt();
-        let margin = student_quantile(z, (one.parts + other.parts - 2.0).max(1.0)) * deviation;
+        let margin =
+            student::quantile(p, (one.parts + other.parts - 2.0).round().max(1.0) as usize) * deviation;
         let (before, after) = (one.total.error_share(), other.total.error_share());
         let interval = ((after - before - margin).max(-1.0), (after - before + margin).min(1.0));
         let relevant = relevant_change(before, rules);

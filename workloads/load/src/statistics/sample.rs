@@ -1,7 +1,10 @@
 //! The intervals of a run, in a form that is fast to resample.
 
-use crate::files::{HLOG, read_hlog, read_results};
-use crate::summary::{BenchResults, OpSummary, Quantiles};
+use crate::files::{Cell, HLOG, read_results, visit_cells};
+use crate::http2::Failure;
+use crate::interval::histogram;
+use crate::summary::{BenchResults, OpSummary, Quantiles, curve};
+use crate::times::{Times, shortest};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
@@ -26,8 +29,13 @@ pub enum Metric {
 impl Metric {
     pub const ALL: [Metric; 4] = [Metric::Throughput, Metric::P50, Metric::P99, Metric::P999];
 
+    /// Whether a comparison passes only if it rules out a regression of this metric. Few runs hold enough operations to decide p99.9.
+    pub fn must_be_decided(self) -> bool {
+        self != Metric::P999
+    }
+
     /// Whether higher values are better.
-    pub(crate) fn more_is_better(self) -> bool {
+    pub fn more_is_better(self) -> bool {
         match self {
             Metric::Throughput => true,
             Metric::P50 | Metric::P99 | Metric::P999 => false,
@@ -96,6 +104,26 @@ fn outcomes(results: &BenchResults) -> BTreeMap<String, Vec<Outcomes>> {
     results.ops.iter().map(by_interval).collect()
 }
 
+/// The times of a cell's successes and timeouts. The quickest failures are taken for its refusals.
+fn without_refusals(cell: &Cell<'_>) -> Times {
+    let mut times: Times = cell.response.iter().copied().collect();
+    let Some(op) = cell.row.ops.get(cell.kind) else { return times };
+    let timeouts: u64 = Failure::TIMEOUTS.iter().filter_map(|timeout| op.errors.get(&timeout.kind())).sum();
+    for (ns, count) in shortest(cell.failed, op.failed.saturating_sub(timeouts)) {
+        times.take(ns, count);
+    }
+    times
+}
+
+/// The response times of all these runs: pairs of a percentile and a time in ms.
+pub fn percentile_curve(runs: &[Run]) -> Vec<(f64, f64)> {
+    let mut all = histogram();
+    for (step, count) in runs.iter().flat_map(|run| &run.seconds).flat_map(|second| &second.latencies) {
+        all.saturating_record_n((step_ms(*step) * 1e6) as u64, *count);
+    }
+    curve(&all)
+}
+
 fn step(ns: f64) -> u16 {
     (ns.max(1.0).ln() / STEP.ln()) as u16
 }
@@ -123,23 +151,19 @@ impl Run {
     /// A text for the user.
     pub fn read(dir: &Path) -> Result<(Run, BenchResults), String> {
         let results = read_results(dir)?;
-        let tags = read_hlog(&dir.join(HLOG))?;
-        let mut seconds: Vec<(f64, Vec<(u64, u64)>)> = Vec::new();
-        for row in results.rows.iter().filter(|row| !row.outside) {
-            let responses = tags.iter().filter(|(tag, _)| tag.ends_with("-response"));
-            let here = responses.flat_map(|(_, intervals)| {
-                let first = intervals.partition_point(|(start, _)| *start <= row.t_s - row.length_s / 2.0);
-                intervals[first..].iter().take_while(|(start, _)| *start < row.t_s + row.length_s / 2.0)
-            });
-            let counts = here.flat_map(|(_, histogram)| {
-                let values = histogram.iter_recorded();
-                values.map(|value| (value.value_iterated_to(), value.count_at_value())).collect::<Vec<_>>()
-            });
-            seconds.push((row.ok as f64 / row.length_s, counts.collect()));
-        }
-        if seconds.is_empty() {
+        let rows: Vec<_> = results.rows.iter().filter(|row| !row.outside).collect();
+        let Some(first) = rows.first() else {
             return Err(format!("{} holds no interval that counts", dir.display()));
-        }
+        };
+        let mut seconds: Vec<_> = rows.iter().map(|row| (row.ok as f64 / row.length_s, Vec::new())).collect();
+        // The slowest operations end after the load. They count for its last interval.
+        let mut visit = |cell: &Cell<'_>| {
+            if cell.row.t_s >= first.t_s {
+                let at = rows.partition_point(|row| row.t_s <= cell.row.t_s).saturating_sub(1);
+                seconds[at].1.extend(without_refusals(cell).buckets());
+            }
+        };
+        visit_cells(&dir.join(HLOG), &results.rows, &mut visit).map_err(|error| error.to_string())?;
         Ok((Run { outcomes: outcomes(&results), ..Run::new(seconds) }, results))
     }
 
@@ -149,14 +173,25 @@ impl Run {
         self.seconds.iter().map(|second| values(&[second], &mut counts)[metric as usize]).collect()
     }
 
+    pub(super) fn total(&self) -> Outcomes {
+        self.outcomes.values().flatten().copied().fold(Outcomes::default(), Outcomes::plus)
+    }
+
     /// The metric over the whole run.
     pub fn value(&self, metric: Metric) -> f64 {
-        values(&self.seconds.iter().collect::<Vec<_>>(), &mut Vec::new())[metric as usize]
+        self.values()[metric as usize]
+    }
+
+    pub(super) fn values(&self) -> Values {
+        values(&self.seconds.iter().collect::<Vec<_>>(), &mut Vec::new())
     }
 }
 
-/// Every metric over some intervals, in the order of [`Metric::ALL`]. `counts` is a reusable buffer.
-pub(super) fn values(seconds: &[&IntervalSample], counts: &mut Vec<u64>) -> [f64; Metric::ALL.len()] {
+/// Every metric, in the order of [`Metric::ALL`].
+pub(super) type Values = [f64; Metric::ALL.len()];
+
+/// Every metric over some intervals. `counts` is a reusable buffer.
+pub(super) fn values(seconds: &[&IntervalSample], counts: &mut Vec<u64>) -> Values {
     counts.clear();
     let mut total = 0;
     // The steps within an interval are ascending.

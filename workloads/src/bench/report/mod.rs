@@ -1,5 +1,7 @@
 //! Reports of benchmarks.
 
+pub(crate) mod comparison;
+pub(crate) mod comparison_page;
 mod curve;
 mod dashboard;
 mod judged;
@@ -7,9 +9,9 @@ mod metrics;
 mod page;
 mod screen;
 mod text;
+pub(crate) mod trend;
 
-pub(crate) use curve::Search;
-pub(crate) use curve::judged_curve_html;
+pub(crate) use curve::{Search, judged_curve_html};
 pub(crate) use dashboard::Dashboard;
 pub(crate) use judged::JudgedBench;
 pub(crate) use metrics::BenchMetrics;

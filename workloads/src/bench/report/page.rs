@@ -1,6 +1,7 @@
 //! The results of a benchmark as one self-contained HTML page.
 
 use super::judged::JudgedBench;
+use super::text::rows_apart;
 use checker::render::visible;
 use load::{BenchResults, Machine, OpSummary, Quantiles, Row, Usage};
 use maud::{Markup, html};
@@ -81,13 +82,14 @@ pub(super) fn machine(machine: &Machine) -> String {
 fn latency(results: &BenchResults) -> Markup {
     html! { section #latency {
         h2 { "Latency" }
-        p.note { "The response time counts from when an operation was due, and the service time from when it was sent." }
+        p.note { "The response time counts from when an operation was due, and the service time from when it was sent. Both are of successes and timeouts." }
         div.wide { table.numbers {
             tr { th { "ms" } @for name in ["count", "mean", "p50", "p90", "p99", "p99.9", "p99.99", "max"] { th { (name) } } }
             @for (name, op) in &results.ops { (op_rows(name, op)) }
             @if results.ops.len() > 1 { (op_rows("all", &results.all)) }
+            @for (name, times) in rows_apart(results) { (quantiles(&name, times)) }
         } }
-        div.figures { (curve(results)) (heat(&results.rows, &time_axis(results))) }
+        div.figures { (curve([("response", "a", &results.curve), ("service", "d", &results.service_curve)])) (heat(&results.rows, &time_axis(results))) }
     } }
 }
 
@@ -223,24 +225,31 @@ fn heat(rows: &[Row], across: &Across) -> Markup {
     across.plot_over("All response times, ms; a stronger colour means more", &cells, &[], &y)
 }
 
+/// The name of a line, its class, and its pairs of a percentile and a time in ms.
+pub(super) type Curve<'a> = (&'a str, &'static str, &'a [(f64, f64)]);
+
 /// The usual percentile plot: the horizontal axis counts the nines of the percentile.
-fn curve(results: &BenchResults) -> Markup {
+pub(super) fn curve(curves: [Curve<'_>; 2]) -> Markup {
     let nines = |q: f64| (1.0 - q).max(1e-9).recip().log10();
-    let line = |name, class, curve: &[(f64, f64)]| Line {
+    let lines = curves.map(|(name, class, curve)| Line {
         name,
         class,
         points: curve.iter().map(|(q, ms)| (nines(*q), Some(*ms))).collect(),
-    };
+    });
     let across = Across {
         // From four on, the marks are whole numbers.
-        end: results.curve.iter().map(|(q, _)| nines(*q).ceil()).fold(4.0, f64::max),
+        end: lines.iter().flat_map(|line| &line.points).map(|(nines, _)| nines.ceil()).fold(4.0, f64::max),
         label: |nines| format!("{:.*}%", (nines - 2.0) as usize, 100.0 - 100.0 / 10f64.powf(nines)),
     };
-    across.plot(
-        "Latency by percentile, ms",
-        &[line("response", "a", &results.curve), line("service", "d", &results.service_curve)],
-        Scale::Log,
-    )
+    across.plot("Latency by percentile, ms", &lines, Scale::Log)
+}
+
+/// An axis for runs or rounds, which count from 1.
+pub(super) fn numbered(count: usize) -> Across {
+    Across {
+        end: count as f64,
+        label: |at| if at >= 1.0 && at.fract() == 0.0 { label(at) } else { String::new() },
+    }
 }
 
 fn servers(results: &BenchResults) -> Markup {

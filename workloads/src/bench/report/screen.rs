@@ -1,7 +1,7 @@
 //! The results of a benchmark on one screen.
 
 use super::judged::JudgedBench;
-use super::text::{QUANTILES_HEAD, quantiles, throughput};
+use super::text::{QUANTILES_HEAD, quantiles, rows_apart, throughput};
 use checker::render::visible;
 use judge::UNTESTED;
 use report::priority::Priority;
@@ -21,7 +21,11 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     screen.add(Priority::High, judged.left_out.iter().map(|what| format!("  {UNTESTED}{}", visible(what))));
     screen.add(Priority::Always, judged.objective_lines().map(|line| row("objective", &line)));
     let label = |flaw| {
-        if judged.lag.as_ref() == Some(flaw) && !judged.objectives.is_empty() { "inexact" } else { "INVALID" }
+        if judged.lag.as_ref() == Some(flaw) && judged.objectives.iter().any(|one| !one.is_implied) {
+            "inexact"
+        } else {
+            "INVALID"
+        }
     };
     screen.add(
         Priority::High,
@@ -42,6 +46,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
         figures.ops.iter().map(|(name, op)| quantiles(&format!("{} response", visible(name)), &op.response));
     screen.add(if has_several { Priority::Low } else { Priority::High }, of_kinds);
     screen.add(Priority::High, has_several.then(|| quantiles("all response", &figures.all.response)));
+    screen.add(Priority::High, rows_apart(figures).map(|(name, times)| quantiles(&visible(&name), times)));
     let mut errors: Vec<String> =
         figures.all.errors.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
     // The sum of all operations has no events.

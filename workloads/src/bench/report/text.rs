@@ -29,6 +29,7 @@ fn write(out: &mut String, judged: &JudgedBench, dir: &Path, colour: bool) -> Re
     if results.ops.len() > 1 {
         write_op(out, "all", &results.all)?;
     }
+    rows_apart(results).try_for_each(|(name, times)| writeln!(out, "{}", quantiles(&name, times)))?;
     for (name, op) in &results.ops {
         for (kind, count) in &op.errors {
             writeln!(out, "{red}{count} x {name}: {kind}{plain}")?;
@@ -134,6 +135,13 @@ fn write_op(out: &mut String, name: &str, op: &OpSummary) -> std::fmt::Result {
     writeln!(out, "{}", quantiles(&format!("{name} service"), &op.service))
 }
 
+/// The times that the percentiles of the operations do not show: those of refusals, and of slow nodes in a closed loop.
+pub(super) fn rows_apart(results: &BenchResults) -> impl Iterator<Item = (String, &Quantiles)> {
+    let refused = results.ops.iter().map(|(name, op)| (format!("{name} refused"), &op.refused));
+    let nodes = results.slow_nodes.iter().map(|(node, times)| (format!("slow node {node}"), times));
+    refused.chain(nodes).filter(|(_, times)| times.count > 0)
+}
+
 /// A row below [`QUANTILES_HEAD`].
 pub(super) fn quantiles(name: &str, q: &Quantiles) -> String {
     let times =
@@ -142,7 +150,7 @@ pub(super) fn quantiles(name: &str, q: &Quantiles) -> String {
 }
 
 /// Formats a time with three significant digits.
-fn short(ms: f64) -> String {
+pub(super) fn short(ms: f64) -> String {
     if ms >= 100.0 {
         format!("{ms:.0}")
     } else if ms >= 10.0 {
@@ -163,6 +171,7 @@ mod tests {
         results.all.failed = 3;
         let mut op = OpSummary::default();
         op.errors.insert("unavailable".into(), 3);
+        op.refused.count = 3;
         results.ops.insert("put".into(), op);
         let text =
             judged_text(&JudgedBench { figures: results, ..JudgedBench::default() }, Path::new("out"), false);
@@ -171,6 +180,7 @@ mod tests {
             "was late",
             "partial",
             "3 x put: unavailable",
+            "put refused",
             "closed loop",
             "again      assay bench",
         ] {

@@ -68,7 +68,7 @@ pub(crate) struct BenchArgs {
     /// Closed loop instead, with this number of clients. Each sends its next request after the last response.
     #[arg(long, value_name = "N", conflicts_with = "rate")]
     pub(crate) clients: Option<usize>,
-    /// Warm-up before the measurement, in whole seconds. Operations that end within it are ignored.
+    /// Warm-up before the measurement, in whole seconds, at the rate with which --rate begins. Operations that end within it are ignored.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration::parse)]
     pub(crate) warmup: Duration,
     /// Number of connections, spread over the nodes; with --on, of each worker.
@@ -91,7 +91,8 @@ pub(crate) struct BenchArgs {
     /// Number of keys.
     #[arg(long, value_name = "N")]
     pub(crate) keys: Option<u64>,
-    /// Distribution of the keys: uniform, sequential, zipfian, scrambled, latest, hotspot, exponential.
+    /// Distribution of the keys: uniform, sequential, zipfian, scrambled, latest, hotspot, exponential. Three take the exponent of Zipf's law,
+    /// which is 0.99 by default: zipfian:1.2, scrambled:0.8, latest:1.
     #[arg(long, value_name = "NAME")]
     pub(crate) key_distribution: Option<Distribution>,
     /// Length of a key in bytes.
@@ -127,7 +128,7 @@ pub(crate) struct BenchArgs {
     /// Exit with 1 unless the store keeps up with --rate and meets these objectives. Example: p95<20ms,errors<0.1%. There are also mean,
     /// max, outage<2s and rate>900; and p99{get}, p99{during-faults}, p99{outside-faults}. Without a limit for errors, no operation may fail.
     /// The flag may be repeated.
-    #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["slo", "vs", "suite"])]
+    #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["slo", "suite"])]
     pub(crate) require: Vec<Slo>,
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["clients", "vs", "suite"])]
@@ -136,9 +137,9 @@ pub(crate) struct BenchArgs {
     /// store:NAME, system-file:FILE, program:FILE, compose-file:FILE, or env:NAME=VALUE for the same system file with other variables.
     #[arg(long, value_name = "STORE", conflicts_with = "suite")]
     pub(crate) vs: Option<String>,
-    /// Number of run pairs for --vs.
-    #[arg(long, value_name = "N", default_value_t = 5)]
-    pub(crate) rounds: usize,
+    /// Number of run pairs for --vs [default: 6, and more until the comparison is decided, for up to 10 minutes].
+    #[arg(long, value_name = "N")]
+    pub(crate) rounds: Option<usize>,
     /// With --vs: exit with 1 if the second system's throughput, latency or errors are worse by this share, such as 5%, and with 3
     /// if that is not ruled out.
     #[arg(long, value_name = "SHARE", value_parser = share, requires = "vs")]
@@ -372,7 +373,7 @@ impl BenchArgs {
         if self.client == ClientArg::Tonic && self.threads > 1 {
             return refuse("--client tonic has one thread".into());
         }
-        if self.vs.is_some() && !(1..=100).contains(&self.rounds) {
+        if self.vs.is_some() && self.rounds.is_some_and(|rounds| !(1..=100).contains(&rounds)) {
             return refuse("--rounds: choose 1 to 100".into());
         }
         if self.run.faults.fault_time.is_some_and(|time| time.is_zero() || time > self.run.time_limit()) {
@@ -393,7 +394,8 @@ impl BenchArgs {
 
     /// The benchmark, still without its servers.
     pub(crate) fn bench(&self, workload: Workload, load: Load) -> Bench {
-        let mut plan = Plan::new(Vec::new(), workload, load, self.warmup + self.run.time_limit());
+        let mut plan =
+            Plan::new(Vec::new(), workload, load.after(self.warmup), self.warmup + self.run.time_limit());
         plan.deadline = self.run.deadline();
         plan.connections = self.connections;
         plan.workers = self.threads;

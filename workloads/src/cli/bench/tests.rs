@@ -161,7 +161,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--user u", "e"),
     ("--keep-keys", "e"),
     ("--seed 1", "aepsoclvhkm"),
-    ("--require p99<1s", "aepsoclkm"),
+    ("--require p99<1s", "aepsoclvkm"),
     ("--slo p99<1s", "aepsockm"),
     ("--vs assay", "aepsclk"),
     ("--rounds 5", "v"),

@@ -1,20 +1,34 @@
 //! Compares two systems in alternating runs.
 
+use crate::bench::comparison::{self, Compared, Entry, Gate, System};
+use crate::bench::report as shown;
 use crate::bench::{Session, Setup};
-use crate::cli::compare::{self, Compared, Gate, System};
 use judge::{Anomaly, Check, Conclusion, Results};
-use load::statistics::Run;
+use load::Outcome;
+use load::statistics::{ROUNDS_MAX, ROUNDS_MIN, Rules, Run};
 use report::inert_line;
 use run::failure::Failure;
-use run::output::{print, tell_ci};
+use run::output::{print, print_json, tell_ci};
 use run::request::Format;
+use std::io::Write;
+use std::time::{Duration, Instant};
 use std::{fs, io};
+
+/// Without `--rounds`, no further round begins after this time.
+const TIME_MAX: Duration = Duration::from_secs(600);
+
+/// The runs so far.
+#[derive(Default)]
+struct Rounds {
+    systems: [System; 2],
+    anomalies: Vec<Anomaly>,
+}
 
 impl Session<'_> {
     fn versus_command(&self, other: &str) -> String {
         let mut config = self.config(&self.first);
         config.insert("vs".to_owned(), other.to_owned());
-        config.insert("rounds".to_owned(), self.args.rounds.to_string());
+        config.extend(self.args.rounds.map(|rounds| ("rounds".to_owned(), rounds.to_string())));
         if let Some(share) = self.args.fail_on_regression {
             config.insert("fail-on-regression".to_owned(), share.to_string());
         }
@@ -27,57 +41,103 @@ impl Session<'_> {
         self.args.command(self.program, &config) + undecided
     }
 
-    /// Runs two systems alternately, in the order ABBA, and compares them.
+    /// Runs two systems alternately until the comparison is decided, or its rounds or its time are used up.
     pub(super) fn versus(&self, other: &str, second: &Setup) -> Result<u8, Failure> {
-        let (mut before, mut after) = (System::default(), System::default());
-        let mut anomalies = Vec::new();
-        for turn in 0..2 * self.args.rounds {
-            // In the order ABBA, a slow drift of the machine's speed affects both systems equally.
-            let is_first = matches!(turn % 4, 0 | 3);
-            let dir = self.dir.join(format!("{}-{}", turn + 1, if is_first { "a" } else { "b" }));
-            fs::create_dir_all(&dir)?;
-            let judged = self.measure(if is_first { &self.first } else { second }, &dir)?;
-            if judged.verdict == Conclusion::Anomaly {
-                let sentence = inert_line(&format!("{}: {}", dir.display(), judged.sentence));
-                anomalies.push(Anomaly { kind: "failed-run".to_owned(), sentence, ..Anomaly::default() });
-            }
-            let results = judged.figures;
-            if results.partial {
-                let interrupted = || "interrupted before there was anything to compare".to_owned();
-                return Err(Failure::Unknown(results.stopped_for_quota.unwrap_or_else(interrupted)));
-            }
-            let (run, _) = Run::read(&dir).map_err(Failure::Unknown)?;
-            let system = if is_first { &mut before } else { &mut after };
-            system.add(run, &dir, &results.invalid);
-            system.name = inert_line(&results.target);
-        }
-        // Two builds of one version describe themselves alike.
-        if before.name == after.name {
-            after.name.push_str(" (--vs)");
-        }
-        let effect_min = self.args.fail_on_regression.unwrap_or(0.05);
-        let compared = [Compared::new(&before, &after, compare::rules(0.01, effect_min)?)];
+        let usual = Rules::default();
+        let rules = Rules { effect_min: self.args.fail_on_regression.unwrap_or(usual.effect_min), ..usual };
         let gate = Gate::of(self.args.fail_on_regression, self.args.fail_on_undecided);
-        let mut check = compare::judge(&compared, gate);
+        let compare = |[before, after]: &[System; 2]| Compared::of_rounds(before, after, rules, gate);
+        let begun = Instant::now();
+        let mut rounds = Rounds::default();
+        for done in 0..self.args.rounds.unwrap_or(ROUNDS_MAX) {
+            if self.args.rounds.is_none() && done >= ROUNDS_MIN {
+                let so_far = compare(&rounds.systems);
+                if !so_far.is_open || !rounds.anomalies.is_empty() || begun.elapsed() >= TIME_MAX {
+                    break;
+                }
+                let _ = writeln!(
+                    secrets::stderr(),
+                    "undecided after {done} rounds; adding one, or Ctrl-C shows the result so far"
+                );
+            }
+            match self.round(done, second, &mut rounds)? {
+                None => {}
+                // The further rounds were optional.
+                Some(_) if self.args.rounds.is_none() && done >= ROUNDS_MIN => break,
+                Some(why) => return Err(Failure::Unknown(why)),
+            }
+        }
+        let Rounds { mut systems, anomalies } = rounds;
+        // Two builds of one version describe themselves alike.
+        if systems[0].name == systems[1].name {
+            systems[1].name.push_str(" (--vs)");
+        }
+        let compared = [compare(&systems)];
+        let mut check = comparison::judge(&compared, gate);
         if !anomalies.is_empty() {
             check.verdict = Conclusion::Anomaly;
             check.anomalies.extend(anomalies);
         }
-        self.write_comparison(&compared, &check, gate)?;
-        compare::tell(&compared, &check, gate, self.args.run.output.format)?;
-        if self.args.run.output.format == Format::Text {
-            print(&format!("\nagain      {}\n", self.versus_command(other)))?;
+        let command = self.versus_command(other);
+        let text = shown::comparison::text(&compared[0], &check);
+        let page = self.dir.join(report::PAGE);
+        secrets::write(
+            &page,
+            shown::comparison_page::page(&compared[0], systems.each_ref(), &check, &command),
+        )?;
+        self.write_comparison(&compared, &check, &text)?;
+        let count = systems[0].entries.len();
+        match self.args.run.output.format {
+            Format::Json => print_json(&compared)?,
+            Format::Text => print(&format!(
+                "\n{text}\nrounds     {count}\nreport     {}\nagain      {command}\n",
+                page.display()
+            ))?,
         }
         Ok(check.verdict.exit_code())
     }
 
+    /// Measures both systems once. Returns why the round ended early, in which case its runs do not count.
+    fn round(&self, done: usize, second: &Setup, rounds: &mut Rounds) -> Result<Option<String>, Failure> {
+        let mut entries = Vec::new();
+        // In the order ABBA, a slow drift of the machine's speed affects both systems equally.
+        for (turn, side) in [done % 2, 1 - done % 2].into_iter().enumerate() {
+            let dir = self.dir.join(format!("{}-{}", 2 * done + turn + 1, ["a", "b"][side]));
+            fs::create_dir_all(&dir)?;
+            let interrupted = || "interrupted before there was anything to compare".to_owned();
+            let judged = match self.measure([&self.first, second][side], &dir) {
+                Err(_) if self.is_stopped() => return Ok(Some(interrupted())),
+                judged => judged?,
+            };
+            if judged.verdict == Conclusion::Anomaly {
+                let sentence = inert_line(&format!("{}: {}", dir.display(), judged.sentence));
+                rounds.anomalies.push(Anomaly {
+                    kind: "failed-run".to_owned(),
+                    sentence,
+                    ..Anomaly::default()
+                });
+            }
+            if judged.figures.partial || self.is_stopped() {
+                return Ok(Some(judged.figures.stopped_for_quota.unwrap_or_else(interrupted)));
+            }
+            let (run, _) = Run::read(&dir).map_err(Failure::Unknown)?;
+            let unmet = judged.objectives.iter().find(|one| one.outcome != Outcome::Met);
+            let miss = unmet.map(|one| format!("{}: {}", one.objective, one.sentence));
+            entries
+                .push((side, Entry::new(run, &dir, &judged.figures, miss.as_deref(), judged.lag.as_ref())));
+            rounds.systems[side].name = inert_line(&judged.figures.target);
+        }
+        entries.into_iter().for_each(|(side, entry)| rounds.systems[side].entries.push(entry));
+        Ok(None)
+    }
+
     /// Writes `compare.json`, and the result for CI, which the files of the single runs do not show.
-    fn write_comparison(&self, compared: &[Compared], check: &Check, gate: Gate) -> io::Result<()> {
+    fn write_comparison(&self, compared: &[Compared], check: &Check, text: &str) -> io::Result<()> {
         secrets::write(self.dir.join("compare.json"), serde_json::to_vec_pretty(compared)?)?;
         let results = Results { verdict: check.verdict, checks: vec![check.clone()], ..Results::default() };
         secrets::write(self.dir.join(report::JUNIT), report::junit(&results).map_err(io::Error::other)?)?;
-        let table = report::fenced(compare::text(compared, check, gate).trim_end());
-        let summary = format!("## Assay comparison: {}\n\n{table}\n", check.verdict);
+        let verdict = compared.iter().map(|one| one.verdict).fold(check.verdict, Ord::max);
+        let summary = format!("## Assay comparison: {verdict}\n\n{}\n", report::fenced(text.trim_end()));
         tell_ci(&summary);
         secrets::write(self.dir.join(report::SUMMARY), summary)
     }

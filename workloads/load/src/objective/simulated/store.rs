@@ -1,9 +1,9 @@
 //! A store whose behaviour follows from a seed, and the measurement of a load on it.
 
 use crate::bench::EVENT;
+use crate::files::Cell;
 use crate::http2::Failure;
 use crate::objective::judge::judge;
-use crate::objective::sample::Cell;
 use crate::objective::{Judged, Measurement, Objective};
 use crate::outage::{Outage, Timeline};
 use crate::summary::{BenchResults, OpSummary, Quantiles, Row};
