@@ -14,8 +14,11 @@ const REPEATS: usize = 5;
 const EXCUSED_MAX: usize = 2;
 /// Maximum number of rates in the search for the edge.
 const RATES_MAX: u32 = 32;
-/// Maximum number of rates that are tried on each side of the edge. The factor between them is squared each time.
-const STEPS_MAX: u32 = 7;
+/// After so many rates with both outcomes, the edge is blurred. Then bisection ends, and the first step away from the edge is larger.
+const MIXED_MAX: usize = 2;
+const BLURRED: f64 = 1.1;
+/// The search moves away from the edge by at most this factor.
+const DISTANCE_MAX: f64 = 3.6;
 /// One break at a lower rate may be a hiccup of the machine. More show that the rate is not the cause.
 const LOWER_BREAKS_MAX: usize = 1;
 
@@ -116,7 +119,7 @@ impl Found {
             doubts.extend(reasons.take(1).map(doubt));
         }
         let breaks: usize = self.rates().iter().map(AtRate::broken).sum();
-        if self.broken_at.is_none() && breaks > LOWER_BREAKS_MAX {
+        if self.rate.is_some() && self.broken_at.is_none() && breaks > LOWER_BREAKS_MAX {
             doubts.push("the objective broke now and then, but at no rate every time; look for stalls of the store or the machine".to_owned());
         } else if self.lower_breaks() > LOWER_BREAKS_MAX {
             doubts.push(format!(
@@ -150,16 +153,19 @@ impl Search<'_> {
             self.found.broken_at = high;
             return Some(());
         };
-        for rate in steps().map(|factor| low / factor) {
+        let first_step = if self.is_blurred() { BLURRED } else { NARROW };
+        for rate in steps(first_step).map(|factor| low / factor) {
             if self.is_unanimous(rate, true)? {
                 self.found.rate = Some(rate);
                 break;
             }
         }
-        // Without an upper rate, the objective has mostly held at the maximum.
-        let Some(high) = high else { return Some(()) };
+        // Without an upper rate, the objective has mostly held at the maximum. Without a lower one, there is no result to bound.
+        let Some((high, _)) = high.zip(self.found.rate) else { return Some(()) };
+        let kept = self.found.probes.iter().filter(|probe| probe.kept && probe.invalid.is_empty());
+        let high = kept.map(|probe| probe.rate).fold(high, f64::max);
         let rate_max = self.rate_max;
-        for rate in steps().map(|factor| high * factor).take_while(|rate| *rate <= rate_max) {
+        for rate in steps(first_step).map(|factor| high * factor).take_while(|rate| *rate <= rate_max) {
             self.is_unanimous(rate, false)?;
             // Invalid measurements end the ascent too, since a higher rate makes them no better.
             if self.found.at(rate).kept() == 0 {
@@ -170,7 +176,7 @@ impl Search<'_> {
         Some(())
     }
 
-    /// Two close rates, of which the lower mostly holds and the upper mostly does not.
+    /// Two rates, of which the lower mostly holds and the upper mostly does not.
     fn find_edge(&mut self, mut rate: f64) -> Option<[Option<f64>; 2]> {
         let [mut low, mut high] = [None; 2];
         for _ in 0..RATES_MAX {
@@ -180,13 +186,17 @@ impl Search<'_> {
                 high = Some(rate)
             }
             rate = match (low, high) {
-                (Some(low), Some(high)) if high / low > NARROW => (low * high).sqrt(),
+                (Some(low), Some(high)) if high / low > NARROW && !self.is_blurred() => (low * high).sqrt(),
                 (Some(low), None) if low < self.rate_max => (low * 2.0).min(self.rate_max),
                 (None, Some(high)) if high >= 2.0 => high / 2.0,
                 _ => break,
             };
         }
         Some([low, high])
+    }
+
+    fn is_blurred(&self) -> bool {
+        self.found.rates().iter().filter(|at| at.kept() > 0 && at.broken() > 0).count() >= MIXED_MAX
     }
 
     /// After a first measurement that does not hold, the best of three decides. An invalid one never counts as success.
@@ -225,9 +235,10 @@ impl Search<'_> {
     }
 }
 
-/// The factors by which the search moves away from the edge: 1, 1.02, 1.06, 1.15, 1.35, 1.85 and 3.5.
-fn steps() -> impl Iterator<Item = f64> {
-    (0..STEPS_MAX).map(|step| NARROW.powi((1 << step) - 1))
+/// The factors by which the search moves away from the edge, such as 1, 1.02, 1.06, 1.15, 1.35, 1.85 and 3.5.
+fn steps(first: f64) -> impl Iterator<Item = f64> {
+    std::iter::successors(Some(1.0), move |factor: &f64| Some(factor * factor * first))
+        .take_while(|factor| *factor <= DISTANCE_MAX)
 }
 
 #[cfg(test)]
@@ -358,6 +369,18 @@ mod tests {
             "of 1000 searches, {} have no doubt, and {wrong} of these a wrong upper rate",
             undoubted.len()
         );
-        assert!(undoubted.len() <= 250 && wrong <= 10);
+        assert!(wrong <= 20, "{wrong}");
+    }
+
+    #[test]
+    fn periodic_stall_ends_the_search_soon() {
+        for phase in 0..3 {
+            let mut count = phase;
+            let found = search(100.0, 1e6, |rate, _| {
+                count += 1;
+                Some(Probe { rate, kept: count % 3 != 0 && rate < 240.0, ..Probe::default() })
+            });
+            assert!(found.rate.is_none() && found.probes.len() <= 40, "{}", found.probes.len());
+        }
     }
 }

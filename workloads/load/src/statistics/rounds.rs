@@ -168,15 +168,17 @@ mod tests {
     }
 
     #[test]
-    fn slowdown_of_a_fifth_is_found_and_never_passes() {
-        for (switches, least) in [(0.0, TRIALS), (0.1, TRIALS * 9 / 10), (0.5, TRIALS / 4)] {
-            let [found, passed] = trials(switches, |_| 1.2);
-            assert!(found >= least && passed == 0, "{found} {passed}");
-        }
+    fn slowdown_of_a_fifth_is_found_and_does_not_pass() {
+        assert_eq!(trials(0.0, |_| 1.2), [TRIALS, 0]);
+        let [found, passed] = trials(0.1, |_| 1.2);
+        assert!(found >= TRIALS * 9 / 10 && passed == 0, "{found} {passed}");
+        // This neighbour is far stronger than the slowdown, and may by chance hit only the baseline. The interval allows that 1 %.
+        let [found, passed] = trials(0.5, |_| 1.2);
+        assert!(found >= TRIALS / 4 && passed <= TRIALS / 100, "{found} {passed}");
     }
 
     #[test]
     fn store_that_is_slow_in_some_runs_does_not_pass() {
-        assert_eq!(trials(0.0, |round| if round % 5 == 0 { 3.0 } else { 1.0 })[1], 0);
+        assert_eq!(trials(0.0, |round| if round.is_multiple_of(5) { 3.0 } else { 1.0 })[1], 0);
     }
 }

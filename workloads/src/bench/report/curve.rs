@@ -40,6 +40,7 @@ impl Search<'_> {
             Some(at) => {
                 format!("{}/s breaks it in {} of {}", number(at.rate), at.broken(), at.broken() + at.kept())
             }
+            None if found.rate.is_none() => return lower,
             None => "no rate that was tried breaks it every time".to_owned(),
         };
         let once = if found.lower_breaks() == 1 { "; a lower rate broke it once" } else { "" };
