@@ -578,7 +578,7 @@ fn faults_without_a_turn_are_no_doubt_beside_an_anomaly() {
 
 #[test]
 fn valid_names_its_blind_spots() {
-    let cases: [(Change, &str); 8] = [
+    let cases: [(Change, &str); 7] = [
         (|run| run.observed.other_nodes.push("db".into()), "a kill of db"),
         (|run| run.phase().has_sole_server = true, "the data of followers"),
         (|run| run.terms().has_failover = false, "a kill of n2, n3"),
