@@ -44,7 +44,7 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
     let mut too_few = None;
     if problems.is_empty() {
         let checked;
-        (checked, too_few) = beside(history, options, find_too_few, || imported::checked(context));
+        (checked, too_few) = beside(history, options, find_too_few, || imported::judged(context));
         match checked {
             Ok(all) => results = all,
             Err(found) => problems = found,

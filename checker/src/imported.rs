@@ -24,15 +24,26 @@ pub(crate) fn problem(history: &History) -> Option<Problem> {
     kinds::mismatch(history)
 }
 
-/// Runs all checks, and tells them what the import knows of the reads.
+/// Runs all checks for the verdict. A user's own file must also show that the writes were read back.
+pub(crate) fn judged(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
+    checks::all(
+        context,
+        &OddReads { are_of_user: readings::is_own_test(context.history), ..odd_reads(context.history) },
+    )
+}
+
+/// Runs all checks to learn whether the answers are right.
 pub(crate) fn checked(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
-    let history = context.history;
+    checks::all(context, &odd_reads(context.history))
+}
+
+fn odd_reads(history: &History) -> OddReads {
     let absences = history.operations().iter().filter(|read| readings::is_checked_as_absence(history, read));
-    let odd = OddReads {
+    OddReads {
         absences: absences.map(|read| read.id).collect(),
         scans: readings::scans(history).iter().map(|read| read.id).collect(),
-    };
-    checks::all(context, &odd)
+        are_of_user: false,
+    }
 }
 
 /// Finds out whether the anomalies depend on the reading, and returns the reading that explains them. If other anomalies remain under the
@@ -45,6 +56,17 @@ pub(crate) fn acquittal(context: Context<'_>, results: &mut Vec<CheckResult>) ->
     if let Some(reading) = other_meaning(context) {
         return Some(reading);
     }
+    let spellings = readings::spellings(history);
+    if spellings.is_empty() {
+        granted_doubts(context, results)
+    } else {
+        other_spelling(context, spellings, results)
+    }
+}
+
+/// Like [`acquittal`], for the doubts about outcomes and about the start.
+fn granted_doubts(context: Context<'_>, results: &mut Vec<CheckResult>) -> Option<Reading> {
+    let history = context.history;
     let Some((mildest, doubts)) = readings::mildest(history) else {
         return other_start(context, history, results);
     };
@@ -59,6 +81,28 @@ pub(crate) fn acquittal(context: Context<'_>, results: &mut Vec<CheckResult>) ->
     }
     if first_culprit(results) != first_culprit(&remaining) {
         *results = as_recorded(remaining, history);
+    }
+    None
+}
+
+/// Returns the spelling that explains the anomalies. Failing that, the mildest one gives the results.
+fn other_spelling(
+    context: Context<'_>,
+    spellings: Vec<Reading>,
+    results: &mut Vec<CheckResult>,
+) -> Option<Reading> {
+    for spelling in spellings {
+        let respelled = Context { history: &spelling.history, ..context };
+        let Ok(mut remaining) = checked(respelled) else { return Some(spelling) };
+        if !remaining.iter().any(is_anomaly) {
+            return Some(spelling);
+        }
+        if let Some(further) = granted_doubts(respelled, &mut remaining) {
+            return Some(spelling.and(further));
+        }
+        let note = format!("the values suggest that {}", spelling.assumes);
+        anomalies_mut(&mut remaining).for_each(|anomaly| anomaly.witness.because.push(note.clone()));
+        *results = as_recorded(remaining, context.history);
     }
     None
 }

@@ -66,6 +66,24 @@ pub(crate) fn unsupported(start: &[u8]) -> Option<&'static str> {
     }
 }
 
+/// Names a character that looks like a space, or like nothing, in the line at this offset of a text. Returns the end of an error message,
+/// which is empty if there is no such character.
+pub fn invisible_character(text: &str, offset: usize) -> String {
+    let start = text.get(..offset).and_then(|before| before.rfind('\n')).map_or(0, |end| end + 1);
+    let is_invisible = |letter: char| {
+        letter.is_whitespace() && !letter.is_ascii()
+            || matches!(letter, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
+    };
+    let line = text[start..].lines().next().unwrap_or_default();
+    let found = line.chars().zip(1..).find(|(letter, _)| is_invisible(*letter));
+    found.map_or_else(String::new, |(letter, column): (char, u64)| {
+        format!(
+            "; column {column} has the invisible character U+{:04X}, so type that part again",
+            u32::from(letter)
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -103,6 +121,13 @@ mod tests {
             let error = read_bytes(bytes).expect_err("is refused");
             assert!(error.contains(cause), "{error}");
         }
+    }
+
+    #[test]
+    fn invisible_character_is_named_only_in_its_line() {
+        let text = "a = 1\nb =\u{a0}2\n";
+        assert_eq!(invisible_character(text, 2), "");
+        assert!(invisible_character(text, 9).contains("column 4 has the invisible character U+00A0"));
     }
 
     #[test]

@@ -6,14 +6,14 @@ use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of};
 use super::mistake;
 use crate::history::OpId;
 use crate::linearizability::{
-    Call, DeadEnd, Decision, Layer, Part, decide_parts, longest_order, search, split, stateright,
+    Call, DeadEnd, Decided, Decision, Layer, Part, decide_parts, longest_order, search, split, stateright,
 };
 use crate::options::Engine;
 use crate::render::answer;
 use crate::sort::SharedSort;
 use crate::spec::SequentialSpec;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why, Witness};
-use crate::witness::{Shrunk, shrink, visible_at, when, witness};
+use crate::witness::{Shrunk, earliest, shrink, visible_at, when, witness};
 
 const SHRINK_TIME: Duration = Duration::from_secs(3);
 /// Maximum number of steps when searching for a longest legal order of a witness.
@@ -74,10 +74,7 @@ pub(super) fn exact_named<S: SequentialSpec>(
             let decisions = decide_parts(spec, &parts, context.options.threads, context.budget);
             // The result names the most expensive method that any part needed.
             let by = decisions.iter().map(|decided| decided.by).max().unwrap_or(Layer::Search);
-            let verdict = parts.iter().zip(decisions).fold(Verdict::Valid, |verdict, (part, decided)| {
-                verdict.merge(decide(context, spec, part, decided.decision, names))
-            });
-            builder.end(by.name(), few(verdict))
+            builder.end(by.name(), verdict(context, spec, &parts, decisions, names))
         }
         Engine::Stateright => {
             let verdicts = parts.iter().map(|part| ask_stateright(context, spec, part, names));
@@ -91,10 +88,37 @@ pub(super) fn exact_named<S: SequentialSpec>(
 pub(super) fn order<S: SequentialSpec>(context: Context<'_>, spec: &S, calls: Vec<Call<S::Op>>) -> Verdict {
     let parts = split(spec, calls);
     let decisions = decide_parts(spec, &parts, context.options.threads, context.budget);
-    let verdicts = parts.iter().zip(decisions);
-    few(verdicts.fold(Verdict::Valid, |verdict, (part, decided)| {
-        verdict.merge(decide(context, spec, part, decided.decision, &DefaultNames))
-    }))
+    verdict(context, spec, &parts, decisions, &DefaultNames)
+}
+
+/// An explanation looks at the whole history, so only the parts that fail first get one.
+fn verdict<S: SequentialSpec>(
+    context: Context<'_>,
+    spec: &S,
+    parts: &[Part<S::Op>],
+    decisions: Vec<Decided<S::State>>,
+    names: &dyn AnomalyNames<S>,
+) -> Verdict {
+    let budget = context.budget.part(SHRINK_TIME);
+    let mut outcomes: Vec<_> =
+        parts.iter().zip(decisions.into_iter().map(|decided| decided.decision)).collect();
+    outcomes.retain(|(_, decision)| *decision != Decision::Legal);
+    if outcomes.len() > REPORTED_MAX {
+        outcomes.sort_by_cached_key(|(part, decision)| match decision {
+            Decision::Illegal(stuck) => {
+                context.operation(earliest(spec, &part.calls, stuck.clone(), &budget).id).ended()
+            }
+            Decision::Legal | Decision::Undecided { .. } => None,
+        });
+    }
+    let mut verdict = Verdict::Valid;
+    for (part, decision) in outcomes {
+        verdict = verdict.merge(decide(context, spec, part, decision, names));
+        if verdict.anomalies().len() == REPORTED_MAX {
+            break;
+        }
+    }
+    few(verdict)
 }
 
 /// Keeps the earliest anomalies.

@@ -1,7 +1,9 @@
 //! Registers without revisions: runs an exact search, and infers possible initial values.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::context::{Context, ResultBuilder, call_of, exchange, not_observed_why};
@@ -31,8 +33,10 @@ pub(super) fn exact(
 ) -> CheckResult {
     let spec = Register { versions };
     let Decoded { calls, failed, .. } = decoded;
+    let mut by_key = ByKey::default();
+    failed.into_iter().for_each(|call| by_key.entry(call.op.key.clone()).or_default().push(call));
     let names =
-        RegisterCheck { spec, start, failed: &failed, is_start_known: context.history.is_start_known() };
+        RegisterCheck { spec, start, failed: &by_key, is_start_known: context.history.is_start_known() };
     match start {
         None => exact_named(context, &spec, calls, builder, &names),
         Some(value) => exact_named(context, &beginning(spec, value), calls, builder, &names),
@@ -81,14 +85,20 @@ fn beginning(spec: Register, value: i64) -> StartsAt<Register> {
     StartsAt { spec, state: RegisterState { value: Some(value), ..RegisterState::default() } }
 }
 
+type ByKey = FxHashMap<Arc<str>, Vec<Call<RegisterOp>>>;
+
 struct RegisterCheck<'a> {
     spec: Register,
     start: Option<i64>,
-    failed: &'a [Call<RegisterOp>],
+    failed: &'a ByKey,
     is_start_known: bool,
 }
 
 impl RegisterCheck<'_> {
+    fn failed(&self, part: &Part<RegisterOp>) -> &[Call<RegisterOp>] {
+        self.failed.get(part.name.as_deref().unwrap_or_default()).map_or(&[], Vec::as_slice)
+    }
+
     /// Returns the values that a register may have had at the start, unless that is known. If a failed write explains
     /// the reads of a value, it is more likely that the write took effect, unless the value is the usual start of 0.
     fn starts(&self, part: &Part<RegisterOp>) -> Vec<i64> {
@@ -97,7 +107,7 @@ impl RegisterCheck<'_> {
         }
         let values = first_values(&part.calls, self.start).into_iter();
         values
-            .filter(|value| *value == 0 || is_found_before(*value, part, self.failed))
+            .filter(|value| *value == 0 || is_found_before(*value, part, self.failed(part)))
             .take(STARTS_MAX)
             .collect()
     }
@@ -122,7 +132,7 @@ fn is_found_before(value: i64, part: &Part<RegisterOp>, writes: &[Call<RegisterO
     let reads = part.calls.iter().filter(|call| found(call) == Some(Some(value)));
     let first = reads.filter_map(|read| read.returned).min();
     let mut earlier = writes.iter().filter(|call| Some(call.invoked) <= first);
-    !earlier.any(|call| part.name.as_deref() == Some(&*call.op.key) && written(&call.op) == Some(value))
+    !earlier.any(|call| written(&call.op) == Some(value))
 }
 
 impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for RegisterCheck<'_> {
@@ -158,9 +168,7 @@ impl<S: SequentialSpec<Op = RegisterOp>> AnomalyNames<S> for RegisterCheck<'_> {
         let (call, value) = found?;
         let reader = context.operation(call.id);
         let seen = format!("{}{}", exchange(reader), when(context.history, reader));
-        let same_key: Vec<Call<RegisterOp>> =
-            self.failed.iter().filter(|other| other.op.key == call.op.key).cloned().collect();
-        let failed = by(&same_key, value);
+        let failed = by(self.failed(part), value);
         let Some(writer) = failed.first().map(|id| context.operation(*id)) else {
             let sentence = format!("phantom value: {seen}, and no operation ever wrote {value}");
             return Some(context.anomaly(AnomalyKind::PhantomValue, sentence, &[call.id]));

@@ -11,9 +11,10 @@ use super::{Answered, Decoded, decode, wrong};
 use crate::history::History;
 use crate::spec::members::MembersAction;
 use crate::spec::multi_register::{MultiRegisterOp, MultiRegisterStep as Step};
+use crate::spec::shared::SharedMap;
 
 /// Returns the calls, and the state in which all sets are empty.
-pub(crate) fn whole_sets(history: &History) -> (Decoded<MultiRegisterOp>, BTreeMap<Arc<str>, Option<i64>>) {
+pub(crate) fn whole_sets(history: &History) -> (Decoded<MultiRegisterOp>, SharedMap<Arc<str>, Option<i64>>) {
     let codes = history.codes();
     let name = |set: &str, element: &Value| Arc::<str>::from(member(set, codes.number(element)));
     let mut elements: BTreeMap<Arc<str>, BTreeSet<Arc<str>>> = BTreeMap::new();

@@ -77,7 +77,7 @@ pub struct History {
     observations: Vec<Observation>,
     phases: Vec<Phase>,
     problems: Vec<Problem>,
-    torn: Option<Torn>,
+    pub(super) torn: Option<Torn>,
     events: u64,
     origin: Origin,
     pub(super) conventions: Conventions,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 
 use super::SequentialSpec;
+use super::shared::SharedList;
 use crate::linearizability::Call;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -193,14 +194,14 @@ pub(crate) struct ConditionalLog {
 }
 
 impl SequentialSpec for ConditionalLog {
-    type State = Vec<i64>;
+    type State = SharedList;
     type Op = ConditionalOp;
 
-    fn init(&self) -> Vec<i64> {
-        Vec::new()
+    fn init(&self) -> SharedList {
+        SharedList::default()
     }
 
-    fn step(&self, log: &Vec<i64>, op: &ConditionalOp) -> Option<Vec<i64>> {
+    fn step(&self, log: &SharedList, op: &ConditionalOp) -> Option<SharedList> {
         let length = log.len() as i64;
         let is_met = match op.expected {
             Expected::Any => true,
@@ -211,11 +212,15 @@ impl SequentialSpec for ConditionalLog {
         };
         match &op.action {
             Action::Write(element) if is_met && op.answered.is_none_or(|at| at == length + self.answered) => {
-                Some([log.as_slice(), &[*element]].concat())
+                let mut longer = log.clone();
+                longer.push(*element);
+                Some(longer)
             }
             Action::Refuse if !is_met => Some(log.clone()),
-            Action::ReadAt(offset, found) if log.get(*offset) == found.as_ref() => Some(log.clone()),
-            Action::ReadAll(found) if found == log => Some(log.clone()),
+            Action::ReadAt(offset, found) if log.get(*offset) == *found => Some(log.clone()),
+            Action::ReadAll(found) if found.len() == log.len() && log.iter().eq(found.iter().copied()) => {
+                Some(log.clone())
+            }
             _ => None,
         }
     }
@@ -233,7 +238,7 @@ impl SequentialSpec for ConditionalLog {
         true
     }
 
-    fn describe(&self, log: &Vec<i64>) -> String {
+    fn describe(&self, log: &SharedList) -> String {
         format!("{log:?}")
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::SequentialSpec;
+use super::shared::SharedList;
 
 /// A separate log for each key, initially empty.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,14 +38,14 @@ pub enum LogAction {
 }
 
 impl SequentialSpec for Log {
-    type State = Vec<i64>;
+    type State = SharedList;
     type Op = LogOp;
 
-    fn init(&self) -> Vec<i64> {
-        Vec::new()
+    fn init(&self) -> SharedList {
+        SharedList::default()
     }
 
-    fn step(&self, state: &Vec<i64>, op: &LogOp) -> Option<Vec<i64>> {
+    fn step(&self, state: &SharedList, op: &LogOp) -> Option<SharedList> {
         match op.action {
             LogAction::Append { element, offset } => {
                 if offset.is_some_and(|offset| offset != state.len() as u64) {
@@ -56,7 +57,7 @@ impl SequentialSpec for Log {
             }
             LogAction::Read { offset, found } => {
                 let held = usize::try_from(offset).ok().and_then(|offset| state.get(offset));
-                (held.copied() == found).then(|| state.clone())
+                (held == found).then(|| state.clone())
             }
         }
     }
@@ -77,7 +78,7 @@ impl SequentialSpec for Log {
         }
     }
 
-    fn describe(&self, state: &Vec<i64>) -> String {
+    fn describe(&self, state: &SharedList) -> String {
         format!("{state:?}")
     }
 }

@@ -19,6 +19,7 @@ pub mod queue;
 pub mod register;
 pub mod selection;
 pub mod set;
+pub mod shared;
 pub(crate) mod starts_at;
 pub mod strings;
 

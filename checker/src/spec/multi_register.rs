@@ -1,9 +1,9 @@
 //! Registers with transactions that read and write several of them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::SequentialSpec;
+use super::shared::SharedMap;
 
 /// Registers under atomic transactions of reads and writes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -47,11 +47,11 @@ impl MultiRegisterStep {
 
 impl SequentialSpec for MultiRegister {
     /// The known registers and their values.
-    type State = BTreeMap<Arc<str>, Option<i64>>;
+    type State = SharedMap<Arc<str>, Option<i64>>;
     type Op = MultiRegisterOp;
 
     fn init(&self) -> Self::State {
-        BTreeMap::new()
+        SharedMap::default()
     }
 
     fn step(&self, state: &Self::State, op: &MultiRegisterOp) -> Option<Self::State> {

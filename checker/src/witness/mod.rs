@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 pub(crate) use premises::{PREMISES_TIME, add_premises};
 pub(crate) use repeats::fold_repeats;
 pub use shrink::{Shrunk, shrink};
-pub(crate) use shrink::{cut, cut_at};
+pub(crate) use shrink::{cut, cut_at, earliest};
 pub(crate) use writes::{Overwritten, add_writes, overwritten};
 
 use crate::history::clients::client;

@@ -8,9 +8,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::budget::Budget;
+use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 use crate::linearizability::{Call, DeadEnd, Decision, decide_part, search};
 use crate::spec::SequentialSpec;
@@ -69,7 +69,7 @@ pub fn shrink<S: SequentialSpec>(
 
 /// Returns the first return at which no order is left. A search ends there by itself, but a shortcut reports any conflict, so
 /// this bisects the history.
-fn earliest<S: SequentialSpec>(
+pub(crate) fn earliest<S: SequentialSpec>(
     spec: &S,
     calls: &[Call<S::Op>],
     mut stuck: DeadEnd<S::State>,
@@ -124,7 +124,7 @@ fn pass<S: SequentialSpec>(spec: &S, shrunk: &mut Shrunk<S>, chunk: usize, budge
     let mut from = 0;
     while from < shrunk.calls.len() && budget.go_on().is_ok() {
         let to = (from + chunk).min(shrunk.calls.len());
-        let kept = without(spec, &shrunk.calls, from..to);
+        let Ok(kept) = without(spec, &shrunk.calls, from..to, budget) else { return };
         if kept.is_empty() || !shrunk.try_smaller(spec, kept, budget) {
             from = to;
         }
@@ -133,20 +133,51 @@ fn pass<S: SequentialSpec>(spec: &S, shrunk: &mut Shrunk<S>, chunk: usize, budge
 
 /// Returns the calls without those in `out`. Calls that observed a removed call are removed too, or get the response
 /// that they would have had without it.
-fn without<S: SequentialSpec>(spec: &S, calls: &[Call<S::Op>], out: Range<usize>) -> Vec<Call<S::Op>> {
+fn without<S: SequentialSpec>(
+    spec: &S,
+    calls: &[Call<S::Op>],
+    out: Range<usize>,
+    budget: &Budget,
+) -> Result<Vec<Call<S::Op>>, Stop> {
+    // Only a call on the same part of the state can observe a write.
+    let has_parts = calls.iter().all(|call| spec.touches(&call.op, &mut Vec::new()));
+    let parts_of = |at: usize| {
+        let mut parts = Vec::new();
+        if has_parts {
+            spec.touches(&calls[at].op, &mut parts);
+        }
+        if parts.is_empty() { vec![""] } else { parts }
+    };
+    let mut users: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
+    for at in (0..out.start).chain(out.end..calls.len()) {
+        parts_of(at).into_iter().for_each(|part| users.entry(part).or_default().push(at));
+    }
     let mut kept: Vec<Option<Call<S::Op>>> = calls.iter().cloned().map(Some).collect();
-    let mut gone: Vec<Call<S::Op>> = kept[out].iter_mut().filter_map(Option::take).collect();
-    while let Some(write) = gone.pop() {
+    let mut gone: Vec<(usize, Call<S::Op>)> = out.filter_map(|at| Some((at, kept[at].take()?))).collect();
+    let mut pace = budget.pace();
+    while let Some((at, write)) = gone.pop() {
         if spec.read_only(&write.op) {
             continue;
         }
-        for place in &mut kept {
-            let Some(call) = place else { continue };
+        let mut neighbours = Vec::new();
+        for part in parts_of(at) {
+            let users = users.entry(part).or_default();
+            users.retain(|user| kept[*user].is_some());
+            neighbours.extend_from_slice(users);
+        }
+        neighbours.sort_unstable();
+        neighbours.dedup();
+        for at in neighbours {
+            pace.step()?;
+            let Some(mut call) = kept[at].take() else { continue };
             match spec.without(&call.op, &write.op) {
-                Some(op) => call.op = op,
-                None => gone.extend(place.take()),
+                Some(op) => {
+                    call.op = op;
+                    kept[at] = Some(call);
+                }
+                None => gone.push((at, call)),
             }
         }
     }
-    kept.into_iter().flatten().collect()
+    Ok(kept.into_iter().flatten().collect())
 }

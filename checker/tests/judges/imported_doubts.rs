@@ -10,7 +10,7 @@ use crate::imported_histories::{calls, judge, load};
 use crate::imported_mappings;
 
 /// A table of whole calls of one client, one after the other.
-fn table(columns: &str, rows: &[&str]) -> String {
+pub(crate) fn table(columns: &str, rows: &[&str]) -> String {
     let row = |(at, row): (usize, &&str)| format!("1,{row},{},{}\n", 2 * at + 1, 2 * at + 2);
     format!("client,op,{columns},start,end\n{}", rows.iter().enumerate().map(row).collect::<String>())
 }
@@ -84,7 +84,7 @@ fn judged(text: &str, flags: &[(String, String)]) -> (&'static str, String) {
 }
 
 /// Asserts the verdict without a flag, and with each flag that the output names.
-fn assert_flags(text: &str, verdicts: &[&str]) {
+pub(crate) fn assert_flags(text: &str, verdicts: &[&str]) {
     let (verdict, output) = judged(text, &[]);
     let mut flags: Vec<(String, String)> = Vec::new();
     for pair in words(&output).windows(2).filter(|pair| pair[0].starts_with("--")) {
@@ -164,10 +164,14 @@ fn flags_of_an_unknown_verdict_decide_it() {
         ("value", &["write,5", "delete,", "read,-1"], &settled),
         ("zone,value", &["write,eu,1", "write,us,2", "read,eu,1"], &settled),
         ("shelf,name,value", &["write,a,x,1", "write,b,x,2", "read,a,x,1"], &settled),
-        ("key,value", &["write,x,5", "read,x,\"{\"\"n\"\":5,\"\"id\"\":1}\""], &["unknown", "anomaly"]),
+        ("key,value", &["write,x,5", "read,x,\"{\"\"n\"\":5,\"\"id\"\":1}\""], &settled),
         ("value,status", &["write,1,ok", "write,2,queued", "read,1,ok"], &settled),
         ("key,value,error", &["write,x,1,", "read,x,1,", "read,x,,Eintrag fehlt", "write,y,2,"], &settled),
-        ("key,value,error", &["write,x,1,", "read,x,1,", "read,x,,zk: node does not exist"], &settled),
+        (
+            "key,value,error",
+            &["write,x,1,", "read,x,1,", "read,x,,zk: node does not exist", "write,y,2,"],
+            &settled,
+        ),
     ] {
         assert_flags(&table(columns, rows), verdicts);
     }

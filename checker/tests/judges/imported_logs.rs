@@ -25,7 +25,7 @@ fn heads_of_log_lines_complete_their_events() {
              2024-05-01T10:00:00.040Z  INFO client: completed client=1 op=Read key=\"x\" result=Ok(None) elapsed={took}\n"
         )
     };
-    judge(&log("25ms"), Valid);
+    judge(&log("25ms"), Unknown("not read back"));
     judge(&log("5ms"), Broken(NotLinearizable));
 }
 
@@ -37,7 +37,7 @@ fn a_duration_tells_the_end_of_a_call() {
             {{"client":1,"type":"read","key":"x","result":null,"start":1714564800.050,"duration_ms":2.5}}"#
         )
     };
-    judge(&calls("60"), Valid);
+    judge(&calls("60"), Unknown("not read back"));
     judge(&calls("30"), Broken(NotLinearizable));
 }
 

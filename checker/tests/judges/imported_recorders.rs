@@ -203,7 +203,6 @@ fn files_that_cannot_be_judged_are_explained() {
     let event = "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1}\n";
     judge(event, Refused("the file has only answers"));
     judge("{'process': 0, 'type': 'invoke', 'f': 'read'}", Refused("json.dumps"));
-    judge(&format!(r#"{{"name":"my test","history":[{event}]}}"#), Refused("extracts them"));
     // A description of the file is no event, and only counted.
     let text = format!("{{\"seed\":1,\"started\":\"today\"}}\n{}", calls(&[("read", "", "")]));
     let history = load(&text).expect("reads");
@@ -352,7 +351,7 @@ fn an_absent_key_may_be_reported_as_an_error() {
     for error in ["\"not found\"", "\"ErrKeyNotFound\"", "\"no such key\"", "404"] {
         judge(&text(error), Broken(NotLinearizable));
     }
-    judge(&text("\"timeout\""), Valid);
+    judge(&text("\"timeout\""), Unknown("the last read #2 has failed"));
 }
 
 #[test]

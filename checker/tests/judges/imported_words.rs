@@ -3,7 +3,7 @@
 use checker::AnomalyKind::*;
 
 use crate::imported_histories::Want::*;
-use crate::imported_histories::{calls, judge, load};
+use crate::imported_histories::{calls, judge};
 
 /// A table of whole calls, one after the other: client, function, and the other columns.
 fn table(columns: &str, rows: &[&str]) -> String {
@@ -27,7 +27,10 @@ fn nothing_has_many_names() {
         let gone = format!("1,get,x,,{error}");
         judge(&table("key,value,error", &["1,put,x,a,", "1,get,x,a,", &gone]), Broken(NotLinearizable));
     }
-    judge(&table("key,value,error", &["1,put,x,a,", "1,get,x,a,", "1,get,x,,no such host"]), Valid);
+    judge(
+        &table("key,value,error", &["1,put,x,a,", "1,get,x,a,", "1,get,x,,no such host"]),
+        Unknown("has failed"),
+    );
 }
 
 #[test]
@@ -76,7 +79,7 @@ fn failed_read_that_found_nothing_hides_no_loss() {
     for error in
         ["unavailable", "no such host", "none", "", "leader not found on node n1", "timeout after 404 ms"]
     {
-        judge(&text("x", error), Valid);
+        judge(&text("x", error), Unknown("the last read #2 has failed"));
     }
 }
 
@@ -434,8 +437,7 @@ fn lasting_error_in_unknown_words_hides_no_loss() {
                 ["write", "read"].map(|f| call(f, &format!(r#""{kind}","error":"{error}""#)));
             // The store may have been down at the end.
             let last = format!("{write}{read}{failed_read}");
-            judge(&last, Valid);
-            assert!(load(&last).unwrap().origin().unjudged().concat().contains(error));
+            judge(&last, Unknown("the last read #2 has failed"));
             let lost = format!("{last}{other_key}");
             judge(&lost, Unknown("means that the key was absent"));
             judge(&format!("{lost}{read}"), Valid);

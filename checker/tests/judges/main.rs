@@ -12,6 +12,7 @@ mod imported_conditions;
 mod imported_doubts;
 mod imported_edn;
 mod imported_etcd_reports;
+mod imported_evidence;
 mod imported_gaps;
 mod imported_histories;
 mod imported_jepsen_logs;

@@ -73,10 +73,12 @@ fn history(text: &str, lists: bool) -> History {
         let end = if words.contains(&"fail") { "fail" } else { "ok" };
         let steps: Value = words.iter().filter_map(step).collect();
         let kind = if is_answer { end } else { "invoke" };
-        let error = (kind == "fail").then_some("aborted");
-        json!({"process": words[0].as_bytes()[0], "type": kind, "f": "txn", "value": steps, "error": error})
-            .to_string()
-            + "\n"
+        // The short histories read few of their writes back, which only a user's own file must do.
+        format!(
+            "{{:process {} :type :{kind} :f :txn :value {}}}\n",
+            words[0].as_bytes()[0],
+            steps.to_string().replace("null", "nil")
+        )
     };
     let mut events = String::new();
     for concurrent in text.split(';') {

@@ -13,7 +13,8 @@ use checker::spec::log::{Log, LogAction, LogOp};
 use checker::spec::members::{Members, MembersAction, MembersOp};
 use checker::spec::multi_register::{MultiRegister, MultiRegisterOp, MultiRegisterStep};
 use checker::spec::mutex::{Mutex, MutexAction, MutexOp};
-use checker::spec::queue::{Discipline, Queue, QueueAction, QueueOp};
+use checker::spec::queue::{Contents, Discipline, Queue, QueueAction, QueueOp};
+use checker::spec::shared::SharedList;
 use checker::spec::strings::{StringAction, StringOp, Strings, Text};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -29,11 +30,11 @@ const ELEMENTS: [i64; 2] = [4, 8];
 
 fn queues(discipline: Discipline, elements: i64) {
     let mut last = 0;
-    let answer = |state: &Vec<i64>, op: &QueueOp| {
+    let answer = |state: &Contents, op: &QueueOp| {
         let action = match op.action {
             QueueAction::TakeUnknown => QueueAction::Take(match discipline {
-                Discipline::Lifo => state.last().copied(),
-                Discipline::Fifo | Discipline::Any => state.first().copied(),
+                Discipline::Lifo => state.iter().last(),
+                Discipline::Fifo | Discipline::Any => state.iter().next(),
             }),
             action @ (QueueAction::Put(_) | QueueAction::Take(_)) => action,
         };
@@ -146,15 +147,13 @@ fn logs() {
         };
         LogOp { key: key.clone(), action }
     };
-    let answer = |state: &Vec<i64>, op: &LogOp| {
+    let answer = |state: &SharedList, op: &LogOp| {
         let action = match op.action {
             LogAction::Append { element, .. } if element > 0 => {
                 LogAction::Append { element, offset: Some(state.len() as u64) }
             }
             action @ LogAction::Append { .. } => action,
-            LogAction::Read { offset, .. } => {
-                LogAction::Read { offset, found: state.get(offset as usize).copied() }
-            }
+            LogAction::Read { offset, .. } => LogAction::Read { offset, found: state.get(offset as usize) },
         };
         LogOp { key: op.key.clone(), action }
     };

@@ -25,8 +25,11 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path, remedy: &str) -> Result<T, 
     let error = |text: String| SystemError(format!("{}: {text}", path.display()));
     let text = text_file::read_configuration(path).map_err(|why| error(format!("{why}; {remedy}")))?;
     // A carriage return would become a part of the scripts.
-    toml::from_str(&text.replace("\r\n", "\n"))
-        .map_err(|why| error(format!("{}{}", why.to_string().trim_end(), suggestion(why.message()))))
+    let text = text.replace("\r\n", "\n");
+    toml::from_str(&text).map_err(|why| {
+        let invisible = text_file::invisible_character(&text, why.span().unwrap_or_default().start);
+        error(format!("{}{}{invisible}", why.to_string().trim_end(), suggestion(why.message())))
+    })
 }
 
 /// Formats an error in serde's words for unknown fields.

@@ -67,7 +67,11 @@ impl Workload {
         let text = checker::text_file::read_configuration(path).map_err(|error| {
             format!("{name}: {error}; name a TOML file, or a workload of `--workload list`")
         })?;
-        let file: File = toml::from_str(&text).map_err(|error| format!("{name}: {error}"))?;
+        let file: File = toml::from_str(&text).map_err(|error| {
+            let invisible =
+                checker::text_file::invisible_character(&text, error.span().unwrap_or_default().start);
+            format!("{name}: {}{invisible}", error.to_string().trim_end())
+        })?;
         let stem =
             path.file_stem().map_or_else(|| name.to_string(), |stem| stem.to_string_lossy().into_owned());
         file.workload(stem).map_err(|error| format!("{name}: {error}"))

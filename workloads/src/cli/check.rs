@@ -4,6 +4,7 @@ mod files;
 mod joined;
 mod maelstrom;
 mod map;
+mod own_verdict;
 mod runs;
 
 use super::{interrupt, levels};
@@ -382,6 +383,11 @@ fn judge(
             (None, None, None) => checker::check(&history, &options),
         }
     });
+    let is_chosen = model.is_some() || args.spec.is_some() || args.level.is_some();
+    let (report, other_verdict) = match own_verdict::OwnVerdict::beside(path).filter(|_| run.is_none()) {
+        Some(own) => own.compare(report, is_chosen),
+        None => (report, None),
+    };
     runner::conclude(&report, &mut result, None);
     if let Some(folder) = drawings.and_then(|all| tempfile::tempdir_in(all).ok()) {
         runner::draw(&report, &mut result, Path::new(""), &folder.keep());
@@ -390,6 +396,7 @@ fn judge(
     let reason = run.as_ref().map(|run| format!("its folder is a run of Maelstrom's {}", run.workload));
     let reason = reason.or(has_debt.then(|| "its run has `:negative-balances? true`".to_owned()));
     result.checks.insert(0, judged_as(path, mapping, form, &history, reason));
+    result.checks[0].reasons.extend(other_verdict);
     if let Some(model) = model {
         let alone = if args.keep_checks { "" } else { " alone, in place of any built-in check" };
         result.checks[0].reasons[0] = format!("{form}, judged by the model {}{alone}", model.text());

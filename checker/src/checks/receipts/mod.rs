@@ -3,6 +3,8 @@
 //! The receipt of an element of a queue is its delivery. That of another write is the last final read of its object, or else
 //! the last read, if that began after the last fault and cannot lag or shows the value. A write that a later one has replaced
 //! needs none.
+//!
+//! A run reads everything back through every node. Nothing makes a user's own program do that, so its file must show it.
 
 mod objects;
 
@@ -15,7 +17,7 @@ use super::context::{Context, not_observed};
 use super::eventual;
 use crate::gap::Gap;
 use crate::history::event::CLOCK_SESSIONS;
-use crate::history::{History, OpId, Operation, accesses};
+use crate::history::{History, Json, OpId, Operation, accesses};
 use crate::isolation::levels::STRONGEST;
 use crate::verdict::CheckResult;
 use crate::workloads::Spec;
@@ -29,6 +31,8 @@ pub(crate) struct OddReads {
     pub(crate) absences: BTreeSet<OpId>,
     /// Reads that stand for all keys, in order of invocation.
     pub(crate) scans: Vec<OpId>,
+    /// Whether a user's own program has chosen the reads. Those after its last write then count as its attempt to read everything back.
+    pub(crate) are_of_user: bool,
 }
 
 #[derive(Default)]
@@ -39,6 +43,8 @@ pub(super) struct Receipts<'a> {
     pub(super) missing: BTreeMap<Cow<'a, str>, usize>,
     /// The first write whose receipt was due, and why it has none.
     doubt: Option<(OpId, Doubt)>,
+    /// Whether most writes must have a receipt.
+    needs_most: bool,
 }
 
 enum Doubt {
@@ -46,6 +52,9 @@ enum Doubt {
     OpenDrain(OpId),
     Unanswered(OpId),
     Scan(OpId),
+    LastReadFailed(OpId),
+    LastReadIsScan(OpId),
+    Unrepeated(OpId),
     NoFinalRead(String),
 }
 
@@ -62,6 +71,16 @@ impl Doubt {
             Doubt::Scan(read) => {
                 format!("the final read {read} has no key; record one final read for each key")
             }
+            Doubt::LastReadFailed(read) => {
+                format!("the last read {read} has failed; repeat each last read until it succeeds")
+            }
+            Doubt::LastReadIsScan(read) => {
+                format!("the last read {read} is a scan of several keys; record one read for each key")
+            }
+            Doubt::Unrepeated(read) => format!(
+                "the final read {read} has no answer, and its client may be the only one to ask its node; let that client repeat it until \
+                 it succeeds"
+            ),
             Doubt::NoFinalRead(key) if key.is_empty() => {
                 "no final read follows them; read again after the last write".to_owned()
             }
@@ -70,19 +89,25 @@ impl Doubt {
     }
 }
 
-/// Makes the first result `unknown` if a receipt was due and is missing. Other missing receipts are only counted.
+/// Makes the first result `unknown` if a receipt was due and is missing. Other missing receipts are counted.
 pub(super) fn judge<'a>(
     context: Context<'a>,
     receipts: impl FnOnce() -> Receipts<'a>,
     results: &mut [CheckResult],
 ) {
     let Some(result) = results.first_mut().filter(|result| result.verdict.is_valid()) else { return };
-    let Receipts { writes, missing, doubt } = receipts();
+    let Receipts { writes, missing, doubt, needs_most } = receipts();
     if let Some((_, doubt)) = doubt {
         result.verdict = not_observed(format!("whether writes were kept: {}", doubt.sentence()));
     } else if !missing.is_empty() && is_counted(context.history) {
-        Gap::UNREAD_WRITES.add_to(result, missing.values().sum());
+        let unread: usize = missing.values().sum();
+        Gap::UNREAD_WRITES.add_to(result, unread);
         result.counts.insert(Gap::ALL_WRITES, writes as u64);
+        if needs_most && 2 * unread > writes {
+            result.verdict = not_observed(
+                "whether writes were kept: most of them were not read back; read every key after the last write and the last fault",
+            );
+        }
     }
 }
 
@@ -109,7 +134,12 @@ impl<'a> Receipts<'a> {
         let healed = healed(history);
         let is_late = |read: &&Operation| Some(read.invoked.i) > healed || history.is_final(read);
 
-        let mut receipts = Receipts::default();
+        let last_write =
+            objects.values().filter_map(|object| object.writes.last()).map(|write| write.invoked).max();
+        let is_closing = |read: &&Operation| odd.are_of_user && Some(read.invoked) > last_write;
+        let closing_scan = odd.scans.last().map(|id| history.operation(*id)).filter(is_closing);
+
+        let mut receipts = Receipts { needs_most: odd.are_of_user, ..Receipts::default() };
         for (key, object) in &objects {
             let changing = || object.writes.iter().copied().filter(|write| changes(spec, write));
             let overwrite = changing().rfind(|write| replaces(spec, write));
@@ -134,6 +164,15 @@ impl<'a> Receipts<'a> {
                 receipts.note(write, drain.or(unanswered.map(Doubt::Unanswered)).or(scan.map(Doubt::Scan)));
 
                 let needs_receipt = is_change && !overwrite.is_some_and(|later| follows(later, write));
+                if needs_receipt && odd.are_of_user {
+                    let failed =
+                        reads.failed.filter(is_closing).and_then(|read| reads.without_answer(read, write));
+                    let scan = closing_scan.and_then(|scan| reads.without_answer(scan, write));
+                    let unrepeated = object.unrepeated.values().find(|read| follows(read, write));
+                    receipts.note(write, failed.map(Doubt::LastReadFailed));
+                    receipts.note(write, scan.map(Doubt::LastReadIsScan));
+                    receipts.note(write, unrepeated.map(|read| Doubt::Unrepeated(read.id)));
+                }
                 let has_receipt = || {
                     let read = reads.answered_final.or(reads.ordinary).filter(is_late);
                     read.is_some_and(|read| !is_queue && follows(read, write))
@@ -163,6 +202,13 @@ impl<'a> Receipts<'a> {
 }
 
 impl LastReads<'_> {
+    /// Returns a read that could have shown the write, unless a final read, or one that is not older, has had that chance.
+    fn without_answer(self, read: &Operation, write: &Operation) -> Option<OpId> {
+        let not_older = self.ordinary.filter(|other| !follows(read, other));
+        let is_replaced = self.answered_final.into_iter().chain(not_older).any(|other| follows(other, write));
+        (follows(read, write) && !is_replaced).then_some(read.id)
+    }
+
     /// Returns the unanswered final read, unless the answered one had the same chance to show the write.
     fn missing_for(self, write: &Operation) -> Option<OpId> {
         let read = self.unanswered_final?;
@@ -186,6 +232,7 @@ fn changes(spec: Spec, write: &Operation) -> bool {
     match write.f.as_str() {
         "cas" | "delete" => !accesses::writes(write).is_empty(),
         "add" if spec.is_counter() => write.value.as_i64() != Some(0),
+        "add" | "remove" if spec == Spec::Members => write.answer().and_then(Json::as_bool) != Some(false),
         f => f != "compact",
     }
 }

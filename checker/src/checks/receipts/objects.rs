@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashMap;
 
 use crate::decode::{self, Refusal, found_empty};
+use crate::history::clients::client;
 use crate::history::{History, OpId, Operation, accesses, text};
 use crate::workloads::Spec;
 
@@ -20,6 +21,8 @@ pub(super) struct LastReads<'a> {
     pub(super) unanswered_final: Option<&'a Operation>,
     /// Answered, but not final.
     pub(super) ordinary: Option<&'a Operation>,
+    /// Ended with an error, and not final.
+    pub(super) failed: Option<&'a Operation>,
 }
 
 #[derive(Default)]
@@ -27,6 +30,8 @@ pub(super) struct Object<'a> {
     /// In order of invocation.
     pub(super) writes: Vec<&'a Operation>,
     pub(super) reads: LastReads<'a>,
+    /// By client, the final read that it has not repeated with success.
+    pub(super) unrepeated: BTreeMap<Option<u64>, &'a Operation>,
     /// For the specs that read single elements or offsets. The reads of the whole object are under `None`.
     by_part: BTreeMap<Option<i64>, LastReads<'a>>,
 }
@@ -45,6 +50,7 @@ impl<'a> Object<'a> {
             answered_final: later(|reads| reads.answered_final),
             unanswered_final: later(|reads| reads.unanswered_final),
             ordinary: later(|reads| reads.ordinary),
+            failed: later(|reads| reads.failed),
         }
     }
 }
@@ -68,16 +74,24 @@ pub(super) fn objects<'a>(
             operation.is_ok() || found_nothing(spec, operation) || absences.contains(&operation.id);
         // Such a read of etcd's API may be old at any level.
         let may_be_old = spec != Spec::Append && operation.value.mentions("\"serializable\":true");
+        let has_failed =
+            !is_answered && operation.ended().is_some() && keys(spec, operation).all(|(_, is_read)| is_read);
         let note = |reads: &mut LastReads<'a>| match (is_final, is_answered) {
             (true, true) => reads.answered_final = Some(operation),
             (true, false) => reads.unanswered_final = Some(operation),
             (false, true) if !may_be_old => reads.ordinary = Some(operation),
+            (false, false) if has_failed => reads.failed = Some(operation),
             (false, _) => {}
         };
         for (key, is_read) in keys(spec, operation) {
             let object = objects.entry(key).or_default();
             if is_read {
                 note(&mut object.reads);
+                if is_final && is_answered {
+                    object.unrepeated.remove(&client(operation.process));
+                } else if is_final {
+                    object.unrepeated.insert(client(operation.process), operation);
+                }
                 if matches!(spec, Spec::Log | Spec::Members) {
                     note(object.by_part.entry(part(history, operation)).or_default());
                 }
@@ -86,6 +100,13 @@ pub(super) fn objects<'a>(
                 if totals.is_some_and(|totals| totals.after(operation).is_some()) {
                     object.reads.ordinary = Some(operation);
                 }
+                // The offset of an append counts all earlier ones, and a change of a set tells whether its element was there.
+                let shown_part = match (spec, operation.answer()) {
+                    (Spec::Log, Some(offset)) if !offset.is_null() => None,
+                    (Spec::Members, Some(changed)) if changed.as_bool().is_some() => part(history, operation),
+                    _ => continue,
+                };
+                object.by_part.entry(shown_part).or_default().ordinary = Some(operation);
             }
         }
     }

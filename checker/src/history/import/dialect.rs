@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::Origin;
+use super::super::file::Torn;
 use super::super::text::short;
 use super::field_names::{Field, FieldNames};
 use super::mapping::{Mapping, ROLES, Role};
@@ -21,6 +22,8 @@ pub(super) struct Dialect {
     pub(super) has_exact_values: bool,
     /// Whether Jepsen's types of events are taken at their word.
     pub(super) is_of_tool: bool,
+    /// The last line, if it ends in the middle of an event.
+    pub(super) torn: Option<Torn>,
 }
 
 /// What the output says about a file.

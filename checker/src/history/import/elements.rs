@@ -65,6 +65,8 @@ pub struct Elements<R> {
     at: usize,
     /// Whether `chunk` ends with the file.
     is_last: bool,
+    /// The length of the element in which the file has ended, if it has no line end.
+    torn_bytes: Option<usize>,
     /// Line of the current position, from 1.
     line: u64,
     /// The current element as JSON text.
@@ -115,6 +117,10 @@ enum Place {
     Within(u8),
     /// After the end of a list.
     After,
+    /// Inside a list that is a field of a map.
+    Entered,
+    /// After the end of that list.
+    Left,
 }
 
 impl<R: Read> Elements<R> {
@@ -128,6 +134,7 @@ impl<R: Read> Elements<R> {
             chunk: Vec::new(),
             at: 0,
             is_last: false,
+            torn_bytes: None,
             line: 1,
             text: Output::default(),
             fields: Vec::new(),
@@ -142,6 +149,50 @@ impl<R: Read> Elements<R> {
     /// Returns how many lists of elements ended before the current one.
     pub(super) fn lists(&self) -> u32 {
         self.lists
+    }
+
+    /// Returns the length of the last line if the file, a sequence of lines, has ended within the element on that line.
+    pub(super) fn torn_bytes(&self) -> Option<usize> {
+        self.torn_bytes.filter(|_| self.place == Place::Sequence)
+    }
+
+    /// If the file is one map that has the elements in a list, moves to the first of them. `find` parses from the `{` to there, or
+    /// returns `None`.
+    pub(super) fn enter<T>(
+        &mut self,
+        find: impl Fn(&mut Parser<'_>) -> Result<Option<T>, ElementError>,
+    ) -> Result<Option<T>, ElementError> {
+        let found = self.parse(|parser| {
+            let start = parser.at;
+            parser.skip_space()?;
+            let found = match parser.bytes.get(parser.at) {
+                Some(b'{') => find(parser),
+                _ => Ok(None),
+            };
+            match found {
+                Ok(Some(_)) => found,
+                Err(ElementError::Torn) if !parser.is_last => found,
+                // The usual reading reports any error.
+                Ok(None) | Err(_) => {
+                    parser.at = start;
+                    Ok(None)
+                }
+            }
+        })?;
+        if found.is_some() {
+            self.place = Place::Entered;
+        }
+        Ok(found)
+    }
+
+    /// Parses the rest of the map after the list that [`Elements::enter`] has found. The file must end there.
+    pub(super) fn leave<T>(
+        &mut self,
+        rest: impl Fn(&mut Parser<'_>) -> Result<T, ElementError>,
+    ) -> Result<T, ElementError> {
+        let parsed = self.parse(rest)?;
+        self.parse(|parser| parser.skip_space())?;
+        self.peek().map_or(Ok(parsed), |byte| Err(after_the_list(byte)))
     }
 
     /// Returns the next element with its first line; `None` at the end.
@@ -159,8 +210,8 @@ impl<R: Read> Elements<R> {
             self.parse(|parser| parser.skip_space())?;
             let line = self.line;
             let byte = match (self.peek(), self.place) {
-                (None, Place::Within(_)) => return Err(ElementError::Torn),
-                (None, _) => return Ok(None),
+                (None, Place::Within(_) | Place::Entered) => return Err(ElementError::Torn),
+                (None, _) | (_, Place::Left) => return Ok(None),
                 (Some(byte), _) => byte,
             };
             let list = match byte {
@@ -181,14 +232,24 @@ impl<R: Read> Elements<R> {
                     self.lists += 1;
                     continue;
                 }
+                Place::Entered if byte == b']' => {
+                    self.at += 1;
+                    self.place = Place::Left;
+                    continue;
+                }
                 Place::After if byte != b'#' => return Err(after_the_list(byte)),
-                Place::Start | Place::Sequence | Place::Within(_) | Place::After => {}
+                Place::Start
+                | Place::Sequence
+                | Place::Within(_)
+                | Place::After
+                | Place::Entered
+                | Place::Left => {}
             }
             if self.parse(|parser| parser.value(0))? {
                 match self.place {
                     Place::Start => self.place = Place::Sequence,
                     Place::After => return Err(after_the_list(byte)),
-                    Place::Sequence | Place::Within(_) => {}
+                    Place::Sequence | Place::Within(_) | Place::Entered | Place::Left => {}
                 }
                 return Ok(Some(Element { line, text: utf8(&self.text)?, fields: &self.fields }));
             }
@@ -202,7 +263,7 @@ impl<R: Read> Elements<R> {
         &mut self,
         parse: impl FnOnce(&mut Parser<'_>) -> Option<T>,
     ) -> Option<(u64, T)> {
-        if matches!(self.place, Place::Start | Place::After) {
+        if matches!(self.place, Place::Start | Place::After | Place::Left) {
             return None;
         }
         while let Some(byte @ (b'\n' | b'\r' | b' ' | b',')) = self.peek() {
@@ -255,6 +316,8 @@ impl<R: Read> Elements<R> {
                     continue;
                 }
                 end = self.chunk.len();
+                let torn = &self.chunk[self.at..];
+                self.torn_bytes = (newlines(torn) == 0).then_some(torn.len());
             }
             self.line += newlines(&self.chunk[self.at..end]);
             self.at = end;

@@ -25,11 +25,17 @@ pub(super) struct Limited<R> {
     input: R,
     /// Number of bytes since the last call of [`Limited::begin_event`]. The parser's buffer makes this inexact by some KiB.
     read: usize,
+    has_ended: bool,
 }
 
 impl<R> Limited<R> {
     pub(super) fn new(input: R) -> Limited<R> {
-        Limited { input, read: 0 }
+        Limited { input, read: 0, has_ended: false }
+    }
+
+    /// Returns whether the parser has met the end of the input.
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_ended
     }
 
     pub(super) fn begin_event(&mut self) {
@@ -42,6 +48,9 @@ impl<R: Read> Read for Limited<R> {
         if self.read > EVENT_BYTES_MAX {
             return Err(io::Error::other(TOO_LONG));
         }
-        self.input.read(buffer).inspect(|read| self.read += read)
+        let read = self.input.read(buffer)?;
+        self.read += read;
+        self.has_ended = read == 0;
+        Ok(read)
     }
 }

@@ -6,10 +6,11 @@ use std::path::Path;
 
 use rustc_hash::FxHashMap;
 
-use super::super::file::{ReadError, ReadErrorKind};
+use super::super::file::{ReadError, ReadErrorKind, Torn};
 use super::bad_line::{BadLine, foreign};
 use super::dialect::Dialect;
 use super::digits::Marks;
+use super::document::Document;
 use super::elements::{Element, ElementError, Elements, KeptElement, Notation};
 use super::line::{Client, Line, Parsed};
 use super::mapping::Mapping;
@@ -24,6 +25,10 @@ pub(super) struct EventReader<'a, R> {
     elements: Elements<R>,
     /// `None` if it is empty.
     mapping: Option<&'a Mapping>,
+    /// The mapping that tells events from other maps, until the first element is read.
+    at_start: Option<&'a Mapping>,
+    /// The map around the events, if the file has one.
+    document: Option<(Document, &'a Mapping)>,
     dialect: Dialect,
     /// Elements that were read to learn how the times are meant, each with the index of its list.
     ahead: VecDeque<(u32, KeptElement)>,
@@ -48,6 +53,8 @@ impl<'a, R: Read> EventReader<'a, R> {
         EventReader {
             elements: Elements::new(input, notation),
             mapping: Some(mapping).filter(|mapping| !mapping.is_empty()),
+            at_start: Some(mapping),
+            document: None,
             dialect: Dialect { is_of_tool: notation == Notation::Edn, ..Dialect::new(mapping) },
             ahead: VecDeque::new(),
             path,
@@ -128,14 +135,41 @@ impl<'a, R: Read> EventReader<'a, R> {
         }
     }
 
+    fn end(&mut self) -> Result<(), ReadError> {
+        if let Some((document, mapping)) = self.document.take() {
+            let others =
+                document.leave(&mut self.elements, mapping).map_err(|broken| self.unreadable(broken))?;
+            others.iter().for_each(|name| self.dialect.notes.unread(name));
+        }
+        Ok(())
+    }
+
+    /// Without a torn last event, its call stays open. That does not hold for a line with a whole call, whose write others may have read.
+    fn end_at(&mut self, broken: ElementError) -> Result<(), ReadError> {
+        let line = self.elements.line();
+        match self.elements.torn_bytes() {
+            None => Err(self.unreadable(broken)),
+            Some(bytes) if self.dialect.names.has_invocations => {
+                self.dialect.torn = Some(Torn { line, bytes, reason: broken.to_string() });
+                Ok(())
+            }
+            Some(_) => Err(foreign(self.path, line, format!("{broken}; complete or delete the last line"))),
+        }
+    }
+
     fn next_of_any_form(&mut self) -> Result<Option<(u64, Line)>, ReadError> {
+        if let Some(mapping) = self.at_start.take() {
+            let document =
+                Document::enter(&mut self.elements, mapping).map_err(|broken| self.unreadable(broken))?;
+            self.document = document.map(|document| (document, mapping));
+        }
         let kept = self.ahead.pop_front();
         let element = match &kept {
             Some((_, kept)) => kept.element(),
             None => match self.elements.next_text() {
                 Ok(Some(element)) => element,
-                Ok(None) => return Ok(None),
-                Err(broken) => return Err(self.unreadable(broken)),
+                Ok(None) => return self.end().map(|()| None),
+                Err(broken) => return self.end_at(broken).map(|()| None),
             },
         };
         let number = element.line;

@@ -14,7 +14,7 @@ use super::hints::{Author, Hints};
 use super::line::Line;
 use super::mapping::Mapping;
 use super::pipeline::pipeline;
-use super::readings::{failures, unanswered_last_read};
+use super::readings::failures;
 use super::sessions::{self, Style};
 use super::table::{self, json_rows};
 use super::{arguments, etcd, jepsen, log, porcupine, printed, proposal, unused, verbatim};
@@ -207,13 +207,13 @@ fn head(input: &mut impl Read, path: &Path) -> Result<Vec<u8>, ReadError> {
 fn with_proposal(mut error: ReadError, head: &[u8], mapping: &Mapping) -> ReadError {
     let ReadErrorKind::Foreign(why) = &mut error.kind else { return error };
     // The cause names the setting that helps.
-    if why.contains("--map ") {
+    if why.contains("--map ") || why.contains("`jq ") {
         return error;
     }
     let any_names = Mapping { takes_any_names: true, ..mapping.clone() };
     let columns = [mapping, &any_names].into_iter().find_map(|mapping| {
         let (form, text) = text(head, &error.path, mapping).ok()?;
-        let columns = proposal::columns(text, notation(form));
+        let columns = proposal::columns(text, notation(form), &any_names);
         (matches!(form, Form::Edn | Form::Json) && !columns.is_empty()).then_some(columns)
     });
     why.extend(columns.and_then(|columns| proposal::text(&columns, mapping)));
@@ -372,8 +372,6 @@ fn with_choices(mut history: History, mapping: &Mapping) -> History {
         history.tell_texts_from_numbers();
     }
     failures::apply(&mut history, mapping);
-    let unjudged = unanswered_last_read(&history);
-    history.origin_mut().unjudged.extend(unjudged);
     history
 }
 

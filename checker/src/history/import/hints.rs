@@ -16,6 +16,8 @@ pub(super) const UNKNOWN_STATUS: &str = "unknown status";
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hints {
     pub(super) author: Author,
+    /// Whether a process `nemesis` has events with an index and a time, as in a history of Jepsen that was converted to JSON.
+    pub(super) has_counted_nemesis: bool,
     /// The calls whose outcome was set by `--map`.
     pub(super) stated: BTreeSet<OpId>,
     /// `--map doubts=none` and `--map values=exact`.
@@ -24,6 +26,10 @@ pub(super) struct Hints {
     pub(super) rewrites: Rewrites,
     /// The name of the field with the key.
     pub(super) key_field: Option<String>,
+    /// The name or path of the field with the answers, if `--map` can name another.
+    pub(super) answer_field: Option<String>,
+    /// The calls in last lines that may have been cut off.
+    pub(super) cut: Vec<OpId>,
     /// The fields that change what calls mean, in a way that no check knows.
     pub(super) conditions: Vec<Condition>,
     /// The fields with versions that the checks compare.
@@ -47,11 +53,14 @@ impl Hints {
     pub(super) fn of(history: &History) -> &Hints {
         static NONE: Hints = Hints {
             author: Author::Run,
+            has_counted_nemesis: false,
             stated: BTreeSet::new(),
             has_no_doubts: false,
             has_exact_values: false,
             rewrites: Rewrites::NONE,
             key_field: None,
+            answer_field: None,
+            cut: Vec::new(),
             conditions: Vec::new(),
             versions: Vec::new(),
             workload_given: false,

@@ -10,6 +10,7 @@ use super::super::codes::whole;
 use super::super::event::OpError;
 use super::super::text::{NULL, fields, parts, plain, short, string};
 use super::dialect::{Dialect, Notes};
+use super::document::SEVERAL_LISTS;
 use super::elements::Element;
 use super::field_names::{Field, is_same};
 use super::fields::Fields;
@@ -427,14 +428,9 @@ impl Fields<'_> {
         match lists.as_slice() {
             [] => {}
             [one] => {
-                return Err(format!(
-                    "the events are in the list `{one}` of this map; `jq '.[\"{one}\"]'` extracts them"
-                )
-                .into());
+                return Err(format!("no element of the list `{one}` has the fields of an event").into());
             }
-            _ => {
-                return Err("the events are in several lists of this map; `jq -c '.[][]'` joins them".into());
-            }
+            _ => return Err(SEVERAL_LISTS.into()),
         }
         if self.others.iter().any(|(name, _)| name.starts_with('\'')) {
             return Err(

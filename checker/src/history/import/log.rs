@@ -13,7 +13,7 @@ use super::mapping::Mapping;
 use super::table::JsonLines;
 use super::time::Time;
 use super::words::is_type;
-use super::{logfmt, record};
+use super::{cut_line, logfmt, record};
 
 /// Number of lines of which one must describe an event.
 const LINES_MAX: usize = 20;
@@ -39,7 +39,10 @@ pub(super) fn json_lines(
     JsonLines::new(move |line| {
         let Some(text) = read_text(&mut input, &mut buffer)? else { return Ok(false) };
         if !text.trim().is_empty() {
-            let event = event(text, mapping).unwrap_or_else(|| other_line(mapping));
+            let mut event = event(text, mapping).unwrap_or_else(|| other_line(mapping));
+            if cut_line::may_be_cut(text.as_bytes()) {
+                event.insert(cut_line::MARK.to_owned(), true.into());
+            }
             serde_json::to_writer(line, &event)?;
         }
         Ok(true)

@@ -14,6 +14,8 @@ pub(super) struct Names {
     numbers: FxHashMap<u64, ProcessId>,
     names: BTreeMap<String, ProcessId>,
     given: FxHashSet<ProcessId>,
+    /// All numbers below it are given.
+    least_free: ProcessId,
 }
 
 impl Names {
@@ -59,10 +61,10 @@ impl Names {
 
     fn free(&mut self, wanted: Option<u64>) -> ProcessId {
         let wanted = wanted.filter(|wanted| *wanted < CLIENTS_MAX && !self.given.contains(wanted));
-        let given = wanted.unwrap_or_else(|| {
-            let least = self.given.len() as u64;
-            (0..=least).find(|number| !self.given.contains(number)).unwrap_or(least)
-        });
+        while self.given.contains(&self.least_free) {
+            self.least_free += 1;
+        }
+        let given = wanted.unwrap_or(self.least_free);
         self.given.insert(given);
         given
     }

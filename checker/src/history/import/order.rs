@@ -64,21 +64,30 @@ pub(super) fn sort(lines: &mut Vec<(u64, Line)>) -> Result<Sorted, (u64, String)
     }
     if !calls(lines).all(|(_, line)| line.time.is_some() || line.kind == Kind::Info) {
         let (number, line) = &lines[back];
-        let what = match (line.index, line.time) {
-            (Some(_), _) => "`index` does not count on here",
-            (None, Some(_)) => "time goes back here",
-            (None, None) => "another list begins here",
+        let (what, remedy) = match (line.index, line.time) {
+            (Some(_), _) => {
+                ("`index` does not count on here", ", and if the lines are in order, pass --map ignore=index")
+            }
+            (None, Some(_)) => ("time goes back here", ", and if the lines are in order, pass --map time="),
+            (None, None) => ("another list begins here", ""),
         };
         let why = format!(
             "{what}, and not every event has a time that tells the order; if several histories were joined, check each \
-             by itself"
+             by itself{remedy}"
         );
         return Err((*number, why));
     }
     if let Some((number, client)) = turned_back(lines) {
+        // The times of whole calls are the only sign of their overlap.
+        let has_calls = lines.iter().any(|(_, line)| line.source.is_whole);
+        let remedy = if has_calls {
+            ""
+        } else {
+            ", and if the lines are in order, leave out the times with --map time="
+        };
         let why = format!(
             "the times of {client} go back here, so neither the lines nor their times tell the order; if several \
-             histories were joined, check each by itself, and if the lines are in order, leave out the times"
+             histories were joined, check each by itself{remedy}"
         );
         return Err((number, why));
     }

@@ -14,9 +14,9 @@ use super::super::file::{ReadError, ReadErrorKind};
 use super::dialect::Dialect;
 use super::elements::{Elements, Notation};
 use super::event_limit::read_line;
-use super::jepsen;
 use super::line::{Line, NO_TYPE, Parsed};
 use super::mapping::Mapping;
+use super::{cut_line, jepsen};
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 /// Jepsen's loggers that begin a log, and those of the events.
@@ -60,6 +60,7 @@ pub(super) fn read(mut input: impl BufRead, path: &Path, mapping: &Mapping) -> R
             if !has_line.map_err(|error| ReadError::new(path, number, ReadErrorKind::Io(error)))? {
                 break;
             }
+            let may_be_cut = cut_line::may_be_cut(&bytes);
             bytes.pop_if(|last| *last == b'\n');
             // Other lines may have the output of any program.
             let line = String::from_utf8_lossy(&bytes);
@@ -74,7 +75,9 @@ pub(super) fn read(mut input: impl BufRead, path: &Path, mapping: &Mapping) -> R
                 return Err(refusal(number, "the text is not UTF-8; save the file as UTF-8 or UTF-16"));
             }
             has_operations |= !is_nemesis(&columns[0]);
-            return Ok(Some((number, event(&columns, mapping).map_err(|why| refusal(number, &why))?)));
+            let mut event = event(&columns, mapping).map_err(|why| refusal(number, &why))?;
+            event.others.extend(may_be_cut.then(|| (cut_line::MARK.to_owned(), true.to_string())));
+            return Ok(Some((number, event)));
         }
         if has_operations { Ok(None) } else { Err(refusal(0, NO_OPERATIONS)) }
     };

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 use super::super::text::{NULL, fields, plain};
+use super::document::Document;
 use super::elements::{Elements, Notation};
 use super::field_names::{Field, field, is_time};
 use super::function;
@@ -24,7 +25,7 @@ pub(super) struct Column {
 }
 
 /// Returns the fields of the first events. Nested fields have paths.
-pub(super) fn columns(input: impl Read, notation: Notation) -> Vec<Column> {
+pub(super) fn columns(input: impl Read, notation: Notation, any_names: &Mapping) -> Vec<Column> {
     fn add(columns: &mut Vec<Column>, path: String, value: &str, is_outer: bool) {
         if let Some(inner) = fields(value)
             && is_outer
@@ -43,6 +44,9 @@ pub(super) fn columns(input: impl Read, notation: Notation) -> Vec<Column> {
     }
     let mut elements = Elements::new(input, notation);
     let mut columns = Vec::new();
+    if Document::enter(&mut elements, any_names).is_err() {
+        return columns;
+    }
     for _ in 0..EVENTS_MAX {
         let Ok(Some(element)) = elements.next_text() else { break };
         for (name, value) in element.fields().into_iter().flatten() {

@@ -1,11 +1,12 @@
 //! Reads events from a table, as spreadsheets save them: a row of names, and a row for each event. Titles may precede the
 //! names. The rows become JSON, one line each.
 
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 
 use serde_json::{Number, Value};
 
 use super::super::numbers;
+use super::cut_line;
 use super::digits::{Digits, Marks};
 use super::event_limit::Limited;
 use super::field_names::Field;
@@ -33,6 +34,7 @@ struct Heading {
     /// Whether an empty cell is null: a call without an end, or an answer that found nothing.
     tells_nothing: bool,
     holds_time: bool,
+    holds_end: bool,
     holds_data: bool,
 }
 
@@ -48,6 +50,7 @@ impl Heading {
                 field,
                 Some((Field::Time | Field::Start | Field::Duration, _) | (Field::End, 0))
             ),
+            holds_end: matches!(field, Some((Field::End, _))),
             holds_data: match field {
                 Some((Field::Value | Field::Answer, _)) => !mapping.is_verbatim,
                 field => matches!(field, Some((Field::Key, _))),
@@ -116,6 +119,10 @@ pub(super) fn json_rows(
                 serde_json::to_writer(&mut *line, &column.name)?;
                 line.push(b':');
                 serde_json::to_writer(&mut *line, &column.value(cell, separator, mapping.times.decimal))?;
+            }
+            // A row that is cut off before or within its end has no end, or one before its start.
+            if rows.get_ref().has_ended() && !columns.last().is_some_and(|column| column.holds_end) {
+                write!(line, r#","{}":true"#, cut_line::MARK)?;
             }
             line.push(b'}');
         }

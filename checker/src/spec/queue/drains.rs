@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 
-use super::{Discipline, Queue, QueueAction, QueueOp, distinct};
+use super::{Contents, Discipline, Queue, QueueAction, QueueOp, distinct};
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 use crate::linearizability::Call;
@@ -24,7 +24,7 @@ pub(crate) struct Drains(pub(crate) Queue);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct DrainState {
-    elements: Vec<i64>,
+    elements: Contents,
     credits: usize,
     /// The drains that have begun and not ended, with the number of their takes; sorted.
     drains: Vec<(OpId, usize)>,
@@ -60,18 +60,13 @@ impl Drains {
 
     /// Takes an element, or finds none, after removing those in the way.
     fn take(&self, state: &mut DrainState, wanted: Option<i64>) -> Option<()> {
-        let elements = &mut state.elements;
-        let is_wanted = |element: &i64| Some(*element) == wanted;
-        let gone = match (wanted, self.0.discipline) {
-            (None, _) => 0..elements.len(),
-            (_, Discipline::Fifo) => 0..elements.iter().position(is_wanted)? + 1,
-            (_, Discipline::Lifo) => elements.iter().rposition(is_wanted)?..elements.len(),
-            (_, Discipline::Any) => elements.iter().position(is_wanted).map(|at| at..at + 1)?,
+        let in_the_way = match wanted {
+            None => std::mem::take(&mut state.elements).len(),
+            Some(element) => state.elements.take(self.0.discipline, element, state.credits)?,
         };
         if state.credits != ENDLESS {
-            state.credits = state.credits.checked_sub(gone.len() - usize::from(wanted.is_some()))?;
+            state.credits = state.credits.checked_sub(in_the_way)?;
         }
-        elements.drain(gone);
         Some(())
     }
 }

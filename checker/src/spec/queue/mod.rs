@@ -1,10 +1,12 @@
 //! Queues and stacks of numbers, by key. Taking an element removes it.
 
+mod contents;
 mod distinct;
 pub(crate) mod drains;
 
 use std::sync::Arc;
 
+pub use self::contents::Contents;
 use super::SequentialSpec;
 use crate::budget::{Budget, Stop};
 use crate::linearizability::{Call, unique};
@@ -48,45 +50,21 @@ pub enum QueueAction {
 }
 
 impl SequentialSpec for Queue {
-    /// The elements, oldest first; for a bag in ascending order.
-    type State = Vec<i64>;
+    type State = Contents;
     type Op = QueueOp;
 
-    fn init(&self) -> Vec<i64> {
-        Vec::new()
+    fn init(&self) -> Contents {
+        Contents::default()
     }
 
-    fn step(&self, state: &Vec<i64>, op: &QueueOp) -> Option<Vec<i64>> {
+    fn step(&self, state: &Contents, op: &QueueOp) -> Option<Contents> {
         let mut next = state.clone();
-        match (op.action, self.discipline) {
-            (QueueAction::Put(element), Discipline::Fifo | Discipline::Lifo) => next.push(element),
-            (QueueAction::Put(element), Discipline::Any) => {
-                next.insert(state.partition_point(|other| *other < element), element);
-            }
-            (QueueAction::Take(None), _) => return state.is_empty().then_some(next),
-            (QueueAction::Take(Some(element)), Discipline::Fifo) => {
-                if state.first() != Some(&element) {
-                    return None;
-                }
-                next.remove(0);
-            }
-            (QueueAction::Take(Some(element)), Discipline::Lifo) => {
-                if next.pop() != Some(element) {
-                    return None;
-                }
-            }
-            (QueueAction::Take(Some(element)), Discipline::Any) => {
-                next.remove(state.binary_search(&element).ok()?);
-            }
-            (QueueAction::TakeUnknown, Discipline::Fifo) if !state.is_empty() => {
-                next.remove(0);
-            }
-            (QueueAction::TakeUnknown, Discipline::Lifo) => {
-                next.pop();
-            }
-            (QueueAction::TakeUnknown, Discipline::Fifo) => {}
-            // A step must lead to a single state, so the element stays in the bag and counts as never taken.
-            (QueueAction::TakeUnknown, Discipline::Any) => {}
+        match op.action {
+            QueueAction::Put(element) => next.put(self.discipline, element),
+            QueueAction::Take(None) => return (state.len() == 0).then_some(next),
+            QueueAction::Take(Some(element)) => _ = next.take(self.discipline, element, 0)?,
+            // A step must lead to a single state, so the element of a bag stays and counts as never taken.
+            QueueAction::TakeUnknown => _ = next.take_next(self.discipline),
         }
         Some(next)
     }
@@ -121,7 +99,7 @@ impl SequentialSpec for Queue {
         distinct::decide(self.discipline, calls, budget)
     }
 
-    fn describe(&self, state: &Vec<i64>) -> String {
-        if state.is_empty() { "empty".to_owned() } else { format!("{state:?}") }
+    fn describe(&self, state: &Contents) -> String {
+        if state.len() == 0 { "empty".to_owned() } else { format!("{:?}", state.iter().collect::<Vec<_>>()) }
     }
 }

@@ -57,8 +57,11 @@ impl ScenarioFile {
                 "{name}: the file is larger than 64 KiB; use `count` and `repeat`"
             )));
         }
-        let malformed =
-            |error: toml::de::Error| Failure::Usage(format!("{name}: {}", error.to_string().trim_end()));
+        let malformed = |error: toml::de::Error| {
+            let invisible =
+                checker::text_file::invisible_character(text, error.span().unwrap_or_default().start);
+            Failure::Usage(format!("{name}: {}{invisible}", error.to_string().trim_end()))
+        };
         let line_at = |offset: usize| 1 + text[..offset].matches('\n').count();
         let keys: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(malformed)?;
         let mut file = ScenarioFile {

@@ -1,8 +1,8 @@
 //! Reads the workload, levels and results from the folder of a run of Maelstrom or Jepsen.
 
-use checker::history::import::{Elements, Notation};
+use super::own_verdict::{OwnVerdict, with_doubt};
 use checker::isolation::levels;
-use checker::{CheckReport, CheckResult, History, Options, Verdict, Why};
+use checker::{CheckReport, History, Options, Verdict};
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -45,7 +45,11 @@ impl MaelstromRun {
                     results: Vec::new(),
                     elapsed: Duration::ZERO,
                 };
-                with_doubt(empty, format!("the run asks for {name}: {why}; choose one with --level"))
+                with_doubt(
+                    empty,
+                    "maelstrom",
+                    format!("the run asks for {name}: {why}; choose one with --level"),
+                )
             }
         };
         let badness =
@@ -64,32 +68,15 @@ impl MaelstromRun {
         let failed = failed.join(", ");
         with_doubt(
             report,
+            "maelstrom",
             format!("every answer is right, but Maelstrom rejected the run; see {failed} in results.edn"),
         )
     }
 
     /// Returns the checkers of Maelstrom that rejected the run. Some judge more than answers, such as the availability.
     fn failed_checkers(&self) -> Option<Vec<String>> {
-        let file = File::open(self.folder.join("results.edn")).ok()?;
-        let (_, results) = Elements::new(file, Notation::Edn).next_element().ok()??;
-        let failed = results.as_object()?.iter().filter(|(_, result)| result["valid?"] == false);
-        Some(failed.map(|(checker, _)| checker.clone()).collect())
+        Some(OwnVerdict::in_folder(&self.folder)?.failed_checkers)
     }
-}
-
-fn with_doubt(mut report: CheckReport, what: String) -> CheckReport {
-    report.verdict = Verdict::unknown(Why::EngineCannot { what });
-    let (verdict, (counts, elapsed)) = (report.verdict.clone(), Default::default());
-    report.results.push(CheckResult {
-        check: "maelstrom",
-        verdict,
-        decided_by: "nothing",
-        elapsed,
-        counts,
-        lacking: Default::default(),
-        levels: None,
-    });
-    report
 }
 
 /// Returns the text with the options of the run to which a history belongs.

@@ -51,11 +51,16 @@ pub(super) fn with_notes(
         return Err(foreign(path, 0, why));
     }
     dialect.report(mapping, history.origin_mut());
-    let named = mapping.paths().filter(|(role, _)| *role == Role::Field(Field::Key)).map(|(_, path)| path);
-    let key_fields: Vec<&str> = named.chain(dialect.names.used(Field::Key).into_iter().take(1)).collect();
-    if !key_fields.is_empty() && !Hints::of(&history).columns.is_empty() {
-        Hints::edit(&mut history, |hints, _| hints.key_field = Some(key_fields.join(",")));
-    }
+    let named =
+        |field| mapping.paths().filter(move |(role, _)| *role == Role::Field(field)).map(|(_, path)| path);
+    let spelled = |field| named(field).chain(dialect.names.used(field).into_iter().take(1));
+    let key_fields: Vec<&str> = spelled(Field::Key).collect();
+    let answer_field = spelled(Field::Answer).chain(spelled(Field::Value)).next().unwrap_or("value");
+    Hints::edit(&mut history, |hints, _| {
+        hints.key_field = (!key_fields.is_empty() && !hints.columns.is_empty()).then(|| key_fields.join(","));
+        hints.answer_field = Some(answer_field.to_owned());
+    });
+    history.torn.clone_from(&dialect.torn);
     for name in Hints::of(&history).versions.clone() {
         history.origin_mut().unjudged.retain(|part| *part != format!("the field `{name}`"));
     }

@@ -7,7 +7,6 @@ use super::super::mapping::flag;
 use super::super::words::{is_absence, is_no_error, letters, may_be_absence};
 use super::reading::Reading;
 use crate::history::event::OpError;
-use crate::history::text::short;
 use crate::history::{History, Json, Moment, Operation, Outcome};
 use crate::workloads::Spec;
 
@@ -21,15 +20,6 @@ pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
 pub(crate) fn is_checked_as_absence(history: &History, call: &Operation) -> bool {
     !Hints::of(history).has_no_doubts
         && unchecked_error(history, call).is_some_and(|(_, error)| words_of_absence(call, error).is_some())
-}
-
-/// Describes the error that ends the reads of a register. It may stand for an outage, but also for a lost key.
-pub(in crate::history::import) fn unanswered_last_read(history: &History) -> Option<String> {
-    let mut keys = FxHashSet::default();
-    let mut last_reads =
-        history.operations().iter().rev().filter(|call| is_read(call) && keys.insert(&call.key));
-    let (read, error) = last_reads.find_map(|read| Some((read, text(unchecked_error(history, read)?.1)?)))?;
-    Some(format!("the errors of last reads, such as `{}` of {}", short(error), read.id))
 }
 
 /// Errors such as `zk: node does not exist` are about the key. They may also be about a server or a session.

@@ -9,19 +9,20 @@
 
 mod absences;
 mod answers;
+mod cut;
 pub(crate) mod failures;
 mod finals;
-mod metadata;
 mod objects;
 mod outcomes;
 mod reading;
 mod scans;
+mod spelling;
 mod start;
 
 pub(crate) use self::absences::is_checked_as_absence;
-pub(super) use self::absences::unanswered_last_read;
 pub(crate) use self::reading::Reading;
 pub(crate) use self::scans::scans;
+pub(crate) use self::spelling::spellings;
 pub(super) use self::start::with_elements;
 pub(crate) use self::start::{flag_for_start, likely_starts};
 use super::hints::{Author, Hints};
@@ -34,7 +35,11 @@ type Doubt = fn(&History) -> Option<Reading>;
 
 /// Each only allows more, so they can be granted together.
 fn doubts(history: &History) -> &'static [Doubt] {
-    if is_of_user(history) { &[failures::as_open, finals::as_polls, start::as_filled] } else { &[] }
+    if is_of_user(history) {
+        &[failures::as_open, finals::as_polls, start::as_filled, cut::as_open]
+    } else {
+        &[cut::as_open]
+    }
 }
 
 /// Returns whether the user has ruled out all other readings.
@@ -45,6 +50,11 @@ pub(crate) fn are_ruled_out(history: &History) -> bool {
 /// Returns whether `assay check` has read the history from a file whose tool defines the outcomes.
 pub(crate) fn is_of_tool(history: &History) -> bool {
     Hints::of(history).author == Author::Tool
+}
+
+/// Returns whether a user's own program has chosen the calls, and not one of Jepsen's tests.
+pub(crate) fn is_own_test(history: &History) -> bool {
+    is_of_user(history) && !Hints::of(history).has_counted_nemesis
 }
 
 fn is_of_user(history: &History) -> bool {
@@ -89,9 +99,10 @@ pub(crate) fn possible(history: &History) -> impl Iterator<Item = Reading> {
             .chain(outcomes::as_reentrant(history))
             .chain(answers::all(history))
             .chain(is_of_user(history).then(of_outcomes).into_iter().flatten())
-            .chain(metadata::all(history))
+            .chain(spelling::as_registers(history))
             .chain(start::of_texts(history))
             .chain(is_of_tool(history).then(|| finals::as_polls(history)).flatten())
+            .chain(is_of_tool(history).then(|| start::of_tool(history)).into_iter().flatten())
     };
     is_open.then(all).into_iter().flatten()
 }

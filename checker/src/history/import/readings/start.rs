@@ -43,6 +43,24 @@ pub(super) fn as_counted(history: &History) -> impl Iterator<Item = Reading> {
     })
 }
 
+/// Jepsen's tests begin with an empty store. So its files suggest another start only if that shows from the first answer on: several totals of a
+/// counter are too high by the same amount, or the first element that leaves a queue was never put in.
+pub(super) fn of_tool(history: &History) -> impl Iterator<Item = Reading> {
+    let is_take = |call: &&Operation| matches!(&*call.f, "dequeue" | "pop" | "drain");
+    let answers = history.operations().iter().filter(is_take).filter_map(Operation::answer);
+    let first = answers.filter_map(|answer| elements(&answer.read()).first().cloned()).next();
+    let is_unwritten = |element: Value| {
+        let mut puts = history.operations().iter().filter(|call| !is_take(call));
+        puts.all(|put| history.codes().number(&put.value.read()) != history.codes().number(&element))
+    };
+    let has_totals = history.operations().iter().filter(|call| call.f == "read" && call.is_ok()).count() > 1;
+    has_totals
+        .then(|| as_counted(history))
+        .into_iter()
+        .flatten()
+        .chain(first.is_some_and(is_unwritten).then(|| as_filled(history)).flatten())
+}
+
 /// The values for `--initial` that the first answers suggest. There are several if the objects seem to have begun differently.
 pub(crate) fn likely_starts(history: &History) -> Vec<Value> {
     use Spec::*;

@@ -21,7 +21,7 @@ use crate::history::import::unused::UnusedArguments;
 use crate::history::import::versions::CallParts;
 use crate::history::import::words::Kind;
 use crate::history::import::workload::Survey;
-use crate::history::import::{arguments, function, kinds, results, verbatim};
+use crate::history::import::{arguments, cut_line, function, kinds, results, verbatim};
 use crate::history::{Builder, Json, Moment, OpId};
 
 pub(super) struct JepsenReader {
@@ -99,6 +99,8 @@ impl JepsenReader {
         self.at = Some(i);
         self.has_events = self.has_events || !line.is_description();
         if let Some(node) = self.beside(&line) {
+            self.hints.has_counted_nemesis |=
+                node == "nemesis" && line.index.is_some() && line.time.is_some();
             let f = line.f.unwrap_or_default().into_owned();
             let what = What::Observe { node, f, value: line.value.into() };
             self.builder.push(number, Event { i, t, what });
@@ -128,6 +130,13 @@ impl JepsenReader {
             .is_some_and(|open| open.f != f || open.key.as_deref() != key)
             .then(|| (f.to_owned(), key.map(str::to_owned)));
         let Line { kind, mut value, step_names, mut answer, error, mut others, mut source, .. } = line;
+        let id = || match kind {
+            Kind::Invoke => Some(OpId(self.builder.operations().len() as u32)),
+            _ => open.map(|open| open.id),
+        };
+        if cut_line::take_mark(&mut others) {
+            self.hints.cut.extend(id());
+        }
         if !self.mapping.fields.is_empty() && !self.mapping.is_verbatim {
             others.retain(|(name, _)| !self.mapping.ignores(name));
             self.unused.take(f, kind == Kind::Invoke, &mut others);
@@ -138,8 +147,7 @@ impl JepsenReader {
                 .for_each(|json| arguments::strip(json, &self.mapping));
         }
         if take_final(&mut others) {
-            let next = || OpId(self.builder.operations().len() as u32);
-            self.finals.extend(if kind == Kind::Invoke { Some(next()) } else { open.map(|open| open.id) });
+            self.finals.extend(id());
         }
         // A value may repeat the argument.
         let repeats_argument = || open.is_some_and(|open| open.value == value);
