@@ -6,7 +6,7 @@ use super::elements::ElementNames;
 use super::linearizable::{AnomalyNames, DefaultNames, exact_named};
 use super::queue::Elements;
 use super::tokens::Tokens;
-use super::{counter, set};
+use super::{counter, isolation, set};
 use crate::decode::{self, Decoded};
 use crate::history::OpId;
 use crate::history::lint::Problem;
@@ -23,14 +23,17 @@ use crate::spec::queue::drains::Drains;
 use crate::spec::queue::{Discipline, Queue, QueueAction, QueueOp};
 use crate::spec::starts_at::StartsAt;
 use crate::spec::strings::Strings;
+use crate::spec::whole_set::WholeSet;
 use crate::verdict::{Anomaly, AnomalyKind as Kind, CheckResult, Verdict, Why};
 use crate::witness::{Shrunk, when};
+
+/// Up to this number of transactions on several registers, the search comes first, since its witnesses show the states.
+const SEARCHED_FIRST_MAX: usize = 200;
 
 pub(super) fn members(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let history = context.history;
     if history.operations().iter().any(|operation| operation.f == "read") {
-        let (decoded, state) = decode::whole_sets(history);
-        let result = judged(context, &StartsAt { spec: MultiRegister::default(), state }, decoded)?;
+        let result = judged(context, &WholeSet, decode::whole_sets(history))?;
         return Ok(CheckResult { verdict: result.verdict.merge(set::duplicates(context)), ..result });
     }
     let decoded = decode::members(history);
@@ -74,9 +77,22 @@ pub(super) fn multi_register(context: Context<'_>) -> Result<CheckResult, Vec<Pr
     let finds_absent = |step: &MultiRegisterStep| matches!(step, MultiRegisterStep::Read { found: Some(found), .. } if *found == start);
     let is_zero =
         history.conventions().may_start_at_zero && !history.is_start_known() && !steps().any(finds_absent);
+    if decoded.calls.len() > SEARCHED_FIRST_MAX
+        && decoded.problems.is_empty()
+        && !is_zero
+        && let Some(result) = by_dependencies(context)
+    {
+        return Ok(result);
+    }
     let start = if is_zero { Some(0) } else { start };
     let state = steps().filter(|_| start.is_some()).map(|step| (step.key().clone(), start)).collect();
     named(context, &StartsAt { spec: MultiRegister::default(), state }, decoded, &UnknownStart)
+}
+
+/// Decides registers whose values are written once. A search would keep a state for each outcome of each race that no read has settled yet.
+fn by_dependencies(context: Context<'_>) -> Option<CheckResult> {
+    let result = isolation::registers(context, decode::registers(context.history).ok()?);
+    (!matches!(result.verdict, Verdict::Unknown(_))).then_some(result)
 }
 
 /// Detects that registers may have had values at the start.

@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
+
 use super::SequentialSpec;
 use super::shared::SharedList;
+use crate::linearizability::Call;
 
 /// A separate log for each key, initially empty.
 #[derive(Clone, Copy, Debug, Default)]
@@ -76,6 +79,28 @@ impl SequentialSpec for Log {
             LogAction::Append { offset, .. } => offset.is_some(),
             LogAction::Read { found, .. } => found.is_some(),
         }
+    }
+
+    /// Gives each unanswered append the offset at which its element was read. Those that no read has found can only fill gaps, so they
+    /// become equal.
+    fn fewer(&self, calls: &[Call<LogOp>]) -> Option<Vec<Call<LogOp>>> {
+        let mut offsets = FxHashMap::default();
+        for call in calls {
+            if let LogAction::Read { offset, found: Some(element) } = call.op.action {
+                offsets.insert(element, offset);
+            }
+        }
+        let mut calls = calls.iter().any(|call| call.returned.is_none()).then(|| calls.to_vec())?;
+        let mut filler = None;
+        for call in calls.iter_mut().filter(|call| call.returned.is_none()) {
+            if let LogAction::Append { element, offset: offset @ None } = &mut call.op.action {
+                match offsets.get(element) {
+                    Some(read_at) => *offset = Some(*read_at),
+                    None => *element = *filler.get_or_insert(*element),
+                }
+            }
+        }
+        Some(calls)
     }
 
     fn describe(&self, state: &SharedList) -> String {

@@ -26,6 +26,26 @@ pub enum MembersAction {
     Contains(bool),
 }
 
+impl MembersAction {
+    pub(super) fn is_read(self) -> bool {
+        match self {
+            MembersAction::Contains(_) => true,
+            MembersAction::Add(changed) | MembersAction::Remove(changed) => changed == Some(false),
+        }
+    }
+}
+
+impl Members {
+    /// Returns whether the element is present after an action; `None` if its answer is wrong.
+    pub(super) fn after(there: bool, action: MembersAction) -> Option<bool> {
+        match action {
+            MembersAction::Add(new) => new.is_none_or(|new| new != there).then_some(true),
+            MembersAction::Remove(was) => was.is_none_or(|was| was == there).then_some(false),
+            MembersAction::Contains(found) => (found == there).then_some(there),
+        }
+    }
+}
+
 impl SequentialSpec for Members {
     /// Whether the element is present.
     type State = bool;
@@ -36,18 +56,11 @@ impl SequentialSpec for Members {
     }
 
     fn step(&self, there: &bool, op: &MembersOp) -> Option<bool> {
-        match op.action {
-            MembersAction::Add(new) => new.is_none_or(|new| new != *there).then_some(true),
-            MembersAction::Remove(was) => was.is_none_or(|was| was == *there).then_some(false),
-            MembersAction::Contains(found) => (found == *there).then_some(*there),
-        }
+        Members::after(*there, op.action)
     }
 
     fn read_only(&self, op: &MembersOp) -> bool {
-        match op.action {
-            MembersAction::Contains(_) => true,
-            MembersAction::Add(changed) | MembersAction::Remove(changed) => changed == Some(false),
-        }
+        op.action.is_read()
     }
 
     fn touches<'a>(&self, op: &'a MembersOp, parts: &mut Vec<&'a str>) -> bool {

@@ -22,5 +22,6 @@ pub mod set;
 pub mod shared;
 pub(crate) mod starts_at;
 pub mod strings;
+pub(crate) mod whole_set;
 
 pub use crate::linearizability::SequentialSpec;

@@ -7,6 +7,7 @@ mod compared_answers;
 mod examples;
 mod extremes;
 mod final_evidence;
+mod growth;
 mod imported_calls;
 mod imported_conditions;
 mod imported_doubts;
