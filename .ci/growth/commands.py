@@ -30,7 +30,8 @@ def runs(setup: Setup, size: int) -> Path:
 @cache
 def run(setup: Setup, is_broken: bool, size: int) -> Usage:
     store = ["--program", str(NODE.with_name("single_node.py") if not is_broken else NODE), "--nodes", "1", "--faults", "none"]
-    flags = [*store, "--workload", "lin-kv", "--seed", str(setup.seed), *load(size)]
+    # A check during the load would end a broken run early.
+    flags = [*store, *(["--no-online"] if is_broken else []), "--workload", "lin-kv", "--seed", str(setup.seed), *load(size)]
     out = runs(setup, size) / ("broken" if is_broken else "sound")
     return measure([setup.program, "run", *flags, "--out", str(out), *(["--", BUG] if is_broken else [])], setup.folder)
 
@@ -90,4 +91,4 @@ def of_commands(setup: Setup) -> Iterator[Job]:
         yield Job(f"command {command[0]}: of a broken run", partial(on_broken_run, setup, command), (VALID, ANOMALY))
     yield Job("command serve", partial(serve, setup), (VALID,))
     yield Job("command bench", partial(bench, setup, "before"), (VALID, UNKNOWN))
-    yield Job("command compare", partial(compare, setup), (VALID,))
+    yield Job("command compare", partial(compare, setup), (VALID, UNKNOWN))

@@ -384,9 +384,9 @@ fn judge(
         }
     });
     let is_chosen = model.is_some() || args.spec.is_some() || args.level.is_some();
-    let (report, other_verdict) = match own_verdict::OwnVerdict::beside(path).filter(|_| run.is_none()) {
-        Some(own) => own.compare(report, is_chosen),
-        None => (report, None),
+    let (report, other_verdict) = match own_verdict::OwnVerdict::beside(path) {
+        Some(own) if run.is_none() => own.compare(report, is_chosen),
+        Some(_) | None => (report, None),
     };
     runner::conclude(&report, &mut result, None);
     if let Some(folder) = drawings.and_then(|all| tempfile::tempdir_in(all).ok()) {

@@ -153,7 +153,7 @@ impl<R: Read> Elements<R> {
 
     /// Returns the length of the last line if the file, a sequence of lines, has ended within the element on that line.
     pub(super) fn torn_bytes(&self) -> Option<usize> {
-        self.torn_bytes.filter(|_| self.place == Place::Sequence)
+        if self.place == Place::Sequence { self.torn_bytes } else { None }
     }
 
     /// If the file is one map that has the elements in a list, moves to the first of them. `find` parses from the `{` to there, or

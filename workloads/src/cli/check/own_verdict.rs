@@ -16,8 +16,8 @@ impl OwnVerdict {
     /// Returns `None` unless the file is the history of a run whose results can be read.
     pub(super) fn beside(history: &Path) -> Option<OwnVerdict> {
         let name = history.file_name()?.to_str()?;
-        let folder = history.parent().filter(|_| name.starts_with("history.") || name == "jepsen.log")?;
-        OwnVerdict::in_folder(folder)
+        let is_of_run = name.starts_with("history.") || name == "jepsen.log";
+        if is_of_run { OwnVerdict::in_folder(history.parent()?) } else { None }
     }
 
     pub(super) fn in_folder(folder: &Path) -> Option<OwnVerdict> {

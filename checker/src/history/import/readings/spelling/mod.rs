@@ -123,7 +123,8 @@ impl<'a> Values<'a> {
     /// Counts the different answers that become written values; 0 unless these are most of those that have the projected part.
     fn matches(&self, projection: &Projection) -> usize {
         let mut seen = FxHashSet::default();
-        let (mut matches, mut misses) = (0, 0);
+        let mut matches = 0;
+        let mut misses = 0;
         for Found { key, value, .. } in &self.found {
             let Some(part) = projection.apply(value).filter(|part| !part.is_null()) else { continue };
             if !seen.insert((key, self.history.codes().number(&part))) {

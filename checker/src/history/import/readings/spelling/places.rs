@@ -25,9 +25,12 @@ pub(super) fn found(history: &History, call: &Operation) -> Option<Vec<(String, 
         Strings => call.f != "append",
         spec => spec.is_queue(),
     };
-    let mut answer = call.answer().filter(|_| returns_values).map(|answer| answer.read().into_owned());
+    if !returns_values {
+        return None;
+    }
+    let mut answer = call.answer().map(|answer| answer.read().into_owned());
     let places = answer.iter_mut().flat_map(|answer| places(history, call, answer));
-    returns_values.then(|| places.map(|(key, value)| (key, value.take())).collect())
+    Some(places.map(|(key, value)| (key, value.take())).collect())
 }
 
 /// Replaces the values that [`found`] returns. Returns `None` and changes nothing if `new` does so for one of them.
