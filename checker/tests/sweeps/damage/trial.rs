@@ -16,6 +16,9 @@ use super::formats::Format;
 use super::reference::Guarantee;
 
 const NO_DOUBTS: &str = "doubts=none";
+/// The evidence that only a user's own file must give. Without it, a legal history does not count as undecided.
+const OF_OWN_FILES: [&str; 3] =
+    ["were not read back", "each last read until it succeeds", "let that client repeat"];
 
 pub struct Trial {
     pub damage: String,
@@ -68,13 +71,14 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
         let text = format.write(spec, &reference, &ops);
         let judge = |setting| judge(&text, setting, spec, names_spec, initial.as_ref(), &options);
         let (mut verdict, mut report) = judge(None);
-        // A user's own file accuses only under its mildest reading, and then names the flag that settles it.
-        if !is_allowed && !format.defines_outcomes() && report.contains(NO_DOUBTS) {
+        // A file of another tool may accuse only under its mildest reading, and then names the flag that settles it.
+        if !is_allowed && format != Format::Assay && report.contains(NO_DOUBTS) {
             (verdict, report) = judge(Some(NO_DOUBTS));
         }
+        let lacks_reads = !format.defines_outcomes() && OF_OWN_FILES.iter().any(|lack| report.contains(lack));
         let right = if !is_allowed {
             "anomaly"
-        } else if lacks_evidence && format.marks_final_reads() {
+        } else if lacks_evidence && format.marks_final_reads() || lacks_reads {
             "unknown"
         } else {
             "valid"
