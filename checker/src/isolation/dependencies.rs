@@ -163,12 +163,12 @@ pub(crate) fn register_reason(
     to: Txn,
     why: Mask,
 ) -> Option<Reason> {
+    // A cycle may have thousands of edges of real time or sessions, which no version explains.
+    if !matches!(why, WW | WR | RW) {
+        return None;
+    }
     versions.versions.iter().find_map(|version| {
-        let first = match why {
-            WW | WR => version.writer == Some(from),
-            RW => version.readers.contains(&from),
-            _ => false,
-        };
+        let first = if why == RW { version.readers.contains(&from) } else { version.writer == Some(from) };
         let read = why == WR && version.readers.contains(&to);
         let mut successors = version.next.iter().map(|next| &versions.versions[*next as usize]);
         let next = successors.find(|next| why != WR && next.writer == Some(to));

@@ -5,7 +5,8 @@ use super::super::mapping::flag;
 use super::super::normalize::ONLY_REGISTER;
 use super::super::objects;
 use super::reading::Reading;
-use crate::history::History;
+use crate::history::json::JsonKind;
+use crate::history::{History, Operation};
 use crate::terminal::shell_word;
 use crate::workloads::Spec;
 
@@ -61,6 +62,10 @@ fn without_field(history: &History) -> impl Iterator<Item = Reading> {
 fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
     let functions =
         |names: &[&str]| history.operations().iter().all(|operation| names.contains(&operation.f.as_str()));
+    let finds_several = || {
+        let mut answers = history.operations().iter().filter_map(Operation::answer);
+        answers.any(|answer| matches!(answer.kind(), JsonKind::Array | JsonKind::Object))
+    };
     let others: &[&str] = match history.spec() {
         _ if Hints::of(history).workload_given => &[],
         Spec::VersionedRegister => &["etag-register"],
@@ -69,7 +74,9 @@ fn as_workload(history: &History) -> impl Iterator<Item = Reading> {
             &["fifo-queue", "unordered-queue", "stack"]
         }
         // Reads may find several registers, or all that was written.
-        Spec::Register if functions(&["read", "write", "get", "put"]) => &["multi-register", "comments"],
+        Spec::Register if functions(&["read", "write", "get", "put"]) && finds_several() => {
+            &["multi-register", "comments"]
+        }
         _ => &[],
     };
     others.iter().map(|workload| Reading {
