@@ -164,6 +164,10 @@ impl<'a> Values<'a> {
 
     /// The answers keep changing among values of one shape, as those of an encoding such as Base64 do.
     fn as_unreadable(&self) -> Option<Reading> {
+        // A written list may be an element with its key. Other tools compare such lists as they are.
+        if self.example.is_array() {
+            return None;
+        }
         let is_initial = |found: &Found<'_>| {
             self.first_writes
                 .get(&found.key)
