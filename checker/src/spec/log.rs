@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
+
 use super::SequentialSpec;
+use super::shared::SharedList;
+use crate::linearizability::Call;
 
 /// A separate log for each key, initially empty.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,14 +41,14 @@ pub enum LogAction {
 }
 
 impl SequentialSpec for Log {
-    type State = Vec<i64>;
+    type State = SharedList;
     type Op = LogOp;
 
-    fn init(&self) -> Vec<i64> {
-        Vec::new()
+    fn init(&self) -> SharedList {
+        SharedList::default()
     }
 
-    fn step(&self, state: &Vec<i64>, op: &LogOp) -> Option<Vec<i64>> {
+    fn step(&self, state: &SharedList, op: &LogOp) -> Option<SharedList> {
         match op.action {
             LogAction::Append { element, offset } => {
                 if offset.is_some_and(|offset| offset != state.len() as u64) {
@@ -56,7 +60,7 @@ impl SequentialSpec for Log {
             }
             LogAction::Read { offset, found } => {
                 let held = usize::try_from(offset).ok().and_then(|offset| state.get(offset));
-                (held.copied() == found).then(|| state.clone())
+                (held == found).then(|| state.clone())
             }
         }
     }
@@ -77,7 +81,29 @@ impl SequentialSpec for Log {
         }
     }
 
-    fn describe(&self, state: &Vec<i64>) -> String {
+    /// Gives each unanswered append the offset at which its element was read. Those that no read has found can only fill gaps, so they
+    /// become equal.
+    fn fewer(&self, calls: &[Call<LogOp>]) -> Option<Vec<Call<LogOp>>> {
+        let mut offsets = FxHashMap::default();
+        for call in calls {
+            if let LogAction::Read { offset, found: Some(element) } = call.op.action {
+                offsets.insert(element, offset);
+            }
+        }
+        let mut calls = calls.iter().any(|call| call.returned.is_none()).then(|| calls.to_vec())?;
+        let mut filler = None;
+        for call in calls.iter_mut().filter(|call| call.returned.is_none()) {
+            if let LogAction::Append { element, offset: offset @ None } = &mut call.op.action {
+                match offsets.get(element) {
+                    Some(read_at) => *offset = Some(*read_at),
+                    None => *element = *filler.get_or_insert(*element),
+                }
+            }
+        }
+        Some(calls)
+    }
+
+    fn describe(&self, state: &SharedList) -> String {
         format!("{state:?}")
     }
 }

@@ -19,7 +19,9 @@ pub mod queue;
 pub mod register;
 pub mod selection;
 pub mod set;
+pub mod shared;
 pub(crate) mod starts_at;
 pub mod strings;
+pub(crate) mod whole_set;
 
 pub use crate::linearizability::SequentialSpec;
