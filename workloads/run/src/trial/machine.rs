@@ -16,6 +16,10 @@ const WAIT_UNNOTICED: Duration = Duration::from_millis(2);
 const FAIR_SHARE: f64 = 0.5;
 /// No run starts while a thread waits longer for a core, on average. The timeouts of servers are ten times as long or more.
 const WAIT_MAX: Duration = Duration::from_millis(10);
+/// No run starts beyond this number of runnable threads for each core of the machine. A thread that wakes gets a core at once even then,
+/// so its wait does not show that. Runs that take less than the given share of the cores only wait, and get company anyway.
+const CROWD_MAX: f64 = 4.0;
+const WAITING_SHARE: f64 = 0.25;
 /// Runnable threads for each core of the machine from which deadlines mean nothing, and the time constant of their average.
 const RUNNABLE_OVERLOAD: f64 = 10.0;
 const RUNNABLE_OVER: Duration = Duration::from_secs(10);
@@ -81,6 +85,8 @@ pub(super) struct Machine {
     all_cores: usize,
     /// The average of the runnable threads per core of the machine.
     runnable: f64,
+    /// The same over a shorter time.
+    crowd: f64,
     usage: Usage,
     reading: Reading,
     /// The CPU time that the runs have taken since the reading.
@@ -96,6 +102,7 @@ impl Machine {
             width,
             all_cores: machine_load::cores(),
             runnable: 0.0,
+            crowd: 0.0,
             usage: Usage { idle: cores.worth, ..Usage::default() },
             reading: Reading::of(&cores),
             cores,
@@ -137,6 +144,7 @@ impl Machine {
     fn add_runnable(&mut self, threads: usize, elapsed: Duration) {
         let latest = threads as f64 / self.all_cores as f64;
         self.runnable += (latest - self.runnable) * weight(elapsed, RUNNABLE_OVER);
+        self.crowd += (latest - self.crowd) * weight(elapsed, USAGE_OVER);
     }
 
     /// Takes the CPU time of a run until its cluster was up.
@@ -160,7 +168,9 @@ impl Machine {
         // Young runs do not show in the averages yet, so each run counts as a usual one. The next one counts half, which leaves
         // the load below the budget as often as above it.
         let expected = self.usage.taken / self.usage.runs.max(f64::EPSILON) * (runs as f64 + 0.5);
+        let only_wait = self.usage.taken <= self.cores.worth * WAITING_SHARE && !self.is_overloaded();
         expected <= budget
+            && (self.crowd <= CROWD_MAX || only_wait)
             && youngest >= start_cost.div_f64(budget)
             && self.usage.wait <= WAIT_MAX.as_secs_f64()
     }
@@ -241,6 +251,17 @@ mod tests {
         machine.usage.wait = 2.0 * WAIT_MAX.as_secs_f64();
         assert!(machine.has_room([].into_iter()));
         assert!(!machine.has_room([GROWN_UP].into_iter()));
+    }
+
+    #[test]
+    fn crowded_machine_gets_a_further_run_only_beside_those_that_wait() {
+        for (taken, has_time) in [(0.1, true), (0.5, false)] {
+            let mut machine = Machine { all_cores: 1, ..one_core() };
+            machine.add_start(LIGHT_START);
+            machine.add_runnable(6, RUNNABLE_OVER);
+            machine.usage = Usage { runs: 5.0, taken, ..Usage::default() };
+            assert_eq!(machine.has_cpu_time(5, GROWN_UP), has_time, "{taken}");
+        }
     }
 
     #[test]

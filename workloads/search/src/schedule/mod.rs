@@ -45,7 +45,7 @@ const OVERTIME: f64 = 0.02;
 /// The time between two updates of the progress.
 const TICK: Duration = Duration::from_secs(1);
 /// A shorter search would not win back the time of the probe: for a program, and for a server.
-const VIRTUAL_TIME_MIN: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(100)];
+const VIRTUAL_TIME_MIN: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(240)];
 /// With less time left, several rounds at once may get the missing faults.
 const LAST_CHANCE: Duration = Duration::from_secs(60);
 
