@@ -66,7 +66,7 @@ impl Store {
             let [name, id] = [&container["Config"]["Image"], &container["Image"]]
                 .map(|text| text.as_str().unwrap_or_default());
             identity.images.push((node.name.clone(), format!("{name} ({id})")));
-            if self.scripts.is_none() {
+            if self.scripts.as_ref().is_none_or(|scripts| scripts.file.compose.is_some()) {
                 let variables = container["Config"]["Env"].as_array().into_iter().flatten();
                 let pairs = variables.filter_map(|variable| variable.as_str()?.split_once('='));
                 let own = pairs.filter(|(name, _)| *name != "PATH");

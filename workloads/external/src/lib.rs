@@ -46,7 +46,9 @@ pub use subject::Subject;
 pub use system_file::SystemFile;
 pub use system_file::endpoints::Endpoints;
 pub use system_file::system_keys::Level;
-pub use system_file::template::{TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_ETCD, TEMPLATE_PROGRAMS};
+pub use system_file::template::{
+    TEMPLATE, TEMPLATE_ASSAY, TEMPLATE_COMPOSE, TEMPLATE_ETCD, TEMPLATE_PROGRAMS,
+};
 pub use toml_file::SystemError;
 pub use toml_file::suggestion;
 pub use transport::journal::{Fate, Journaled, read_journal};

@@ -141,6 +141,7 @@ impl Store {
     pub async fn notes(&self) -> Vec<String> {
         let mut notes = self.missing_on_hosts().await;
         notes.extend(self.adapters_note.get().cloned());
+        notes.extend(self.containers.iter().flat_map(|containers| containers.notes().to_vec()));
         if let Some(scripts) = &self.scripts {
             notes.extend(scripts.passed_over().await.into_iter().chain(scripts.user_note.clone()));
         }
@@ -245,6 +246,10 @@ impl Store {
     }
 
     async fn explain_crash(&self, crash: &Crash, started: &[Node]) -> String {
+        if self.subject.compose_files().is_some() {
+            let others = self.examine(started).await;
+            return with_findings(format!("the service {} has ended at its start", crash.node), &others);
+        }
         let is_daemon = crash.status.ends_with("status: 0");
         let remedy = if is_daemon { "; `start` must run the server in the foreground" } else { "" };
         let mut others = self.examine(started).await;

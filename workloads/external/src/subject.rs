@@ -8,9 +8,9 @@ use cluster::faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFaul
 use cluster::testbed::Need;
 use cluster::{Kind, Lack, Spec};
 use remote::Site;
-use remote::compose::{Containers, Replica};
+use remote::compose::{Containers, Files, Replica, Survey};
 use remote::kubernetes::StatefulSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +31,18 @@ pub struct Subject {
 
 fn numbered(nodes: usize) -> Vec<String> {
     (1..=nodes).map(|number| format!("n{number}")).collect()
+}
+
+/// The names of the containers as nodes, and the number of those that belong to the services `served`.
+fn names_of(replicas: &[Replica], served: &[String]) -> (Vec<String>, usize) {
+    let members = replicas.iter().filter(|replica| served.contains(&replica.service)).count();
+    // The protocol has other uses for some names.
+    let is_free = |replica: &Replica| !is_client(&replica.name) && !is_service(&replica.name);
+    let mut ids: Vec<String> = replicas.iter().map(|replica| replica.name.clone()).collect();
+    if !replicas[..members].iter().all(is_free) {
+        ids.splice(..members, numbered(members));
+    }
+    (ids, members)
 }
 
 impl Subject {
@@ -72,6 +84,11 @@ impl Subject {
         placement: Placement,
         nodes: usize,
     ) -> Result<Subject, RunError> {
+        if file.compose.is_some() {
+            let why =
+                "with [compose], the nodes are containers on this machine; leave out --cluster and --hosts";
+            return Err(RunError::Setting(why.to_owned()));
+        }
         let ids = file.roles(nodes).take(Spec::NODES_MAX + 1).map(|role| role.name).collect();
         Subject::new(System { file: Arc::new(file), placement }, path, ids, nodes)
     }
@@ -82,25 +99,46 @@ impl Subject {
     /// # Errors
     /// If the adapter cannot be run, compose refuses the files, or a service cannot be a node.
     pub async fn compose(
-        files: Vec<PathBuf>,
+        files: Files,
         served: Vec<String>,
         targets: Vec<String>,
         adapter: &Path,
         data: Option<String>,
     ) -> Result<Subject, RunError> {
         let adapter = executable::check(adapter)?;
-        let surveyed = Containers::survey(&files, &[&served[..], &targets].concat(), data.as_deref()).await;
-        let replicas = surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
-        let members = replicas.iter().filter(|replica| served.contains(&replica.service)).count();
-        // The protocol has other uses for some names.
-        let is_free = |replica: &Replica| !is_client(&replica.name) && !is_service(&replica.name);
-        let mut ids: Vec<String> = replicas.iter().map(|replica| replica.name.clone()).collect();
-        if !replicas[..members].iter().all(is_free) {
-            ids.splice(..members, numbered(members));
+        let names = files.variable_names();
+        if let Some(name) = files.variables.keys().find(|name| !names.contains(*name)) {
+            return Err(RunError::Setting(format!(
+                "the files use no variable `{name}`; leave it out of --env"
+            )));
         }
+        let surveyed = Containers::survey(&files, &[&served[..], &targets].concat(), data.as_deref()).await;
+        let Survey { replicas, start_limit } =
+            surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
+        let (ids, members) = names_of(&replicas, &served);
         let no_disk = replicas[..members].iter().find_map(|replica| replica.no_disk.clone());
-        let name = files.first().cloned().unwrap_or_default();
-        Subject::new(Compose { files, served, targets, adapter, data, no_disk }, &name, ids, members)
+        let name = files.paths.first().cloned().unwrap_or_default();
+        Subject::new(
+            Compose { files, served, targets, adapter, data, no_disk, start_limit },
+            &name,
+            ids,
+            members,
+        )
+    }
+
+    /// The store of a system file with `[compose]`.
+    ///
+    /// # Errors
+    /// If compose refuses the files, or a service cannot be a node.
+    pub async fn system_in_compose(path: &Path, mut file: SystemFile) -> Result<Subject, RunError> {
+        let (Some(files), Some(table)) = (file.compose_files(), &mut file.compose) else {
+            return Err(RunError::Setting("the file has no [compose]".to_owned()));
+        };
+        let surveyed = Containers::survey(&files, &table.services(), table.data_folder.as_deref()).await;
+        table.survey = surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
+        let (ids, members) = names_of(&table.survey.replicas, &table.nodes);
+        let placement = Placement::ThisMachine(Kind::Compose);
+        Subject::new(System { file: Arc::new(file), placement }, path, ids, members)
     }
 
     fn new(
@@ -151,6 +189,11 @@ impl Subject {
         let (ids, members) = (set.pods().to_vec(), set.pods().len());
         let form = Pods { set, adapter: executable::check(adapter)? };
         Subject::new(form, &Path::new("statefulset").join(name), ids, members)
+    }
+
+    /// The user's own compose files, if the nodes are their containers.
+    pub fn compose_files(&self) -> Option<Files> {
+        self.form.compose_files()
     }
 
     pub fn stateful_set(&self) -> Option<&StatefulSet> {

@@ -63,7 +63,7 @@ impl CheckAdapterArgs {
             .map_err(|why| Failure::Usage(format!("the check needs network namespaces: {why}")))?;
         let Some((file, name)) = stores::system_file(self.store, self.system_file.as_deref())? else {
             let adapter = self.adapter.clone().unwrap_or_default();
-            let files = self.compose_file.clone();
+            let files = remote::compose::Files { paths: self.compose_file.clone(), ..Default::default() };
             let survey = Subject::compose(files, self.nodes_from.clone(), Vec::new(), &adapter, None);
             let subject = Builder::new_current_thread().enable_all().build()?.wait_for(survey);
             return subject.map_err(|error| Failure::Usage(error.to_string()));

@@ -1,5 +1,6 @@
 //! `assay init`: writes a system file with a small example.
 
+mod compose;
 mod promise;
 
 use clap::ValueEnum as _;
@@ -19,6 +20,7 @@ use std::sync::LazyLock;
 #[derive(Debug, clap::Args)]
 pub(super) struct InitArgs {
     /// The system file to write. The programs of its example are written beside it; files that you changed are kept.
+    /// In a folder with a compose file, it describes the services of that file.
     #[arg(default_value = "store.toml")]
     file: PathBuf,
     /// The store that the file describes; `example` is a small server in Python.
@@ -326,8 +328,19 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
     let example =
         Example { store: &args.store, model: args.model, tests: args.tests, language: args.language };
     let folder = args.file.parent().unwrap_or(Path::new(""));
-    let (text, programs) = example.texts();
-    let (text, left_out) = promise::for_this_machine(&text);
+    let (text, mut programs) = example.texts();
+    let is_plain = args.store.eq_ignore_ascii_case("example") && !args.model && !args.tests;
+    let of_compose = if is_plain { compose::system_file(folder)? } else { None };
+    let (text, left_out) = match of_compose {
+        Some(text) => {
+            programs.retain(|(name, _)| *name != "server.py");
+            let text = example
+                .compiled()
+                .map_or(text.clone(), |own| text.replace("python3 adapter.py", own.program));
+            (text, "Check `nodes` and `port` in the system file, and make the adapter use your store's client.\n".to_owned())
+        }
+        None => promise::for_this_machine(&text),
+    };
     let purpose = "the system file: how the servers start, and which faults they must survive";
     let mut files = vec![File::new(args.file.clone(), &text, purpose)];
     files.extend(

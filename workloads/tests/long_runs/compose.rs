@@ -480,3 +480,19 @@ fn image_that_exists_is_built_again_and_named() {
     assert!(!results.contains("sesame"), "{results}");
     assert_eq!(docker(&["images", "--quiet", &project.image]).stdout, old);
 }
+
+#[test]
+fn system_file_with_compose_runs_on_a_copy_of_the_data() {
+    let Some(project) = UsersProject::new(6) else { return };
+    let path = |name: &str| project.folder.path().join(name);
+    fs::create_dir(path("data")).unwrap();
+    fs::write(path("b.yml"), "services: {db: {volumes: ['./data:/data']}, peer: {scale: 0}}").unwrap();
+    let keys = "port = 37000\nadapter = './adapter'\ncompose = { files = ['a.yml', 'b.yml'], nodes = ['db'] }";
+    fs::write(path("store.toml"), keys).unwrap();
+    let mut run = project.assay("run --system-file store.toml -w lin-kv --faults none --time-limit 1s --out out");
+    assert!(matches!(run.status().unwrap().code(), Some(0 | 3)));
+    assert!(project.read("lin-kv/history.jsonl").contains("\"ok\""));
+    let results = project.read("results.json");
+    assert!(results.contains("a copy in place of") && results.contains("--env IMAGE="), "{results}");
+    assert_eq!(fs::read_dir(path("data")).unwrap().count(), 0);
+}

@@ -236,15 +236,18 @@ impl Failovers {
         lacking
     }
 
-    /// Those of the nodes that kills may hit, and that the `past` faults have not killed.
-    pub(super) fn never_killed(
+    /// A fault of each tested family for each of the nodes that no `past` fault of that family has hit.
+    pub(super) fn never_hit(
         &self,
         nodes: impl Iterator<Item = NodeIndex>,
         past: &[(Fault, &[NodeIndex])],
-    ) -> Vec<NodeIndex> {
-        let is_killed =
-            |node| past.iter().any(|(fault, hit)| fault.family() == Family::Kill && hit.contains(&node));
-        nodes.filter(|node| self.test.families.contains(&Family::Kill) && !is_killed(*node)).collect()
+    ) -> Vec<(Fault, Option<NodeIndex>)> {
+        let is_lacking = |(fault, node): &(Fault, NodeIndex)| {
+            self.test.families.contains(&fault.family())
+                && !past.iter().any(|(other, hit)| other.family() == fault.family() && hit.contains(node))
+        };
+        let all = nodes.flat_map(|node| KINDS.map(|[_, on_one, _]| (on_one, node)));
+        all.filter(is_lacking).map(|(fault, node)| (fault, Some(node))).collect()
     }
 
     pub(super) fn adds_faults(&self) -> bool {
@@ -306,13 +309,14 @@ mod tests {
     }
 
     #[test]
-    fn a_sole_member_lacks_no_failover_but_a_node_behind_it_may_lack_a_kill() {
-        let [with_kills, without] = ["kill-one", "pause-one"].map(failovers);
+    fn a_sole_member_lacks_no_failover_but_a_node_behind_it_may_lack_a_fault() {
+        let [with_kills, with_pauses] = ["kill-one", "pause-one"].map(failovers);
         let past =
             [(Fault::Kill(Target::One), &[NodeIndex(1)][..]), (Fault::Pause(Target::One), &[NodeIndex(2)])];
         assert_eq!(with_kills.lacking(false, 1), []);
-        assert_eq!(with_kills.never_killed((1..3).map(NodeIndex), &past), [NodeIndex(2)]);
-        assert_eq!(without.never_killed((1..3).map(NodeIndex), &past), []);
+        let never_hit = |failovers: Failovers| failovers.never_hit((1..3).map(NodeIndex), &past);
+        assert_eq!(never_hit(with_kills), [(Fault::Kill(Target::One), Some(NodeIndex(2)))]);
+        assert_eq!(never_hit(with_pauses), [(Fault::Pause(Target::One), Some(NodeIndex(1)))]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -5,9 +5,7 @@ use super::failover::{BESIDE_MIN, Failovers, Written};
 use super::injection::Held;
 use super::ledger::{Ledger, Sink};
 use super::plan::rough;
-use super::{
-    Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, Target, begin, rename,
-};
+use super::{Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin, rename};
 use crate::task::erased;
 use crate::testbed::{Need, Testbed};
 use crate::{Link, Probe, ProcessState};
@@ -272,8 +270,7 @@ impl Shared {
         // Without a known leader, a node that gets no requests may hold the data, like the store behind an application.
         let behind = testbed.indexes().skip(testbed.members());
         let past: Vec<_> = outcomes.iter().map(|one| (one.planned.fault, &one.planned.nodes[..])).collect();
-        let others = if is_leader_known { Vec::new() } else { failovers.never_killed(behind, &past) };
-        let others = others.into_iter().map(|node| (Fault::Kill(Target::One), Some(node)));
+        let others = if is_leader_known { Vec::new() } else { failovers.never_hit(behind, &past) };
         let mut next = lacking().into_iter().chain(others).peekable();
         if next.peek().is_none() {
             return Vec::new();

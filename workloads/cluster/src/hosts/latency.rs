@@ -1,4 +1,4 @@
-//! A steady delay on the links of a `netns` cluster.
+//! A steady delay on the links between namespaces or containers.
 //!
 //! It has its own shaper, which gets the packets after the rules of faults. So it adds to packet faults, is not in their
 //! counters, and stays when they are healed.
@@ -37,6 +37,11 @@ impl Testbed {
             supervised::delay_links(delays, Some(supervisor::PROBE_PORT))?;
             self.prove_delays(delays, &|| supervised::disturbed(supervised::LATENCY)).await?;
             return supervised::delay_links(delays, None).map(|()| None);
+        }
+        if let Some(started) = self.hosts().delay(delays, true).await {
+            started?;
+            self.prove_delays(delays, &|| self.hosts().delayed()).await?;
+            return self.hosts().delay(delays, false).await.transpose().map(|_| None);
         }
         let shaper = Lab::start_delays(delays).await?;
         self.prove_delays(delays, &|| shaper.counts()).await?;

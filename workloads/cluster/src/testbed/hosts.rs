@@ -69,6 +69,20 @@ pub trait Hosts: Send + Sync + Debug {
         BTreeMap::new()
     }
 
+    /// Replaces the steady delays, which add to those of faults; `None` unless these hosts do that themselves.
+    async fn delay(
+        &self,
+        _delays: &BTreeMap<Link, Disturbance>,
+        _includes_probes: bool,
+    ) -> Option<Result<(), ClusterError>> {
+        None
+    }
+
+    /// Counters of the packets that [`Hosts::delay`] has held back.
+    fn delayed(&self) -> BTreeMap<Link, Disturbed> {
+        BTreeMap::new()
+    }
+
     /// Disturbs the packets that clients send to a node. A loss cuts the connection within that packet.
     async fn disturb_clients(&self, _node: NodeIndex, _: Disturbance) -> Result<Box<dyn Tap>, ClusterError> {
         Err(ClusterError::Spec(NO_CLIENT_PACKETS.to_owned()))

@@ -1,21 +1,20 @@
 //! Services of the user's compose files.
 
-use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
+use super::parts::{Form, Ground, Inputs, Parts, foreign_lack};
 use crate::RunError;
 use crate::nodes::containers::{self, Services};
 use async_trait::async_trait;
 use cluster::Lack;
-use cluster::task::erased;
-use cluster::testbed::{Layout, Need};
-use remote::compose::{Containers, Setup};
-use std::path::{Path, PathBuf};
+use cluster::testbed::Need;
+use remote::compose::{Containers, Files, Setup};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
 #[derive(Debug)]
 pub(crate) struct Compose {
-    pub(crate) files: Vec<PathBuf>,
+    pub(crate) files: Files,
     /// The services with an adapter, and further ones that faults hit.
     pub(crate) served: Vec<String>,
     pub(crate) targets: Vec<String>,
@@ -24,6 +23,8 @@ pub(crate) struct Compose {
     pub(crate) data: Option<String>,
     /// Why one of these cannot have a disk.
     pub(crate) no_disk: Option<String>,
+    /// Time limit for a container to be healthy, and for an adapter to answer `init`.
+    pub(crate) start_limit: Duration,
 }
 
 #[async_trait]
@@ -43,45 +44,40 @@ impl Form for Compose {
             }
             _ if need.is_of_hosts() => Containers::lack(need),
             _ => Lack::always(
-                "a compose file tells too little about the store, such as its leader; write a system file with `image`",
+                "a compose file tells too little about the store, such as its leader; write a system file with [compose]",
             ),
         })
     }
 
     fn start_limit(&self) -> Duration {
-        containers::START_LIMIT
+        self.start_limit
     }
 
     fn inputs(&self) -> Inputs {
-        Inputs { files: self.files.clone(), ..Inputs::default() }
+        Inputs::of_compose(&self.files)
     }
 
-    async fn create(&self, ground: &Ground<'_>, background: &mut JoinSet<()>) -> Result<Parts, RunError> {
-        let made = of_compose(self, ground.folder, ground.needs_volumes());
-        let (containers, layout) = made.await.map_err(setting)?;
+    fn compose_files(&self) -> Option<Files> {
+        Some(self.files.clone())
+    }
+
+    async fn create(&self, ground: &Ground<'_>, _: &mut JoinSet<()>) -> Result<Parts, RunError> {
+        let services = [&self.served[..], &self.targets].concat();
+        let mut setup = Setup::new(self.files.clone(), services, ground.folder.to_owned());
+        setup.disks = if ground.needs_volumes() { self.served.clone() } else { Vec::new() };
+        setup.data.clone_from(&self.data);
+        let (containers, layout) = containers::create(setup).await?;
         let layout = ground.name_nodes(layout, true);
         let members = layout.nodes[..ground.members].to_vec();
-        let services = Arc::new(Services { containers: Arc::clone(&containers), members });
+        let services = Arc::new(Services {
+            containers: Arc::clone(&containers),
+            members,
+            start_limit: self.start_limit,
+        });
         let database = Arc::clone(&services);
         let adapter = self.adapter.clone();
         let adapters =
             ground.adapters(&layout, false, Arc::new(move |node| services.adapter(&adapter, node)));
-        let follower =
-            Arc::clone(&database).follow_addresses(adapters.clone(), Arc::clone(ground.connections));
-        background.spawn(erased(follower));
         Ok(Parts { containers: Some(containers), ..Parts::new(layout, database, adapters) })
     }
-}
-
-/// Starts all services of the files.
-async fn of_compose(
-    compose: &Compose,
-    folder: &Path,
-    disks: bool,
-) -> Result<(Arc<Containers>, Layout), String> {
-    let services = [&compose.served[..], &compose.targets].concat();
-    let mut setup = Setup::new(compose.files.clone(), services, folder.to_owned());
-    setup.disks = if disks { compose.served.clone() } else { Vec::new() };
-    setup.data.clone_from(&compose.data);
-    containers::create(setup).await
 }

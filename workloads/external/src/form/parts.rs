@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use cluster::Lack;
 use cluster::faults::Fault;
 use cluster::testbed::{Database, Layout, Need};
-use remote::compose::Containers;
+use remote::compose::{Containers, Files};
 use remote::kubernetes::StatefulSet;
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
@@ -48,6 +48,11 @@ pub(crate) trait Form: Debug + Send + Sync {
         None
     }
 
+    /// The user's own compose files, if the nodes are their containers.
+    fn compose_files(&self) -> Option<Files> {
+        self.system_file()?.0.compose_files()
+    }
+
     fn stateful_set(&self) -> Option<&StatefulSet> {
         None
     }
@@ -67,6 +72,14 @@ pub(crate) struct Inputs {
     pub(crate) files: Vec<PathBuf>,
     pub(crate) settings: Vec<(String, String)>,
     pub(crate) images: Vec<(String, String)>,
+}
+
+impl Inputs {
+    /// The files, and the variables that compose gets for them.
+    pub(super) fn of_compose(files: &Files) -> Inputs {
+        let settings = files.variables.clone().into_iter().chain(files.inherited()).collect();
+        Inputs { files: files.list().unwrap_or_default(), settings, images: Vec::new() }
+    }
 }
 
 /// The parts of a run that exist before its hosts do.

@@ -2,7 +2,6 @@
 
 use super::parts::{Form, Ground, Inputs, Parts, setting};
 use crate::RunError;
-use crate::nodes::containers;
 use async_trait::async_trait;
 use cluster::testbed::{Hosts, Need};
 use cluster::{Lack, NodeIndex};
@@ -15,6 +14,9 @@ use tokio::task::JoinSet;
 
 /// Default length of a fault. A pod needs some seconds to return, and the next fault would wait for that.
 const FAULT_TIME: Duration = Duration::from_secs(10);
+
+/// Time limit for an adapter to answer `init`.
+const START_LIMIT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Pods {
@@ -49,7 +51,7 @@ impl Form for Pods {
     }
 
     fn start_limit(&self) -> Duration {
-        containers::START_LIMIT
+        START_LIMIT
     }
 
     fn inputs(&self) -> Inputs {

@@ -35,6 +35,9 @@ impl Form for System {
     fn lack(&self, need: Need) -> Option<Lack> {
         let System { file, placement } = self;
         foreign_lack(need).or_else(|| file.lack(need)).or_else(|| match (need, placement) {
+            (Need::Disks | Need::SlowDisks | Need::DataFiles, Placement::ThisMachine(Kind::Compose)) => {
+                Containers::lack(need).or_else(|| Lack::always(file.no_disk()?))
+            }
             (_, Placement::ThisMachine(Kind::Compose)) => Containers::lack(need),
             (Need::Upgrade, _)
                 if file.upgrade.as_ref().is_some_and(|upgrade| upgrade.environment.is_empty()) =>
@@ -55,6 +58,11 @@ impl Form for System {
 
     fn inputs(&self) -> Inputs {
         let file = &self.file;
+        if let Some(files) = file.compose_files() {
+            let mut inputs = Inputs::of_compose(&files);
+            inputs.files.push(file.path.clone());
+            return inputs;
+        }
         let own = file.built_in.is_empty().then(|| file.path.clone());
         let configuration = file.server.iter().flat_map(|server| server.config.paths.clone());
         Inputs {
@@ -97,7 +105,7 @@ impl Form for System {
         let layout = match placement {
             Placement::ThisMachine(Kind::Compose) => {
                 let made = containers::of_system(file, (ids, members), folder, ground.needs_volumes());
-                let (made, layout) = made.await.map_err(setting)?;
+                let (made, layout) = made.await?;
                 containers = Some(made);
                 layout
             }

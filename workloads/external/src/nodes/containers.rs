@@ -1,55 +1,62 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
-use super::adapter::Adapter;
 use crate::system_file::compose_file;
-use crate::transport::connections::Connections;
-use crate::{ComplaintKind, SystemFile};
+use crate::{RunError, SystemFile};
 use async_trait::async_trait;
 use cluster::testbed::{Database, Hosts, Launch, Layout, Limits};
 use cluster::{ClusterError, Node, NodeIndex};
-use remote::compose::{Containers, Setup, free_subnet};
+use remote::compose::{Containers, Files, Setup, free_subnet};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::sleep;
 
-/// Time limit for a container to be healthy, and for an adapter to answer `init`.
-pub(crate) const START_LIMIT: Duration = Duration::from_secs(60);
-/// Time between two looks at the addresses of the members.
-const ADDRESS_POLL: Duration = Duration::from_millis(100);
-
-pub(crate) async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), String> {
-    let (containers, nodes, servers) = Containers::create(setup).await.map_err(|error| error.to_string())?;
+pub(crate) async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), RunError> {
+    let (containers, nodes, servers) =
+        Containers::create(setup).await.map_err(|error| RunError::Setting(error.to_string()))?;
     let containers = Arc::new(containers);
     Ok((Arc::clone(&containers), Layout::new(containers, nodes, servers)))
 }
 
-/// Creates a container for each node of a system file, and starts none.
+/// Starts the services of a system file with `[compose]`. For one with `image`, creates a container for each node, and starts none.
 pub(crate) async fn of_system(
     file: &SystemFile,
     (ids, members): (&[String], usize),
     folder: &Path,
     disks: bool,
-) -> Result<(Arc<Containers>, Layout), String> {
-    let path = folder.join("compose.json");
-    let subnet = free_subnet().await.map_err(|error| error.to_string())?;
-    let written = fs::create_dir_all(folder)
-        .and_then(|()| fs::write(&path, compose_file::render(file, members, &subnet)));
-    written.map_err(|error| format!("{}: {error}", path.display()))?;
-    let mut setup = Setup::new(vec![path], ids.to_vec(), folder.to_owned());
-    (setup.starts, setup.data) = (false, Some(compose_file::VOLUME.to_owned()));
-    setup.disks = if disks { ids[..members].to_vec() } else { Vec::new() };
+) -> Result<(Arc<Containers>, Layout), RunError> {
+    let setup = match file.compose_setup(folder, disks) {
+        Some(setup) => setup,
+        None => setup_of_image(file, (ids, members), folder, disks).await?,
+    };
     let (containers, mut layout) = create(setup).await?;
     for (node, role) in layout.nodes.iter_mut().zip(file.roles(members)) {
         let address = containers.address(node.index);
         node.client_url = role.port.map(|port| format!("tcp://{address}:{port}")).unwrap_or_default();
-        if containers.disk(node.index).is_some() {
+        if containers.disk(node.index).is_some() && file.compose.is_none() {
             node.data.extend(Path::new(compose_file::DATA).file_name());
         }
     }
     Ok((containers, layout))
+}
+
+async fn setup_of_image(
+    file: &SystemFile,
+    (ids, members): (&[String], usize),
+    folder: &Path,
+    disks: bool,
+) -> Result<Setup, RunError> {
+    let path = folder.join("compose.json");
+    let subnet = free_subnet().await.map_err(|error| RunError::Setting(error.to_string()))?;
+    let written = fs::create_dir_all(folder)
+        .and_then(|()| fs::write(&path, compose_file::render(file, members, &subnet)));
+    written.map_err(|error| RunError::Setting(format!("{}: {error}", path.display())))?;
+    let mut setup =
+        Setup::new(Files { paths: vec![path], ..Files::default() }, ids.to_vec(), folder.to_owned());
+    (setup.starts, setup.data) = (false, Some(compose_file::VOLUME.to_owned()));
+    setup.disks = if disks { ids[..members].to_vec() } else { Vec::new() };
+    Ok(setup)
 }
 
 /// The services of compose files as a store. Their containers know how to start.
@@ -58,10 +65,11 @@ pub(crate) struct Services {
     pub(crate) containers: Arc<Containers>,
     /// The nodes that have an adapter.
     pub(crate) members: Vec<Node>,
+    pub(crate) start_limit: Duration,
 }
 
 impl Services {
-    pub(crate) fn addresses(&self) -> Vec<String> {
+    fn addresses(&self) -> Vec<String> {
         self.members.iter().map(|node| self.containers.address(node.index).to_string()).collect()
     }
 
@@ -71,31 +79,6 @@ impl Services {
         command.env("SERVICE", &self.containers.replicas()[node.0].service);
         command.env("IP", &all[node.0]).env("IPS", all.join(" ")).envs(cluster::proxies::bypass(&all));
         command
-    }
-
-    /// Starts the running adapters again whenever a member has got another address, as it may on an external network.
-    pub(crate) async fn follow_addresses(
-        self: Arc<Self>,
-        adapters: Vec<Adapter>,
-        connections: Arc<Connections>,
-    ) {
-        let mut known = self.addresses();
-        loop {
-            sleep(ADDRESS_POLL).await;
-            if std::mem::replace(&mut known, self.addresses()) == known {
-                continue;
-            }
-            for (at, Adapter { node, command, process }) in adapters.iter().enumerate() {
-                let mut process = process.lock().await;
-                let launch = || Ok(connections.launch(at, command(), &node.data));
-                if let Ok(Some(_)) = process.kill(node).await
-                    && let Err(error) = process.start(node, &launch, &*self.containers).await
-                {
-                    let reason = error.to_string();
-                    connections.network.complaints.add(&node.name, ComplaintKind::Ended, None, &reason);
-                }
-            }
-        }
     }
 }
 
@@ -110,6 +93,6 @@ impl Database for Services {
     }
 
     fn limits(&self) -> Limits {
-        Limits::of_any_store(START_LIMIT)
+        Limits::of_any_store(self.start_limit)
     }
 }

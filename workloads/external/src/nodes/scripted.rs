@@ -76,9 +76,12 @@ impl Database for Scripted {
     }
 
     async fn answers(&self, node: &Node) -> Result<(), String> {
-        match self.file().role(node.index, self.scripts.members).ready {
-            Some(text) => self.scripts.look(node.index, "ready", text).await.map(drop),
-            None => match self.scripts.hosts.knock(node).await {
+        match (self.file().role(node.index, self.scripts.members).ready, &self.containers) {
+            (Some(text), _) => self.scripts.look(node.index, "ready", text).await.map(drop),
+            (None, Some(containers)) if self.file().compose.is_some() => {
+                containers.check_health(node.index, node.index.0 < self.scripts.members).await
+            }
+            (None, _) => match self.scripts.hosts.knock(node).await {
                 Port::Accepts | Port::Unknown => Ok(()),
                 // The kernel of a container answers for a node without a port.
                 Port::Refuses if node.client_url.is_empty() => Ok(()),

@@ -218,6 +218,12 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
             script.variables.insert("DATA".to_owned(), compose_file::DATA.to_owned());
             script.variables.remove("ASSAY");
         }
+        if let Some(table) = &self.file.compose {
+            // The user's containers have neither the folder of the system file nor Assay's volume.
+            script.folder.clear();
+            script.variables.remove("DATA");
+            script.variables.extend(table.data_folder.clone().map(|folder| ("DATA".to_owned(), folder)));
+        }
         if self.placement.site().is_some() && !self.file.environment.contains_key("PACKAGES") {
             script.variables.insert("PACKAGES".to_owned(), packages_on_hosts().display().to_string());
         }

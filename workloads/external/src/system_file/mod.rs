@@ -1,6 +1,7 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
 pub(crate) mod compose_file;
+mod compose_table;
 mod config_file;
 pub(crate) mod endpoints;
 mod faults;
@@ -23,6 +24,7 @@ pub(crate) use roles::Role;
 
 use crate::toml_file::SystemError;
 use crate::workload::{Tables, WorkloadName};
+use compose_table::ComposeTable;
 use endpoints::{EndpointScripts, Endpoints};
 use faults::Upgrade;
 use requirements::Requirement;
@@ -56,7 +58,10 @@ pub struct SystemFile {
     /// The container image of the nodes.
     pub image: Option<String>,
     pub(crate) prepare: Option<String>,
+    /// Empty with `compose`.
+    #[serde(default)]
     pub(crate) start: String,
+    pub(crate) compose: Option<ComposeTable>,
     #[serde(default)]
     pub(crate) adapter: String,
     #[serde(default)]
@@ -161,7 +166,7 @@ impl SystemFile {
         self.nodes = Some(endpoints.addresses.len());
         self.running = Some(endpoints);
         (self.user, self.image, self.memory, self.fault_time) = Default::default();
-        (self.groups, self.vary, self.recovered) = Default::default();
+        (self.groups, self.vary, self.recovered, self.compose) = Default::default();
         self.faults = Some(Vec::new());
         self.requires.retain(|requirement| !requirement.server_only);
         Ok(())
@@ -174,7 +179,7 @@ impl SystemFile {
 
     /// The number of nodes of a run that names none.
     pub fn nodes(&self) -> usize {
-        self.nodes.unwrap_or(3)
+        self.nodes.or(self.compose.as_ref().map(|table| table.nodes.len())).unwrap_or(3)
     }
 
     /// The workloads of a run that names none, and their settings.
@@ -196,7 +201,7 @@ impl SystemFile {
 
     /// Whether a search may choose the number of nodes.
     pub fn leaves_size_open(&self) -> bool {
-        self.nodes.is_none() && !self.is_built_in()
+        self.nodes.is_none() && self.compose.is_none() && !self.is_built_in()
     }
 
     /// Whether it is the file of a ready store.
@@ -238,7 +243,8 @@ impl SystemFile {
 
     /// Time limit until a server is ready, and of each script that changes something.
     pub(crate) fn start_limit(&self) -> Duration {
-        self.time_limits.start.unwrap_or(Duration::from_secs(60))
+        let of_compose = self.compose.as_ref().map(|table| table.survey.start_limit).unwrap_or_default();
+        self.time_limits.start.unwrap_or(of_compose.max(Duration::from_secs(60)))
     }
 
     /// Time limit of each script that only asks.

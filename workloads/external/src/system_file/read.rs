@@ -72,6 +72,9 @@ impl SystemFile {
     }
 
     fn contradiction(&self) -> Option<String> {
+        if let Some(why) = self.contradiction_with_compose() {
+            return Some(why);
+        }
         if self.join.is_some() != self.leave.is_some() {
             return Some("`join` and `leave` belong together; add the other one".to_owned());
         }

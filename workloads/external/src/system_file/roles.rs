@@ -34,11 +34,15 @@ pub(crate) struct Role<'a> {
 impl SystemFile {
     /// The roles of all nodes: the store's `members` first, then those of each group.
     pub(crate) fn roles(&self, members: usize) -> impl Iterator<Item = Role<'_>> {
-        let own = (1..=members).map(|number| Role {
-            name: format!("n{number}"),
+        // The containers of `targets` follow those of the members.
+        let replicas = self.compose.as_ref().map_or(&[][..], |table| &table.survey.replicas);
+        let own = (1..=members.max(replicas.len())).map(move |number| Role {
+            name: replicas
+                .get(number - 1)
+                .map_or_else(|| format!("n{number}"), |replica| replica.name.clone()),
             number,
-            port: Some(self.port),
-            ready: self.ready.as_deref(),
+            port: (number <= members).then_some(self.port),
+            ready: if number <= members { self.ready.as_deref() } else { None },
             user: self.user.as_deref(),
             image: self.image.as_deref(),
             prepare: self.prepare.as_deref(),

@@ -3,6 +3,8 @@
 /// A system file that explains itself, for the example in [`TEMPLATE_PROGRAMS`].
 pub const TEMPLATE: &str = include_str!("../../template/store.toml");
 
+/// The same for the services of a compose file. It lacks their names.
+pub const TEMPLATE_COMPOSE: &str = include_str!("../../template/compose.toml");
 /// The system file of etcd. Its adapter is among the [`TEMPLATE_PROGRAMS`].
 pub const TEMPLATE_ETCD: &str = include_str!("../../template/etcd.toml");
 /// The system file of Assay's server, with the same adapter.

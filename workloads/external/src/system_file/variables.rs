@@ -15,6 +15,9 @@ impl SystemFile {
     /// # Errors
     /// If the file has no such variable.
     pub fn set(&mut self, name: &str, value: &str) -> Result<(), SystemError> {
+        if self.compose_files().is_some_and(|files| files.variable_names().contains(name)) {
+            self.environment.entry(name.to_owned()).or_default();
+        }
         set(&mut self.environment, &self.path, name, value)?;
         if self.running.is_some() && !self.is_in_force(name) {
             return Err(SystemError(format!(
@@ -90,6 +93,8 @@ impl SystemFile {
         let own =
             own.into_iter().chain(self.running.iter().flat_map(|endpoints| endpoints.variables(node.0)));
         variables.extend(own.map(|(name, value)| (name.to_owned(), value)));
+        let replica = self.compose.as_ref().and_then(|table| table.survey.replicas.get(node.0));
+        variables.extend(replica.map(|replica| ("SERVICE".to_owned(), replica.service.clone())));
         let mut rest = &addresses[members..];
         for (GroupName(name), group) in &self.groups {
             let of_group = rest.split_off(..usize::from(group.nodes));

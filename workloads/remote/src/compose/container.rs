@@ -1,5 +1,6 @@
 //! A container as the server of a node.
 
+use super::daemon;
 use super::engine::{Engine, EngineError, Inspection, State};
 use super::follower::Follower;
 use async_trait::async_trait;
@@ -7,7 +8,6 @@ use cluster::linux::proc;
 use cluster::linux::process::log_tail;
 use cluster::testbed::{Hosts, Launcher, Server};
 use cluster::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState};
-use nix::unistd::geteuid;
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use std::time::Duration;
@@ -35,6 +35,13 @@ const MEMORY_MAX: u64 = 1 << 50;
 pub(super) trait Origin: Send + Sync + Debug {
     /// Makes sure that the container exists. Returns what it runs, for the log.
     async fn provide(&mut self, launch: Launcher<'_>) -> Result<String, ClusterError>;
+
+    async fn start(&mut self, engine: &Engine, container: &str) -> Result<(), ClusterError> {
+        engine
+            .start(container)
+            .await
+            .map_err(|error| error.during(format!("starting the container {container}")))
+    }
 
     /// Completes a start of the container.
     async fn started(&self) -> Result<(), ClusterError> {
@@ -177,7 +184,7 @@ impl Server for Container {
         self.drain().await;
         let what = self.origin.provide(launch).await?;
         let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-        self.engine.start(&self.name).await.map_err(self.failed("starting"))?;
+        self.origin.start(&self.engine, &self.name).await?;
         self.follow(node, &what, since).await?;
         Ok(self.pid)
     }
@@ -214,7 +221,7 @@ impl Server for Container {
     /// The first process and its descendants. Orphans are among them, because it adopts them.
     fn pids(&self) -> Vec<u32> {
         // A harness in a container has other process ids than the engine.
-        if self.pid == 0 || !geteuid().is_root() || super::inside() {
+        if self.pid == 0 || !daemon::can_enter() || super::inside() {
             return Vec::new();
         }
         let (mut all, mut at) = (vec![self.pid], 0);

@@ -57,11 +57,6 @@ impl EngineError {
         matches!(self, EngineError::Refused { status: StatusCode::CONFLICT, .. })
     }
 
-    /// Whether a subnet belongs to another network.
-    pub(super) fn is_overlap(&self) -> bool {
-        matches!(self, EngineError::Refused { message, .. } if message.contains("overlap"))
-    }
-
     /// Whether the container could temporarily not be frozen. The text is runc's.
     pub(super) fn cannot_freeze(&self) -> bool {
         matches!(self, EngineError::Refused { message, .. } if message.contains("unable to freeze"))
@@ -228,38 +223,6 @@ impl Engine {
     /// Describes an image by its id or name.
     pub(super) async fn image(&self, image: &str) -> Result<Value, EngineError> {
         self.get(&format!("/images/{image}/json")).await
-    }
-
-    pub(super) async fn network(&self, network: &str) -> Result<Value, EngineError> {
-        self.get(&format!("/networks/{}", escaped(network))).await
-    }
-
-    /// Creates a network. The description of one serves as settings.
-    pub(super) async fn create_network(&self, settings: &Value) -> Result<(), EngineError> {
-        self.exchange(Method::POST, "/networks/create", Some(settings)).await.map(drop)
-    }
-
-    pub(super) async fn remove_network(&self, network: &str) -> Result<(), EngineError> {
-        self.exchange(Method::DELETE, &format!("/networks/{}", escaped(network)), None).await.map(drop)
-    }
-
-    /// Puts a container on a network.
-    pub(super) async fn connect(
-        &self,
-        network: &str,
-        container: &str,
-        endpoint: &Value,
-    ) -> Result<(), EngineError> {
-        let request = json!({ "Container": container, "EndpointConfig": endpoint });
-        self.exchange(Method::POST, &format!("/networks/{}/connect", escaped(network)), Some(&request))
-            .await
-            .map(drop)
-    }
-
-    pub(super) async fn disconnect(&self, network: &str, container: &str) -> Result<(), EngineError> {
-        let path = format!("/networks/{}/disconnect", escaped(network));
-        let request = json!({ "Container": container });
-        self.exchange(Method::POST, &path, Some(&request)).await.map(drop)
     }
 
     /// Describes a container by its id or name.

@@ -7,7 +7,9 @@ pub(super) const OWNER: &str = "assay.owner";
 /// The compose project of a container that the harness creates.
 pub(super) const PROJECT: &str = "assay.project";
 
-/// Compose's own labels, in all its versions: the project, the service and the replica of a container.
+/// The service of a container in the user's files. In a run, each replica is a service of its own.
+pub(super) const SERVICE: &str = "assay.service";
+
+/// Compose's own labels, in all its versions: the project and the service of a container.
 pub(super) const COMPOSE_PROJECT: &str = "com.docker.compose.project";
 pub(super) const COMPOSE_SERVICE: &str = "com.docker.compose.service";
-pub(super) const COMPOSE_NUMBER: &str = "com.docker.compose.container-number";

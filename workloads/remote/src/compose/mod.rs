@@ -13,6 +13,7 @@
 //! [`Containers`] are those of a user's compose file, with any store. There the harness runs on the host.
 mod container;
 mod containers;
+mod daemon;
 mod engine;
 mod fleet;
 mod follower;
@@ -24,7 +25,7 @@ mod labels;
 mod machine;
 mod server;
 
-pub use containers::{Containers, Replica, Setup};
+pub use containers::{Containers, Files, Likely, Replica, Setup, Survey, Variables};
 pub(crate) use fleet::Fleet;
 pub use fleet::NODES_MAX;
 pub use host::sweep;

@@ -49,9 +49,9 @@ pub struct Store {
     #[arg(long, value_name = "FILE", requires = "adapted")]
     #[serde(with = "text")]
     pub adapter: Option<PathBuf>,
-    /// Set an environment variable of the --program, or replace one in the [environment] of the --store or --system-file.
+    /// Set an environment variable of the --program or --compose-file, or replace one in the [environment] of the --store or --system-file.
     /// A ready store takes VERSION=SERIES, and a server also PROGRAMS=FOLDER and CONFIG=FILE.
-    #[arg(long, value_name = "NAME=VALUE", requires = "subject", conflicts_with = "compose_file", value_parser = variable)]
+    #[arg(long, value_name = "NAME=VALUE", requires = "subject", value_parser = variable)]
     #[serde(with = "text")]
     pub env: Vec<(String, String)>,
     /// With `--scenario -`, the test sends and records all requests itself. The store needs no adapter then, and --workload

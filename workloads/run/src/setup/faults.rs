@@ -198,6 +198,9 @@ fn for_nodes(
     {
         let remedy = match request.store.compose_file.is_empty() {
             true if request.pods.statefulset.is_some() => "scale the StatefulSet".to_owned(),
+            true if tested.properties().file.is_some_and(|file| file.compose_files().is_some()) => {
+                "name more services in `nodes` of [compose]".to_owned()
+            }
             true => format!("use --nodes {least}"),
             false => "name more services in --nodes-from".to_owned(),
         };

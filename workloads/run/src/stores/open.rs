@@ -11,6 +11,8 @@ use cluster::task::WaitFor;
 use cluster::{Kind, netns, virtual_time};
 use external::{Endpoints, Placement, Program, RunError, Subject, SystemFile};
 use remote::Site;
+use remote::compose::Files;
+use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -135,7 +137,7 @@ pub fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, 
     let subject = match (&store.adapter, program_of(request)) {
         (Some(adapter), _) if !store.compose_file.is_empty() => {
             let survey = Subject::compose(
-                store.compose_file.clone(),
+                Files { paths: store.compose_file.clone(), variables: store.env.iter().cloned().collect() },
                 store.nodes_from.clone(),
                 store.targets.clone(),
                 adapter,
@@ -216,6 +218,9 @@ pub fn system(
     notes: &mut Vec<String>,
 ) -> Result<Subject, Failure> {
     set_variables(&mut file, variables)?;
+    if file.compose_files().is_some() && matches!(cluster, Cluster::Auto | Cluster::Compose) {
+        return system_in_compose(file, name, nodes);
+    }
     let kind = if file.image.is_some() && cluster == Cluster::Auto {
         if virtual_time::is_chosen() {
             return Err(Failure::Usage(format!(
@@ -231,6 +236,19 @@ pub fn system(
     let nodes = nodes.unwrap_or(file.nodes());
     Subject::system(name, file, kind, nodes)
         .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
+}
+
+fn system_in_compose(file: SystemFile, name: &Path, nodes: Option<usize>) -> Result<Subject, Failure> {
+    let usage = |why: &dyn Display| Failure::Usage(format!("{}: {why}", name.display()));
+    if virtual_time::is_chosen() {
+        return Err(usage(&"--virtual-time does not reach into the containers of [compose]; leave it out"));
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let subject = runtime.wait_for(Subject::system_in_compose(name, file)).map_err(|error| usage(&error))?;
+    if nodes.is_some_and(|nodes| nodes != subject.members()) {
+        return Err(usage(&"each container is a node; leave out --nodes, and change `nodes` in [compose]"));
+    }
+    Ok(subject)
 }
 
 #[cfg(test)]

@@ -111,7 +111,8 @@ fn system_file(store: &request::Store) -> Result<Option<SystemFile>, Failure> {
 }
 
 pub(crate) fn has_containers(store: &request::Store) -> Result<bool, Failure> {
-    Ok(!store.compose_file.is_empty() || system_file(store)?.is_some_and(|file| file.image.is_some()))
+    Ok(!store.compose_file.is_empty()
+        || system_file(store)?.is_some_and(|file| file.image.is_some() || file.compose_files().is_some()))
 }
 
 /// Parses `NAME=VALUE,NAME=VALUE`. A value may contain commas.

@@ -1,14 +1,20 @@
-//! The configuration in a user's compose files: services, replicas, profiles, images and networks.
+//! The user's compose files, as compose resolves them.
 
-use super::super::host::{Project, docker};
+use super::super::host::{Compose, docker};
+use super::files::Files;
+use super::mounts::Mount;
+use super::volume;
 use cluster::ClusterError;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::ffi::OsStr;
+use std::path::{self, PathBuf};
+use std::time::Duration;
 
-/// The files that compose looks for in a folder, in its order. Source: Compose specification, "Compose file".
-const USUAL: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+/// Time limit for compose to resolve the files.
+const CONFIG_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for a container to come up, beyond the `start_period` of its health check.
+const START_TIME: Duration = Duration::from_secs(60);
 
 /// A container of a service, as a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,29 +27,105 @@ pub struct Replica {
     pub no_disk: Option<String>,
 }
 
-/// The merged files, with variables replaced and with the services of all profiles.
+/// The facts that a run needs before it creates anything.
+#[derive(Clone, Debug, Default)]
+pub struct Survey {
+    /// The nodes, in the order of their services.
+    pub replicas: Vec<Replica>,
+    /// Time limit for a node to come up.
+    pub start_limit: Duration,
+}
+
+/// The merged files, with variables replaced, and with only the services that run.
 #[derive(Debug)]
 pub(super) struct Config {
-    pub(super) files: Vec<PathBuf>,
-    merged: Value,
+    files: Vec<PathBuf>,
+    /// The folder to which paths in the files are relative.
+    pub(super) folder: PathBuf,
+    /// The name of the project if the user starts it.
+    pub(super) name: String,
+    pub(super) merged: Value,
 }
 
 impl Config {
-    /// Reads the files. A folder stands for the files that compose would use in it.
-    pub(super) async fn read(project: &Project, paths: &[PathBuf]) -> Result<Config, ClusterError> {
-        let mut files = Vec::new();
-        for path in paths {
-            match fs::metadata(path) {
-                Ok(found) if found.is_dir() => files.extend(files_in(path, env::var("COMPOSE_FILE").ok())?),
-                Ok(_) => files.push(path.clone()),
-                Err(error) => return Err(ClusterError::Spec(format!("{}: {error}", path.display()))),
+    /// Reads the services of the active profiles, and the `named` ones with their dependencies.
+    pub(super) async fn read(
+        compose: Compose,
+        input: &Files,
+        named: &[String],
+    ) -> Result<Config, ClusterError> {
+        let files = input.list()?;
+        let first = path::absolute(files.first().cloned().unwrap_or_default());
+        let folder = first.map_err(ClusterError::io("looking for the compose file"))?.with_file_name("");
+        let mut config = Config { files, folder, name: String::new(), merged: Value::Null };
+        config.merged = config.resolve(compose, input, &[]).await?;
+        if let Some(name) = config.merged["name"].as_str() {
+            config.name = name.to_owned();
+            for service in named {
+                config.enable(compose, input, service).await?;
+            }
+        } else {
+            // docker-compose 1.29 prints no name, and the services of all profiles.
+            let of_folder = || config.folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            let name = input.variable(&config.folder, "COMPOSE_PROJECT_NAME").unwrap_or_else(of_folder);
+            config.name = name.to_lowercase();
+            config.name.retain(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
+            config.retain_active(
+                &input.variable(&config.folder, "COMPOSE_PROFILES").unwrap_or_default(),
+                named,
+            );
+        }
+        Ok(config)
+    }
+
+    async fn resolve(
+        &self,
+        compose: Compose,
+        input: &Files,
+        services: &[&str],
+    ) -> Result<Value, ClusterError> {
+        let files = self.files.iter().flat_map(|file| ["--file".as_ref(), file.as_os_str()]);
+        let arguments = files.chain(["config"].iter().chain(services).map(OsStr::new)).collect();
+        let text = compose.run_with(arguments, &input.variables, CONFIG_TIMEOUT).await;
+        serde_yaml_ng::from_str(&text.map_err(|error| self.mistake(error))?)
+            .map_err(|error| self.mistake(error))
+    }
+
+    /// Adds a service of another profile, with all that it needs. [`Config::replicas`] reports an unknown one.
+    async fn enable(&mut self, compose: Compose, input: &Files, service: &str) -> Result<(), ClusterError> {
+        if !self.service(service).is_null() {
+            return Ok(());
+        }
+        let more = match self.resolve(compose, input, &["--", service]).await {
+            Err(error) if error.to_string().contains(&format!("no such service: {service}")) => return Ok(()),
+            more => more?,
+        };
+        for section in ["services", "networks", "volumes", "configs", "secrets"] {
+            for (name, entry) in entries(&more[section]) {
+                self.merged[section][name] = entry.clone();
             }
         }
-        let mut config = Config { files, merged: Value::Null };
-        let text = project.compose_files(&config.files, &["--profile", "*", "config"]).await;
-        let text = text.map_err(|error| config.mistake(error))?;
-        config.merged = serde_yaml_ng::from_str(&text).map_err(|error| config.mistake(error))?;
-        Ok(config)
+        Ok(())
+    }
+
+    fn retain_active(&mut self, profiles: &str, named: &[String]) {
+        let is_active = |service: &Value| match service["profiles"].as_array() {
+            Some(own) if !own.is_empty() => {
+                profiles.split(',').any(|profile| profile == "*" || own.contains(&profile.into()))
+            }
+            Some(_) | None => true,
+        };
+        let active = self.services().filter(|(_, service)| is_active(service)).map(|(name, _)| name);
+        let mut pending: Vec<String> = active.chain(named).cloned().collect();
+        let mut kept = BTreeSet::new();
+        while let Some(name) = pending.pop() {
+            if kept.insert(name.clone()) {
+                pending.extend(entries(&self.service(&name)["depends_on"]).map(|(name, _)| name.clone()));
+            }
+        }
+        if let Some(services) = self.merged["services"].as_object_mut() {
+            services.retain(|name, _| kept.contains(name));
+        }
     }
 
     /// An error that the user must correct in the files.
@@ -52,20 +134,33 @@ impl Config {
         ClusterError::Spec(format!("{}: {text}", files.join(", ")))
     }
 
-    fn services(&self) -> impl Iterator<Item = (&String, &Value)> {
-        self.merged["services"].as_object().into_iter().flatten()
+    pub(super) fn services(&self) -> impl Iterator<Item = (&String, &Value)> {
+        entries(&self.merged["services"])
     }
 
-    fn service(&self, name: &str) -> &Value {
+    pub(super) fn service(&self, name: &str) -> &Value {
         &self.merged["services"][name]
+    }
+
+    /// The name of each container of a service, as a node.
+    pub(super) fn replica_names(&self, service: &str) -> Vec<String> {
+        let count = count(self.service(service));
+        let name = |number| {
+            let mut own = format!("{service}-{number}");
+            // Another service may have that name.
+            while !self.service(&own).is_null() {
+                own.push('_');
+            }
+            own
+        };
+        if count == 1 { vec![service.to_owned()] } else { (1..=count).map(name).collect() }
     }
 
     /// The containers of these services, in their order.
     pub(super) fn replicas(&self, services: &[String]) -> Result<Vec<Replica>, ClusterError> {
-        let mut all: Vec<Replica> = Vec::new();
+        let mut all = Vec::new();
         for (at, name) in services.iter().enumerate() {
             let service = self.service(name);
-            let count = count(service);
             if service.is_null() {
                 let known: Vec<&str> = self.services().map(|(name, _)| name.as_str()).collect();
                 return Err(
@@ -73,163 +168,114 @@ impl Config {
                 );
             } else if services[..at].contains(name) {
                 return Err(self.mistake(format!("the service `{name}` is named twice")));
-            } else if count == 0 {
+            } else if count(service) == 0 {
                 return Err(self.mistake(format!("the service `{name}` has 0 replicas; name another one")));
             } else if let Some(mode) = service["network_mode"].as_str().filter(|mode| *mode != "bridge") {
                 return Err(self.mistake(format!(
                     "the service `{name}` has no address of its own (network_mode: {mode}); put it on a network"
                 )));
             }
-            for number in 1..=count {
-                let mut own = if count == 1 { name.clone() } else { format!("{name}-{number}") };
-                // Another service may have that name.
-                while count > 1 && !self.service(&own).is_null() {
-                    own.push('_');
-                }
-                all.push(Replica { name: own, service: name.clone(), no_disk: None });
-            }
+            let replica = |own| Replica { name: own, service: name.clone(), no_disk: None };
+            all.extend(self.replica_names(name).into_iter().map(replica));
         }
         Ok(all)
     }
 
-    /// The mounts that the engine will report for each container that certainly runs if `services` are nodes.
-    pub(super) async fn foresee_mounts(&self, services: &[String]) -> Vec<Value> {
+    /// The folder of a service that a disk replaces; `named` is the user's choice. `image` is the one that the service runs.
+    pub(super) async fn data_folder(
+        &self,
+        service: &str,
+        image: Option<&str>,
+        named: Option<&str>,
+    ) -> Result<String, String> {
+        let format = "{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}";
+        let declared = match image {
+            Some(image) => docker(["image", "inspect", "--format", format, image]).await.unwrap_or_default(),
+            None => String::new(),
+        };
         let mut all = Vec::new();
-        for (name, service) in
-            self.services().filter(|(name, _)| !self.has_profile(name) || services.contains(name))
-        {
-            let mut mounts: Vec<Value> =
-                service["volumes"].as_array().into_iter().flatten().map(mount).collect();
-            if let Some(image) = service["image"].as_str()
-                && services.contains(name)
-            {
-                let format = "{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}";
-                let declared =
-                    docker(["image", "inspect", "--format", format, image]).await.unwrap_or_default();
-                mounts
-                    .extend(declared.lines().filter(|path| !path.is_empty()).map(|path| mount(&path.into())));
+        for (name, settings) in self.services() {
+            let mut listed = settings["volumes"].as_array().cloned().unwrap_or_default();
+            if name == service {
+                listed.extend(declared.lines().filter(|path| !path.is_empty()).map(Value::from));
             }
             let mut places = BTreeSet::new();
-            mounts.retain(|mount| {
-                places.insert(PathBuf::from(mount["Destination"].as_str().unwrap_or_default()))
-            });
-            for number in 0..count(service) {
+            let mounts =
+                listed.iter().map(Mount::of).filter(|mount| places.insert(PathBuf::from(&mount.target)));
+            let mounts: Vec<Value> = mounts.map(|mount| mount.described()).collect();
+            for number in 0..count(settings) {
                 all.push(json!({ "Id": format!("{name} {number}"), "Name": name, "Mounts": mounts }));
             }
         }
-        all
+        let own = all.iter().find(|container| container["Name"] == service).unwrap_or(&Value::Null);
+        volume::choose(own, &all, named).map_err(|why| format!("the service `{service}` {why}"))
     }
 
-    /// Whether compose starts the service only if it is named, or if its profile is active.
-    pub(super) fn has_profile(&self, service: &str) -> bool {
-        self.service(service)["profiles"].as_array().is_some_and(|profiles| !profiles.is_empty())
+    /// Time limit for any one service to come up.
+    pub(super) fn start_limit(&self) -> Duration {
+        let periods =
+            self.services().filter_map(|(_, service)| duration(&service["healthcheck"]["start_period"]));
+        START_TIME.saturating_add(periods.max().unwrap_or_default())
     }
 
-    /// The services that build an image with a name of the user's choice, each with that name.
-    pub(super) fn builds(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.services()
-            .filter(|(_, service)| !service["build"].is_null())
-            .filter_map(|(name, service)| Some((name.as_str(), service["image"].as_str()?)))
-    }
-
-    /// The services that run an image.
-    pub(super) fn users(&self, image: &str) -> impl Iterator<Item = &String> {
-        self.services().filter(move |(_, service)| service["image"] == image).map(|(name, _)| name)
-    }
-
-    /// A further compose file that gives other names to images, in all services that use them.
-    pub(super) fn renaming(&self, images: &[(&str, String)]) -> Value {
-        let renamed = |(name, service): (&String, &Value)| {
-            let (_, new) = images.iter().find(|(old, _)| service["image"] == *old)?;
-            Some((name.clone(), json!({ "image": new })))
+    /// Time limit for compose to start all services, even if each waits for the last possible health check of another.
+    pub(super) fn up_limit(&self) -> Duration {
+        let of_service = |(_, service): (_, &Value)| {
+            let check = &service["healthcheck"];
+            // Source of the defaults: Dockerfile reference, `HEALTHCHECK`.
+            let time = |key: &str| duration(&check[key]).unwrap_or(Duration::from_secs(30));
+            let retries = check["retries"].as_u64().and_then(|count| count.try_into().ok()).unwrap_or(3);
+            let checks =
+                if check.is_null() { Duration::ZERO } else { time("interval").saturating_mul(retries) };
+            START_TIME
+                .saturating_add(checks)
+                .saturating_add(duration(&check["start_period"]).unwrap_or_default())
         };
-        let mut file = json!({ "services": self.services().filter_map(renamed).collect::<Map<_, _>>() });
-        // Old releases of docker-compose merge only files of one version.
-        if let Some(version) = self.merged.get("version") {
-            file["version"] = version.clone();
-        }
-        file
+        self.services().map(of_service).fold(START_TIME, Duration::saturating_add)
     }
 
-    /// Docker's name of each network of a service, and the endpoint on it in the form of the engine's API.
-    pub(super) fn endpoints(&self, project: &str, service: &str) -> Vec<(String, Value)> {
-        let endpoint = |(key, settings): (&String, &Value)| {
-            let network = &self.merged["networks"][key];
-            let name = network["name"].as_str().or(network["external"]["name"].as_str());
-            let mut aliases = settings["aliases"].as_array().cloned().unwrap_or_default();
-            aliases.push(service.into());
-            let addresses = json!({
-                "IPv4Address": settings["ipv4_address"],
-                "IPv6Address": settings["ipv6_address"],
-                "LinkLocalIPs": settings["link_local_ips"],
-            });
-            let name = name.map_or_else(|| format!("{project}_{key}"), str::to_owned);
-            (name, json!({ "Aliases": aliases, "IPAMConfig": addresses }))
-        };
-        self.service(service)["networks"].as_object().into_iter().flatten().map(endpoint).collect()
-    }
-
-    /// Whether the files name this address, for a container, a gateway or anything else.
-    pub(super) fn mentions(&self, address: &str) -> bool {
-        self.merged.to_string().contains(&format!("\"{address}\""))
+    #[cfg(test)]
+    pub(super) fn of(text: &str) -> Config {
+        let merged = serde_yaml_ng::from_str(text).unwrap();
+        Config { files: vec!["c.yml".into()], folder: "/".into(), name: "shop".into(), merged }
     }
 }
 
-fn count(service: &Value) -> u64 {
+/// The keys and values of a mapping; none if it is absent.
+pub(super) fn entries(mapping: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    mapping.as_object().into_iter().flatten()
+}
+
+pub(super) fn count(service: &Value) -> u64 {
     service["deploy"]["replicas"].as_u64().or(service["scale"].as_u64()).unwrap_or(1)
 }
 
-/// An entry of `volumes` in the short or the long syntax, as the engine describes it. An anonymous volume has no source.
-fn mount(entry: &Value) -> Value {
-    let (source, target, is_writable) =
-        match entry.as_str().map(|text| text.split(':').collect::<Vec<_>>()).as_deref() {
-            Some([target]) => (None, Some(*target), true),
-            Some([source, target, options @ ..]) => (
-                Some(*source),
-                Some(*target),
-                options.iter().flat_map(|list| list.split(',')).all(|option| option != "ro"),
-            ),
-            Some([]) | None => (
-                entry["source"].as_str(),
-                entry["target"].as_str(),
-                entry["read_only"] != true && entry["type"] != "tmpfs",
-            ),
+/// Parses a time such as `1m30s`. Source: Compose specification, "Specifying durations".
+fn duration(value: &Value) -> Option<Duration> {
+    let is_of_number = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let text = value.as_str()?;
+    let numbers = text.split(|letter| !is_of_number(letter)).filter(|number| !number.is_empty());
+    let units = text.split(is_of_number).filter(|unit| !unit.is_empty());
+    let seconds = |(number, unit): (&str, &str)| {
+        let factor = match unit {
+            "h" => 3600.0,
+            "m" => 60.0,
+            "s" => 1.0,
+            "ms" => 0.001,
+            _ => 0.0,
         };
-    let kind = if source.is_some_and(|source| source.starts_with('/')) { "bind" } else { "volume" };
-    json!({ "Type": kind, "Source": source, "Destination": target, "RW": is_writable })
-}
-
-/// The files that compose uses in a folder: those in `COMPOSE_FILE`, which `.env` may set, or else the usual file and
-/// its override file.
-fn files_in(folder: &Path, variable: Option<String>) -> Result<Vec<PathBuf>, ClusterError> {
-    let in_dot_env = || {
-        let text = checker::text_file::read_configuration(&folder.join(".env")).ok()?;
-        let value = text.lines().rfind(|line| line.starts_with("COMPOSE_FILE="))?.split_once('=')?.1;
-        Some(value.trim().trim_matches(['"', '\'']).to_owned())
+        Some(number.parse::<f64>().ok()? * factor)
     };
-    if let Some(list) = variable.or_else(in_dot_env).filter(|list| !list.is_empty()) {
-        let separator = env::var("COMPOSE_PATH_SEPARATOR").unwrap_or_else(|_| ":".to_owned());
-        return Ok(list.split(&separator).map(|file| folder.join(file)).collect());
-    }
-    let Some(usual) = USUAL.iter().map(|name| folder.join(name)).find(|file| file.is_file()) else {
-        let text = format!("{} has none of {}; name the compose file", folder.display(), USUAL.join(", "));
-        return Err(ClusterError::Spec(text));
-    };
-    let overrides = ["override.yml", "override.yaml"].map(|ending| usual.with_extension(ending));
-    Ok([usual].into_iter().chain(overrides.into_iter().find(|file| file.is_file())).collect())
+    Duration::try_from_secs_f64(numbers.zip(units).map(seconds).sum::<Option<f64>>()?).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn config(text: &str) -> Config {
-        Config { files: vec!["c.yml".into()], merged: serde_yaml_ng::from_str(text).unwrap() }
-    }
-
     #[test]
     fn each_replica_is_a_node() {
-        let config = config(
+        let config = Config::of(
             "services: {a: {deploy: {replicas: 2}}, a-1: {}, b: {scale: 0}, c: {network_mode: host}, d: {scale: 1}}",
         );
         let names = |services: &str| {
@@ -248,28 +294,20 @@ mod tests {
     }
 
     #[test]
-    fn built_image_is_renamed_for_all_its_users() {
-        let config =
-            config("services: {a: {build: ., image: x}, b: {image: x}, c: {image: y}, d: {build: .}}");
-        assert_eq!(config.builds().collect::<Vec<_>>(), [("a", "x")]);
-        let wanted = json!({ "services": { "a": { "image": "p-0" }, "b": { "image": "p-0" } } });
-        assert_eq!(config.renaming(&[("x", "p-0".to_owned())]), wanted);
+    fn services_of_other_profiles_run_only_for_a_node() {
+        let mut config = Config::of(
+            "services: {a: {}, b: {profiles: [x]}, c: {profiles: [y]}, d: {profiles: [z], depends_on: {e: {}}}, e: {profiles: [z]}}",
+        );
+        config.retain_active("w,x", &["d".to_owned()]);
+        assert_eq!(config.services().map(|(name, _)| name).collect::<Vec<_>>(), ["a", "b", "d", "e"]);
     }
 
     #[test]
-    fn folder_stands_for_the_files_that_compose_uses() {
-        let folder = tempfile::tempdir().unwrap();
-        let names = |variable: Option<&str>| -> Vec<String> {
-            let files = files_in(folder.path(), variable.map(str::to_owned)).unwrap();
-            files.iter().map(|file| file.strip_prefix(&folder).unwrap().display().to_string()).collect()
-        };
-        assert!(files_in(folder.path(), None).unwrap_err().to_string().contains("compose.yaml"));
-        for file in ["docker-compose.yml", "docker-compose.override.yaml"] {
-            fs::write(folder.path().join(file), "").unwrap();
-        }
-        assert_eq!(names(None), ["docker-compose.yml", "docker-compose.override.yaml"]);
-        fs::write(folder.path().join(".env"), "\u{feff}COMPOSE_FILE=\"a.yml:b.yml\"\r\n").unwrap();
-        assert_eq!(names(None), ["a.yml", "b.yml"]);
-        assert_eq!(names(Some("c.yml")), ["c.yml"]);
+    fn start_period_extends_the_limits() {
+        let config = Config::of(
+            "services: {a: {}, b: {healthcheck: {start_period: 2m30s, interval: 1500ms, retries: 2}}}",
+        );
+        assert_eq!(config.start_limit(), Duration::from_secs(210));
+        assert_eq!(config.up_limit(), Duration::from_secs(333));
     }
 }

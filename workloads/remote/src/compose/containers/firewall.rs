@@ -3,8 +3,10 @@
 //! The rules are in the container's own network namespace, so they disappear with it. Docker makes a new namespace at
 //! each start. Outgoing packets are never dropped, because the sender would get an error that no network gives.
 
+use super::super::daemon;
 use super::super::engine::Engine;
 use super::namespace::Namespace;
+use super::shaping::{Purpose, Senders, Shaping};
 use checker::sort::SharedSort;
 use cluster::linux::{iptables, proc};
 use cluster::{Block, ClusterError, NodeIndex};
@@ -35,6 +37,8 @@ pub(super) struct Firewall {
     /// The last known addresses, in their order: IPv4 first.
     addresses: Mutex<Vec<Address>>,
     state: tokio::sync::Mutex<State>,
+    /// One for each [`Purpose`].
+    shapings: [Shaping; 2],
 }
 
 #[derive(Debug, Default)]
@@ -55,7 +59,15 @@ struct State {
 impl Firewall {
     pub(super) fn new(engine: Engine, project: &str, container: &str) -> Firewall {
         let (project, container) = (project.to_owned(), container.to_owned());
-        Firewall { engine, project, container, addresses: Mutex::default(), state: Default::default() }
+        let shapings = [Purpose::Latency, Purpose::Faults].map(Shaping::new);
+        Firewall {
+            engine,
+            project,
+            container,
+            addresses: Mutex::default(),
+            state: Default::default(),
+            shapings,
+        }
     }
 
     pub(super) fn addresses(&self) -> Vec<Address> {
@@ -90,7 +102,8 @@ impl Firewall {
             .collect();
         addresses.shared_sort_by_key(|(address, _)| address.is_ipv6());
         if !addresses.is_empty() {
-            addresses.extend(pid.into_iter().flat_map(link_local).map(|address| (address.into(), None)));
+            let visible = if daemon::is_outside() { None } else { pid };
+            addresses.extend(visible.into_iter().flat_map(link_local).map(|address| (address.into(), None)));
             *self.addresses.lock() = addresses;
         }
         Ok(pid.is_some())
@@ -106,11 +119,34 @@ impl Firewall {
         if let (Some(pid), None) = (state.pid, &state.namespace) {
             match Namespace::enter(&self.project, &self.container, pid).await {
                 Ok(namespace) => state.namespace = Some(Arc::new(namespace)),
-                Err(_) if has_ended(pid) => {}
+                Err(_) if self.has_ended(pid).await => {}
                 Err(error) => return Err(error),
             }
         }
         Ok(state.namespace.clone())
+    }
+
+    /// Docker learns of the end of a process a moment later than the kernel.
+    async fn has_ended(&self, pid: u32) -> bool {
+        if daemon::is_outside() {
+            return self.engine.inspect(&self.container).await.is_ok_and(|found| found.state.pid != pid);
+        }
+        proc::stat(pid).is_none_or(|stat| matches!(stat.state, 'Z' | 'X'))
+    }
+
+    pub(super) fn shaping(&self, purpose: Purpose) -> &Shaping {
+        &self.shapings[purpose as usize]
+    }
+
+    /// Replaces the disturbances of a purpose. Does nothing while the container does not run.
+    pub(super) async fn disturb(&self, purpose: Purpose, senders: Senders) -> Result<(), ClusterError> {
+        if self.shaping(purpose).stays_idle(&senders) {
+            return Ok(());
+        }
+        match self.namespace().await? {
+            Some(namespace) => self.shaping(purpose).set(&namespace, senders).await,
+            None => Ok(()),
+        }
     }
 
     /// Replaces all rules with `blocked`. Does nothing while the container does not run.
@@ -159,11 +195,6 @@ impl Firewall {
         iptables::add(&mut all, state.seen.clone());
         Ok(all)
     }
-}
-
-/// Docker learns of the end of a process a moment later than the kernel.
-fn has_ended(pid: u32) -> bool {
-    proc::stat(pid).is_none_or(|stat| matches!(stat.state, 'Z' | 'X'))
 }
 
 /// Returns the rules of each of [`PROGRAMS`].

@@ -1,34 +1,37 @@
 //! What containers cannot do.
 
+use super::super::daemon;
 use super::super::images::Image;
+use cluster::Kind;
 use cluster::Lack;
 use cluster::hosts::preflight::{no_loop_devices, on_path};
 use cluster::linux::disk::Throttle;
 use cluster::testbed::Need;
-use nix::unistd::geteuid;
 use std::path::Path;
 use std::process::{Command, Stdio};
+
+const OUTSIDE: &str = "Assay runs in a container, and cannot enter those of the docker daemon outside";
 
 pub(super) fn lack(need: Need) -> Option<Lack> {
     let never = |text: &str| Some(Lack { text: text.to_owned(), of_machine: false });
     let not_here = |text: String| Lack { text, of_machine: true };
     match need {
         Need::Links | Need::ClientLinks => no_iptables().map(not_here),
-        Need::Payload => {
-            if geteuid().is_root() {
-                no_iptables().or_else(no_payload).map(not_here)
-            } else {
-                Some(not_here("a probe with payload between containers needs root".to_owned()))
-            }
+        Need::Payload | Need::Packets | Need::DataFiles | Need::Disks | Need::SlowDisks
+            if daemon::is_outside() =>
+        {
+            Some(not_here(format!("{OUTSIDE}; run Assay on the daemon's machine")))
         }
+        Need::Payload | Need::Packets if !daemon::can_enter() => {
+            Some(not_here("only root can look at the packets of containers; use sudo".to_owned()))
+        }
+        Need::Payload => no_iptables().or_else(no_payload).map(not_here),
+        Need::Packets => no_iptables().map(not_here).or_else(|| need.lack_of_hosts(Kind::Netns)),
         Need::DataFiles | Need::Disks => no_loop_devices().map(not_here),
         Need::SlowDisks if !Path::new("/sys/fs/cgroup/blkio").exists() => Some(not_here(
             "with cgroup v2, a process cannot be throttled without leaving its container".to_owned(),
         )),
         Need::SlowDisks => no_loop_devices().or_else(Throttle::lack).map(not_here),
-        Need::Packets => {
-            Lack::of_namespaces("packet faults need a system file, and its nodes in network namespaces")
-        }
         Need::Syscalls => {
             never("strace does not reach into containers; use a system file with --cluster netns or local")
         }
@@ -49,13 +52,14 @@ fn succeeds(command: &mut Command) -> bool {
 }
 
 fn no_iptables() -> Option<String> {
-    if geteuid().is_root() {
+    if daemon::can_enter() {
         return (!on_path("iptables-restore"))
             .then(|| "there is no program `iptables`; install it".to_owned());
     }
     let image = Image::harness();
+    let why = if daemon::is_outside() { OUTSIDE } else { "only root can enter the network of a container" };
     (!succeeds(Command::new("docker").args(["image", "inspect", &image.name])))
-        .then(|| format!("a partition needs root, or an image with iptables; {}", image.missing()))
+        .then(|| format!("{why}, so a partition needs an image with iptables; {}", image.missing()))
 }
 
 /// Tries a rule in a new network namespace, which ends with the command.

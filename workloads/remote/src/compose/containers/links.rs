@@ -2,9 +2,10 @@
 //! ends have.
 
 use super::firewall::{Blocked, Firewall};
+use super::shaping::{Purpose, Senders};
 use cluster::linux::address::own_address;
 use cluster::task::erased;
-use cluster::{Block, ClusterError, Hindrance, Link, NodeIndex, Probe};
+use cluster::{Block, ClusterError, Delays, Disturbed, Hindrance, Link, NodeIndex, Probe};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,11 +17,17 @@ pub(super) struct Links {
     firewalls: Vec<Arc<Firewall>>,
     /// Locked while rules are changed.
     hindrance: Mutex<Hindrance>,
+    /// The steady delays, and whether probes get them too.
+    latency: parking_lot::Mutex<(Delays, bool)>,
 }
 
 impl Links {
     pub(super) fn new(firewalls: impl Iterator<Item = Firewall>) -> Links {
-        Links { firewalls: firewalls.map(Arc::new).collect(), hindrance: Mutex::default() }
+        Links {
+            firewalls: firewalls.map(Arc::new).collect(),
+            hindrance: Mutex::default(),
+            latency: Default::default(),
+        }
     }
 
     /// The address at which clients reach a node, once it is known.
@@ -32,7 +39,8 @@ impl Links {
     pub(super) async fn notice(&self, node: NodeIndex) -> Result<(), ClusterError> {
         let all = self.hindrance.lock().await;
         self.is_up(node).await?;
-        if *all == Hindrance::default() { Ok(()) } else { self.enforce(&all).await }
+        let is_calm = *all == Hindrance::default() && self.latency.lock().0.is_empty();
+        if is_calm { Ok(()) } else { self.enforce(&all).await }
     }
 
     pub(super) async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
@@ -44,8 +52,37 @@ impl Links {
         self.enforce(all).await
     }
 
+    pub(super) async fn delay(&self, delays: &Delays, includes_probes: bool) -> Result<(), ClusterError> {
+        let all = self.hindrance.lock().await;
+        *self.latency.lock() = (delays.clone(), includes_probes);
+        self.enforce(&all).await
+    }
+
+    /// The addresses from which the packets to a node are disturbed.
+    fn senders(&self, links: &Delays, to: usize, includes_probes: bool) -> Senders {
+        let mut disturbed = BTreeMap::new();
+        for (link, &disturbance) in links.iter().filter(|(link, _)| link.to.0 == to) {
+            for (address, _) in self.firewalls[link.from.0].addresses() {
+                if let IpAddr::V4(address) = address {
+                    disturbed.insert(address, (disturbance, link.from));
+                }
+            }
+        }
+        Senders { disturbed, includes_probes }
+    }
+
+    pub(super) fn disturbed(&self, purpose: Purpose) -> BTreeMap<Link, Disturbed> {
+        let mut all = BTreeMap::new();
+        for (to, firewall) in self.firewalls.iter().enumerate() {
+            let counts = firewall.shaping(purpose).counts().into_iter();
+            all.extend(counts.map(|(from, count)| (Link::new(from, NodeIndex(to)), count)));
+        }
+        all
+    }
+
     /// Changes the rules of all nodes in parallel, even if one fails.
     async fn enforce(&self, all: &Hindrance) -> Result<(), ClusterError> {
+        let (delays, delays_probes) = self.latency.lock().clone();
         let mut changes = JoinSet::new();
         for (to, firewall) in self.firewalls.iter().enumerate() {
             let mut blocked = Blocked::new();
@@ -59,7 +96,13 @@ impl Links {
                 blocked.extend(clients.map(|address| (address, (Block::Packets, None))));
             }
             let firewall = Arc::clone(firewall);
-            changes.spawn(erased(async move { firewall.block(blocked).await }));
+            let of_latency = self.senders(&delays, to, delays_probes);
+            let of_faults = self.senders(&all.disturbed, to, false);
+            changes.spawn(erased(async move {
+                firewall.block(blocked).await?;
+                firewall.disturb(Purpose::Latency, of_latency).await?;
+                firewall.disturb(Purpose::Faults, of_faults).await
+            }));
         }
         changes.join_all().await.into_iter().collect()
     }

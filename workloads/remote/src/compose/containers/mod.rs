@@ -1,23 +1,34 @@
 //! The containers of a compose file that was written without this program, as the hosts of nodes.
 //!
-//! Compose creates all services as a project of its own, so that it decides what the files mean. The containers of nodes
-//! are then created again with fixed addresses, and with disks if faults need them. The files
-//! are not changed.
+//! Compose resolves the user's files into one `config`. From that, `setup` derives the file of a project that shares no name,
+//! network, volume, folder or image with the user's own. Compose creates and starts the containers of that project. The faults act
+//! on them through the engine.
 
-mod blueprint;
+mod builds;
 mod config;
+mod copies;
+mod derived;
+mod description;
+mod files;
 mod firewall;
 mod lack;
+mod likely;
 mod links;
+mod mounts;
 mod namespace;
+mod networks;
 mod others;
-mod pinning;
 mod readiness;
 mod scripts;
+mod services;
 mod setup;
+mod shaping;
+mod starter;
 mod volume;
 mod whole;
 
-pub use config::Replica;
+pub use config::{Replica, Survey};
+pub use files::{Files, Variables};
+pub use likely::Likely;
 pub use setup::Setup;
 pub use whole::Containers;

@@ -1,5 +1,6 @@
 //! The network namespace of a running container, for rules and probes. The container's image needs no program for them.
 
+use super::super::daemon;
 use super::super::host::docker;
 use super::super::images::Image;
 use super::super::labels::PROJECT;
@@ -8,7 +9,6 @@ use cluster::linux::place::Place;
 use cluster::linux::probe::{ACCEPT_RETRY, Responder};
 use cluster::linux::tool::{run, run_in};
 use cluster::{ClusterError, Probe};
-use nix::unistd::geteuid;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
@@ -28,7 +28,7 @@ const CONNECT: &str = r#"case $(LC_ALL=C timeout 1 bash -c 'exec 3<>"/dev/tcp/$0
 
 #[derive(Debug)]
 pub(super) enum Namespace {
-    /// A thread of this process in it, which needs root.
+    /// A thread of this process in it, which needs root on the daemon's machine.
     Thread(Place),
     /// The id of a further container in it.
     Sidecar(String),
@@ -37,7 +37,7 @@ pub(super) enum Namespace {
 impl Namespace {
     /// Enters the namespace of a container whose first process is `pid`.
     pub(super) async fn enter(project: &str, container: &str, pid: u32) -> Result<Namespace, ClusterError> {
-        if geteuid().is_root() {
+        if daemon::can_enter() {
             let entering = ClusterError::io(format!("entering the network of {container}"));
             return Place::beside(container, pid).map(Namespace::Thread).map_err(entering);
         }

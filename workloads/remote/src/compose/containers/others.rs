@@ -2,7 +2,7 @@
 
 use super::super::engine::Engine;
 use super::super::labels::COMPOSE_PROJECT;
-use super::blueprint::Blueprint;
+use super::description::Description;
 use cluster::ClusterError;
 use serde_json::Value;
 use std::fs::File;
@@ -26,7 +26,7 @@ pub(super) async fn troubles(containers: &[Value]) -> Vec<String> {
     let mut troubles = Vec::new();
     for container in containers {
         if let Some(trouble) = trouble(container) {
-            let container = Blueprint::of(container);
+            let container = Description::of(container);
             let (service, log) = (container.service(), log_end(&container.name).await);
             troubles.push(format!("the service `{service}` {trouble}; its log ends: {log}"));
         }

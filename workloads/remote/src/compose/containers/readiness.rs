@@ -1,7 +1,8 @@
 //! Whether the server in a container is up, and the start of nodes that have a restart policy.
 
+use super::super::daemon;
 use super::super::engine::{Engine, EngineError};
-use super::blueprint::Blueprint;
+use super::description::Description;
 use super::{others, scripts};
 use cluster::linux::place::Place;
 use cluster::linux::proc::{self, Listener};
@@ -13,9 +14,6 @@ use tokio::time::sleep;
 
 /// Time limit of a health check that names none. Source: Dockerfile reference, `HEALTHCHECK`.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Time limit for the nodes to get past their failed starts.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time after which a container that shows no sign of serving counts as started.
 const STEADY: Duration = Duration::from_secs(3);
@@ -42,7 +40,7 @@ pub(super) enum Evidence {
 pub(super) async fn check(
     engine: &Engine,
     place: &Place,
-    container: &Blueprint,
+    container: &Description,
     serves: bool,
 ) -> Result<Evidence, String> {
     let found = engine.inspect(&container.name).await;
@@ -54,6 +52,9 @@ pub(super) async fn check(
         let script = Script { limit: HEALTH_TIMEOUT, ..Script::default() };
         let output = script.run_as(command, |command| place.spawn(command)).await;
         return output.map(|_| Evidence::Serves).map_err(|error| format!("its health check fails: {error}"));
+    }
+    if daemon::is_outside() {
+        return Ok(Evidence::Runs);
     }
     let tcp = proc::tcp_listeners(state.pid);
     if tcp.iter().flatten().chain(&proc::udp_listeners(state.pid)).any(is_of_store) {
@@ -78,16 +79,17 @@ pub(super) async fn settle(
     engine: &Engine,
     place: &Place,
     project: &str,
-    nodes: &mut [Blueprint],
+    nodes: &[Description],
+    limit: Duration,
 ) -> Result<Vec<String>, ClusterError> {
     let mut remarks = Vec::new();
     let mut has_failed = false;
     for node in nodes {
-        if !node.take_restart_policy() {
+        if !node.has_restart_policy {
             continue;
         }
         if !has_failed {
-            let why = wait_until_up(engine, place, project, node).await?;
+            let why = wait_until_up(engine, place, project, node, limit).await?;
             remarks.extend(why.map(|why| format!("{} did not come up in time: {why}", node.service())));
         }
         let found = end_restarts(engine, &node.name).await;
@@ -101,18 +103,19 @@ pub(super) async fn settle(
     Ok(remarks.into_iter().map(|remark| format!("before the load, {remark}")).collect())
 }
 
-/// Also returns if waiting longer is of no use. At the deadline, it returns why the node is not up.
+/// Also returns if waiting longer is of no use. At the limit, it returns why the node is not up.
 async fn wait_until_up(
     engine: &Engine,
     place: &Place,
     project: &str,
-    node: &Blueprint,
+    node: &Description,
+    limit: Duration,
 ) -> Result<Option<String>, ClusterError> {
-    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let begun = Instant::now();
     let (mut surveyed, mut latest) = (Instant::now(), (0, Instant::now()));
     loop {
         let answer = check(engine, place, node, true).await;
-        if answer == Ok(Evidence::Serves) || Instant::now() >= deadline {
+        if answer == Ok(Evidence::Serves) || begun.elapsed() >= limit {
             return Ok(answer.err());
         }
         let found = engine.inspect(&node.name).await;

@@ -1,19 +1,19 @@
 //! Commands that run scripts in the container of a node.
 
 use super::super::labels::PROJECT;
-use super::blueprint::Blueprint;
+use super::description::Description;
 use cluster::testbed::{RunAs, Script};
 use std::process::Command;
 
 /// Runs a script in a container that runs. Without a user or a folder, it gets those of the container.
-pub(super) fn inside(container: &Blueprint, script: &Script) -> Command {
+pub(super) fn inside(container: &Description, script: &Script) -> Command {
     let mut command = docker("exec", script, &[]);
     command.args([&container.name, "sh", "-euc", &script.text]);
     command
 }
 
 /// Runs a script for a container that does not run: in a new one with its image and volumes, and without a network.
-pub(super) fn beside(project: &str, container: &Blueprint, script: &Script) -> Command {
+pub(super) fn beside(project: &str, container: &Description, script: &Script) -> Command {
     let settings = &container.settings;
     let variables = settings["Env"].as_array().into_iter().flatten().map(|variable| ("env", variable));
     let own = variables.chain([("user", &settings["User"]), ("workdir", &settings["WorkingDir"])]);
@@ -30,7 +30,7 @@ pub(super) fn beside(project: &str, container: &Blueprint, script: &Script) -> C
 }
 
 /// Runs the container's health check; `None` if it has none. Docker's own result may be 30 s old.
-pub(super) fn health_check(container: &Blueprint) -> Option<Command> {
+pub(super) fn health_check(container: &Description) -> Option<Command> {
     let test = container.settings["Healthcheck"]["Test"].as_array()?;
     let mut words = test.iter().filter_map(|word| word.as_str());
     let mut command = Command::new("docker");

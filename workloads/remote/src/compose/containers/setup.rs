@@ -1,27 +1,35 @@
-//! Creates the containers of a compose file, and prepares those of the nodes for faults.
+//! Derives the project of a run from the user's files, and lets compose create it.
 
 use super::super::engine::Engine;
-use super::super::host::Project;
-use super::blueprint::Blueprint;
+use super::super::host::{docker, used_subnets};
+use super::super::labels::PROJECT;
 use super::config::{Config, Replica};
-use super::others::describe_all;
-use super::pinning;
-use super::volume::{self, Volume};
-use checker::sort::SharedSort;
+use super::copies::Copies;
+use super::derived::Derived;
+use super::files::Files;
+use super::mounts::{self, Mount};
+use super::networks::{self, Move};
+use super::volume::Volume;
+use super::{builds, others, services};
 use cluster::{ClusterError, NodeIndex, starting};
-use std::fs;
+use serde_json::Value;
 use std::path::PathBuf;
+use std::time::Duration;
+
+/// Time limit for building all images, and for pulling them.
+const IMAGES_TIMEOUT: Duration = Duration::from_secs(3600);
+/// Number of attempts if other programs take a subnet between its choice and its use.
+const ATTEMPTS: u64 = 4;
 
 /// Which containers to create.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Compose files; later ones override earlier ones. A folder stands for the files that compose uses in it.
-    pub files: Vec<PathBuf>,
+    pub files: Files,
     /// The services whose containers are nodes.
     pub services: Vec<String>,
     /// Folder for logs. With an empty path they are not kept.
     pub folder: PathBuf,
-    /// Whether compose starts all services, in the order of their dependencies. Otherwise no container is started.
+    /// Whether the files are the user's, so that compose starts the containers. Otherwise no container is started at first.
     pub starts: bool,
     /// The services whose containers have their data on disks of their own.
     pub disks: Vec<String>,
@@ -31,137 +39,131 @@ pub struct Setup {
 
 impl Setup {
     /// Starts all services, without disks.
-    pub fn new(files: Vec<PathBuf>, services: Vec<String>, folder: PathBuf) -> Setup {
+    pub fn new(files: Files, services: Vec<String>, folder: PathBuf) -> Setup {
         Setup { files, services, folder, starts: true, disks: Vec::new(), data: None }
     }
+}
+
+/// The parts that a run has in place of the user's.
+#[derive(Debug, Default)]
+pub(super) struct Replacements {
+    pub(super) copies: Copies,
+    pub(super) moves: Vec<Move>,
+    /// For each node.
+    pub(super) disks: Vec<Option<Volume>>,
+    /// They tell the user about the others.
+    pub(super) notes: Vec<String>,
 }
 
 /// The steps of a setup.
 pub(super) struct Builder<'a> {
     pub(super) setup: &'a Setup,
-    pub(super) project: &'a Project,
+    pub(super) derived: &'a Derived,
     pub(super) engine: &'a Engine,
     pub(super) config: Config,
+    pub(super) replicas: &'a [Replica],
 }
 
 impl Builder<'_> {
-    /// Builds the images that have a name of the user's choice, under names of the project. So they hold the current
-    /// sources and are removed with it, and no image of the user is replaced.
-    pub(super) async fn build_images(&mut self) -> Result<(), ClusterError> {
-        let mut names = Vec::new();
-        let mut arguments = vec!["--profile", "*", "build", "--force-rm"];
-        for (service, image) in self.config.builds() {
-            if names.iter().all(|(old, _)| *old != image) {
-                names.push((image, format!("{}-image-{}", self.project.name(), names.len() + 1)));
-                if self
-                    .config
-                    .users(image)
-                    .any(|user| !self.config.has_profile(user) || self.setup.services.contains(user))
-                {
-                    arguments.push(service);
+    pub(super) async fn create(mut self) -> Result<Replacements, ClusterError> {
+        self.provide_images().await?;
+        let Builder { config, derived, .. } = &self;
+        let mut own = Replacements::default();
+        let mut content = config.merged.clone();
+        services::remove(&mut content, &["name"]);
+        let services = services::derive(config, derived.project.name(), &mut own.notes);
+        content["services"] = services.map_err(|why| config.mistake(why))?;
+        let folder = derived.project.copies();
+        own.copies = Copies::make(folder, &mounts::written_paths(&content), &mut own.notes).await?;
+        mounts::use_copies(&mut content, &own.copies)
+            .map_err(ClusterError::io("preparing the mounted folders"))?;
+        for (node, replica) in self.replicas.iter().enumerate() {
+            let service = &mut content["services"][&replica.name];
+            own.disks.push(self.add_disk(NodeIndex(node), service).await?);
+        }
+        mounts::replace_volumes(&mut content, &config.name, &mut own.notes);
+        if let Err(error) = self.up(&content, &mut own).await {
+            let all = others::describe_all(self.engine, derived.project.name()).await.unwrap_or_default();
+            let lines = [vec![error.to_string()], others::troubles(&all).await, own.notes].concat();
+            return Err(ClusterError::Spec(lines.join("\n")));
+        }
+        Ok(own)
+    }
+
+    /// Builds the images that have sources, and pulls the missing ones.
+    async fn provide_images(&mut self) -> Result<(), ClusterError> {
+        let builders = builds::rename(&mut self.config, self.derived.project.name());
+        self.for_images(&["build", "--force-rm"], &builders).await?;
+        let mut missing = Vec::new();
+        for (service, image) in builds::finish(&mut self.config) {
+            if self.engine.image(&image).await.is_err_and(|error| error.is_missing()) {
+                missing.push(service);
+            }
+        }
+        self.for_images(&["pull", "--quiet"], &missing).await
+    }
+
+    /// Runs a command of compose that creates no container, network or volume.
+    async fn for_images(&self, command: &[&str], services: &[String]) -> Result<(), ClusterError> {
+        if services.is_empty() {
+            return Ok(());
+        }
+        starting::report(format!("waiting for `compose {}`", command[0]));
+        self.derived.edit(|content| {
+            content.clone_from(&self.config.merged);
+            let services = content["services"].as_object_mut().into_iter().flatten();
+            services.for_each(|(_, service)| services::remove(service, &["profiles"]));
+        })?;
+        let arguments: Vec<&str> =
+            command.iter().copied().chain(services.iter().map(String::as_str)).collect();
+        self.derived.compose(&arguments, IMAGES_TIMEOUT).await
+    }
+
+    /// Puts the data folder of a node on a disk, if the setup asks for that.
+    async fn add_disk(&self, node: NodeIndex, service: &mut Value) -> Result<Option<Volume>, ClusterError> {
+        let name = &self.replicas[node.0].service;
+        if !self.setup.disks.contains(name) {
+            return Ok(None);
+        }
+        let image = service["image"].as_str().unwrap_or_default();
+        let target = self.config.data_folder(name, Some(image), self.setup.data.as_deref()).await;
+        let target = target.map_err(|why| self.config.mistake(why))?;
+        // This container never starts. It only shows the first content of the folder.
+        let project = &self.derived.project;
+        let mut arguments = vec!["create".to_owned(), format!("--label={PROJECT}={}", project.name())];
+        arguments.extend(Mount::all_of(service).map(|mount| match mount.path() {
+            Some(path) => format!("--volume={path}:{}:ro", mount.target),
+            None => format!("--volume={}", mount.target),
+        }));
+        arguments.extend(["--network=none", image, "none"].map(str::to_owned));
+        let container = docker(arguments).await?;
+        let volume = Volume::make(&project.make_folder()?, node, (container.trim(), name), target).await?;
+        docker(["rm", "--volumes", container.trim()]).await?;
+        mounts::bind(service, &volume.disk.data(), &volume.target);
+        Ok(Some(volume))
+    }
+
+    /// Adds the networks, and runs `compose up`.
+    async fn up(&self, content: &Value, own: &mut Replacements) -> Result<(), ClusterError> {
+        let nodes: Vec<&str> = self.replicas.iter().map(|replica| replica.name.as_str()).collect();
+        let mode = if self.setup.starts { "--detach" } else { "--no-start" };
+        starting::report("waiting for `compose up`".to_owned());
+        for attempt in 1.. {
+            let mut complete = content.clone();
+            let choice = u64::from(std::process::id()) * attempt;
+            let moves = networks::derive(&mut complete, &nodes, used_subnets().await?, choice);
+            own.moves = moves.map_err(|why| self.config.mistake(why))?;
+            self.derived.edit(|content| *content = complete)?;
+            match self.derived.compose(&["up", mode], self.config.up_limit()).await {
+                Err(error) if error.to_string().contains("overlap") && attempt < ATTEMPTS => {
+                    self.derived.project.remove_labelled().await?;
+                }
+                outcome => {
+                    own.notes.extend(own.moves.iter().map(Move::note));
+                    return outcome;
                 }
             }
         }
-        if names.is_empty() {
-            return Ok(());
-        }
-        let file = self.setup.folder.join("compose.override.json");
-        let writing = ClusterError::io(format!("writing {}", file.display()));
-        fs::write(&file, format!("{:#}\n", self.config.renaming(&names))).map_err(writing)?;
-        let files = [self.config.files.clone(), vec![file]].concat();
-        // Compose would first look for these names in a registry.
-        if arguments.last() != Some(&"--force-rm") {
-            starting::report("waiting for `compose build`".to_owned());
-            self.project.compose_files(&files, &arguments).await?;
-        }
-        self.config.files = files;
-        Ok(())
-    }
-
-    /// Runs `compose up` for the active services, and for the named ones of other profiles.
-    pub(super) async fn up(&self, options: &[&str]) -> Result<(), ClusterError> {
-        let mut arguments = [&["up", "--no-recreate"], options].concat();
-        starting::report(format!("waiting for `compose up {}`", options.join(" ")));
-        match self.project.compose_files(&self.config.files, &arguments).await {
-            Err(ClusterError::Tool(tool)) if tool.message.contains("no service selected") => {}
-            outcome => drop(outcome?),
-        }
-        let named = self.setup.services.iter().filter(|service| self.config.has_profile(service));
-        let plain = arguments.len();
-        arguments.extend(named.map(String::as_str));
-        if arguments.len() > plain {
-            self.project.compose_files(&self.config.files, &arguments).await?;
-        }
-        Ok(())
-    }
-
-    /// Creates the containers again that compose has created, with changes to those of the nodes.
-    pub(super) async fn adapt(
-        &self,
-        replicas: &[Replica],
-    ) -> Result<Vec<(Blueprint, Option<Volume>)>, ClusterError> {
-        let described = describe_all(self.engine, self.project.name()).await?;
-        let mut all: Vec<Blueprint> = described.iter().map(Blueprint::of).collect();
-        for description in &described {
-            let id = description["Id"].as_str().unwrap_or_default();
-            let name = Blueprint::of(description).name;
-            all.iter_mut().for_each(|blueprint| blueprint.refer_by_name(id, &name));
-        }
-        let places = self.find(replicas, &all)?;
-        let mut nodes = Vec::new();
-        for (node, &at) in places.iter().enumerate() {
-            let mut blueprint = all[at].clone();
-            let service = blueprint.service().to_owned();
-            blueprint.keep_log();
-            if !self.setup.starts {
-                blueprint.take_restart_policy();
-            }
-            // docker-compose connects a container to its further networks only at the start.
-            for (network, endpoint) in self.config.endpoints(self.project.name(), &service) {
-                blueprint.endpoints.entry(network).or_insert(endpoint);
-            }
-            let mut volume = None;
-            if self.setup.disks.contains(&service) {
-                let target = volume::choose(&described[at], &described, self.setup.data.as_deref());
-                let target =
-                    target.map_err(|why| self.config.mistake(format!("the service `{service}` {why}")))?;
-                let folder = self.project.make_folder()?;
-                volume = Some(Volume::make(&folder, NodeIndex(node), &mut blueprint, target).await?);
-            }
-            nodes.push((blueprint, volume));
-        }
-        let recreate = async {
-            for blueprint in all.iter().rev() {
-                self.engine.remove_with_volumes(&blueprint.name).await?;
-            }
-            let mut blueprints: Vec<&mut Blueprint> =
-                nodes.iter_mut().map(|(blueprint, _)| blueprint).collect();
-            pinning::pin(self.engine, self.project.name(), &self.config, &mut blueprints).await?;
-            for (at, other) in all.iter().enumerate() {
-                let node = places.iter().position(|place| *place == at);
-                node.map_or(other, |node| &nodes[node].0).create(self.engine).await?;
-            }
-            Ok(())
-        };
-        let failed =
-            |error: super::super::engine::EngineError| error.during("preparing the containers for faults");
-        recreate.await.map_err(failed)?;
-        Ok(nodes)
-    }
-
-    /// The place of each node among the containers.
-    fn find(&self, replicas: &[Replica], all: &[Blueprint]) -> Result<Vec<usize>, ClusterError> {
-        let mut places = Vec::new();
-        for service in &self.setup.services {
-            let mut own: Vec<usize> = (0..all.len()).filter(|&at| all[at].service() == service).collect();
-            own.shared_sort_by_key(|&at| all[at].number());
-            let wanted = replicas.iter().filter(|replica| replica.service == *service).count();
-            if own.len() != wanted {
-                let text = format!("compose created {} containers of `{service}`, not {wanted}", own.len());
-                return Err(self.config.mistake(format!("{text}; a newer compose may understand the file")));
-            }
-            places.extend(own);
-        }
-        Ok(places)
+        unreachable!("the last attempt returns")
     }
 }

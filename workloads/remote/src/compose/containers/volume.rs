@@ -4,7 +4,7 @@
 //! image, or of a folder or volume of the user. The original is not changed.
 
 use super::super::host::docker;
-use super::blueprint::Blueprint;
+use super::description::Description;
 use checker::sort::SharedSort;
 use cluster::linux::disk::Disk;
 use cluster::linux::tool::run;
@@ -25,21 +25,20 @@ pub(super) struct Volume {
 }
 
 impl Volume {
-    /// Creates a disk in `folder` with the content that the container has at `target`, and adds it to the blueprint.
+    /// Creates a disk in `folder` with the content that a container of a service has at `target`.
     pub(super) async fn make(
         folder: &Path,
         node: NodeIndex,
-        container: &mut Blueprint,
+        (container, service): (&str, &str),
         target: String,
     ) -> Result<Volume, ClusterError> {
         let archive = folder.join(format!("{node}.tar"));
-        let copying = || ClusterError::io(format!("copying {target} of {}", container.name));
+        let copying = || ClusterError::io(format!("copying {target} of {service}"));
         let mut command = tokio::process::Command::new("docker");
-        command.args(["cp", "--follow-link", &format!("{}:{target}", container.name), "-"]);
+        command.args(["cp", "--follow-link", &format!("{container}:{target}"), "-"]);
         command.stdout(File::create(&archive).map_err(copying())?).stderr(Stdio::piped()).kill_on_drop(true);
         let output = command.spawn().map_err(copying())?.wait_with_output().await.map_err(copying())?;
         if !output.status.success() {
-            let service = container.service();
             let said = String::from_utf8_lossy(&output.stderr);
             return Err(ClusterError::Spec(format!(
                 "the service `{service}` has no folder {target} ({}); name one of its image or a volume with \
@@ -49,7 +48,6 @@ impl Volume {
         }
         let volume = Volume { disk: Disk::make(folder, node).await?, target, archive };
         volume.reset().await?;
-        container.bind(&volume.disk.data(), &volume.target);
         Ok(volume)
     }
 
@@ -101,7 +99,7 @@ pub(super) fn choose(container: &Value, all: &[Value], named: Option<&str>) -> R
                 && mounts.any(|its| its["Source"] == mount["Source"])
         };
         if let Some(other) = all.iter().find(mounts_it) {
-            let other = Blueprint::of(other);
+            let other = Description::of(other);
             return Err(format!(
                 "shares {target} with a container of `{}`, and a disk belongs to one container; give each its own \
                  volume, or {remedy}",
@@ -112,13 +110,12 @@ pub(super) fn choose(container: &Value, all: &[Value], named: Option<&str>) -> R
     Ok(target)
 }
 
-/// Empties the volumes of a container that was removed, by creating them again.
-pub(super) async fn renew(project: &str, container: &Value) -> Result<(), ClusterError> {
+/// Removes the volumes of a container that was removed. Compose creates them again.
+pub(super) async fn remove_named(project: &str, container: &Value) -> Result<(), ClusterError> {
     let label = format!("{}={project}", super::super::labels::COMPOSE_PROJECT);
     let own = docker(["volume", "ls", "--quiet", "--filter", &format!("label={label}")]).await?;
     for name in own.lines().filter(|name| writable(container).any(|mount| mount["Name"] == *name)) {
         docker(["volume", "rm", name]).await?;
-        docker(["volume", "create", "--label", &label, name]).await?;
     }
     Ok(())
 }

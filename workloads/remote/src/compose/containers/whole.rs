@@ -1,22 +1,28 @@
 //! A compose project from its creation to its removal.
 
-use super::super::container::{Container, Origin};
+use super::super::container::Container;
+use super::super::daemon;
 use super::super::engine::Engine;
-use super::super::host::{Compose, Project, Watchdog, socket};
-use super::blueprint::Blueprint;
-use super::config::{Config, Replica};
+use super::super::host::{Compose, Project, Watchdog, is_routed, socket};
+use super::config::{Config, Replica, Survey};
+use super::derived::Derived;
+use super::description::Description;
+use super::files::{Files, Variables};
 use super::firewall::Firewall;
 use super::links::Links;
 use super::namespace::DISCARD_PORT;
-use super::setup::{Builder, Setup};
-use super::volume::{self, Volume};
-use super::{lack, others, readiness, scripts};
+use super::services::{self, container_name};
+use super::setup::{Builder, Replacements, Setup};
+use super::shaping::Purpose;
+use super::starter::Starter;
+use super::{lack, others, readiness, scripts, volume};
 use async_trait::async_trait;
 use cluster::linux::disk::Disk;
 use cluster::linux::place::Place;
-use cluster::testbed::{Hosts, Launcher, Need, Port, Script, Server};
-use cluster::{ClusterError, Hindrance, Lack, Link, Node, NodeIndex, Probe};
+use cluster::testbed::{Hosts, Need, Port, Script, Server};
+use cluster::{ClusterError, Delays, Disturbed, Hindrance, Lack, Link, Node, NodeIndex, Probe};
 use parking_lot::Mutex;
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
@@ -26,16 +32,22 @@ use std::{fs, io};
 use tokio::net::TcpStream;
 use tokio::process::Child;
 
+/// The settings of a service that follow a change of its variables.
+const SWITCHED_KEYS: [&str; 5] = ["command", "entrypoint", "environment", "healthcheck", "image"];
+
 /// The containers of a compose project. [`Hosts::remove`] removes them. The watchdog does so if this value is dropped, or
 /// this process is killed.
 #[derive(Debug)]
 pub struct Containers {
     setup: Setup,
-    project: Project,
+    compose: Compose,
+    derived: Arc<Derived>,
     engine: Engine,
-    replicas: Vec<Replica>,
-    blueprints: Vec<Mutex<Blueprint>>,
-    volumes: Vec<Option<Volume>>,
+    survey: Survey,
+    descriptions: Vec<Mutex<Description>>,
+    /// For each node, the variables that [`Containers::switch`] has changed.
+    switched: Mutex<BTreeMap<NodeIndex, Variables>>,
+    own: Replacements,
     links: Arc<Links>,
     /// Starts the clients' processes.
     place: Place,
@@ -50,19 +62,18 @@ impl Containers {
     /// # Errors
     /// If docker or compose is missing, a file has a mistake, or a service cannot be a node.
     pub async fn survey(
-        files: &[PathBuf],
+        files: &Files,
         services: &[String],
         data: Option<&str>,
-    ) -> Result<Vec<Replica>, ClusterError> {
-        let config = Config::read(&Project::new(Compose::find().await?), files).await?;
+    ) -> Result<Survey, ClusterError> {
+        let config = Config::read(Compose::find().await?, files, services).await?;
         let mut replicas = config.replicas(services)?;
-        let all = config.foresee_mounts(services).await;
+        services::derive(&config, "", &mut Vec::new()).map_err(|why| config.mistake(why))?;
         for Replica { service, no_disk, .. } in &mut replicas {
-            let own = all.iter().find(|container| container["Name"] == *service);
-            let why = own.and_then(|own| volume::choose(own, &all, data).err());
-            *no_disk = why.map(|why| format!("the service `{service}` {why}"));
+            *no_disk =
+                config.data_folder(service, config.service(service)["image"].as_str(), data).await.err();
         }
-        Ok(replicas)
+        Ok(Survey { replicas, start_limit: config.start_limit() })
     }
 
     /// Why containers on this machine cannot meet a need; `None` if they can, or if it is up to the store. Disks and data
@@ -80,10 +91,12 @@ impl Containers {
     pub async fn create(
         mut setup: Setup,
     ) -> Result<(Containers, Vec<Node>, Vec<Box<dyn Server>>), ClusterError> {
-        let project = Project::new(Compose::find().await?);
+        let compose = Compose::find().await?;
+        let project = Project::new(compose);
         let engine = Engine::at(socket().await?.into());
-        let config = Config::read(&project, &setup.files).await?;
-        let replicas = config.replicas(&setup.services)?;
+        let config = Config::read(compose, &setup.files, &setup.services).await?;
+        let survey =
+            Survey { replicas: config.replicas(&setup.services)?, start_limit: config.start_limit() };
         let watchdog = Mutex::new(Some(Watchdog::post(&project)?));
         if setup.folder.as_os_str().is_empty() {
             setup.folder = project.make_folder()?;
@@ -91,35 +104,40 @@ impl Containers {
         let making = || ClusterError::io(format!("preparing {}", setup.folder.display()));
         fs::create_dir_all(&setup.folder).map_err(making())?;
         let place = Place::here("clients").map_err(making())?;
-        let mut builder = Builder { setup: &setup, project: &project, engine: &engine, config };
-        builder.build_images().await?;
-        builder.up(&["--no-start"]).await?;
-        let (mut blueprints, volumes): (Vec<_>, Vec<_>) = builder.adapt(&replicas).await?.into_iter().unzip();
-        if setup.starts
-            && let Err(error) = builder.up(&["--detach"]).await
-        {
-            let all = others::describe_all(&engine, project.name()).await.unwrap_or_default();
-            let lines = [vec![error.to_string()], others::troubles(&all).await].concat();
-            return Err(ClusterError::Spec(lines.join("\n")));
+        let derived =
+            Arc::new(Derived::new(project.clone(), config.folder.clone(), setup.files.variables.clone())?);
+        let replicas = &survey.replicas;
+        let own =
+            Builder { setup: &setup, derived: &derived, engine: &engine, config, replicas }.create().await?;
+        let mut descriptions = Vec::new();
+        for replica in replicas {
+            let name = container_name(project.name(), &replica.name);
+            let found =
+                engine.describe(&name).await.map_err(|error| error.during(format!("looking at {name}")))?;
+            descriptions.push(Description::of(&found));
         }
-        let remarks = readiness::settle(&engine, &place, project.name(), &mut blueprints).await?;
-        let firewall = |blueprint: &Blueprint| Firewall::new(engine.clone(), project.name(), &blueprint.name);
-        let links = Arc::new(Links::new(blueprints.iter().map(firewall)));
-        let blueprints = blueprints.into_iter().map(Mutex::new).collect();
+        let firewall =
+            |container: &Description| Firewall::new(engine.clone(), project.name(), &container.name);
+        let links = Arc::new(Links::new(descriptions.iter().map(firewall)));
+        check_route(&links).await?;
+        let remarks =
+            readiness::settle(&engine, &place, project.name(), &descriptions, survey.start_limit).await?;
         let containers = Containers {
             setup,
-            project,
+            compose,
+            derived,
             engine,
-            replicas,
-            blueprints,
-            volumes,
+            survey,
+            descriptions: descriptions.into_iter().map(Mutex::new).collect(),
+            switched: Mutex::default(),
+            own,
             links,
             place,
             remarks,
             watchdog,
         };
         let (mut nodes, mut servers) = (Vec::new(), Vec::new());
-        for index in (0..containers.replicas.len()).map(NodeIndex) {
+        for index in (0..containers.replicas().len()).map(NodeIndex) {
             let (node, server) = containers.node(index).await?;
             nodes.push(node);
             servers.push(Box::new(server) as Box<dyn Server>);
@@ -129,7 +147,7 @@ impl Containers {
 
     async fn node(&self, index: NodeIndex) -> Result<(Node, Container), ClusterError> {
         self.links.notice(index).await?;
-        let name = self.replicas[index.0].name.clone();
+        let name = self.replicas()[index.0].name.clone();
         let folder = &self.setup.folder;
         let node = Node {
             index,
@@ -142,7 +160,15 @@ impl Containers {
         };
         let container = self.container(index);
         let what = format!("container {container}");
-        let origin = Composed { links: Arc::clone(&self.links), node: index, what: what.clone() };
+        let origin = Starter {
+            derived: self.setup.starts.then(|| Arc::clone(&self.derived)),
+            links: Arc::clone(&self.links),
+            node: index,
+            service: node.name.clone(),
+            what: what.clone(),
+            id: self.describe(index).await?["Id"].take(),
+            limit: self.survey.start_limit,
+        };
         let mut server = Container::new(self.engine.clone(), container, origin);
         if self.setup.starts {
             server.adopt(&node, &what).await?;
@@ -152,11 +178,11 @@ impl Containers {
 
     /// The service and the name of each node.
     pub fn replicas(&self) -> &[Replica] {
-        &self.replicas
+        &self.survey.replicas
     }
 
-    fn blueprint(&self, node: NodeIndex) -> Blueprint {
-        self.blueprints[node.0].lock().clone()
+    fn description(&self, node: NodeIndex) -> Description {
+        self.descriptions[node.0].lock().clone()
     }
 
     /// Succeeds if a node's container runs, and passes its health check now. Without one, a node that `serves` clients
@@ -165,7 +191,7 @@ impl Containers {
     /// # Errors
     /// What was observed instead.
     pub async fn check_health(&self, node: NodeIndex, serves: bool) -> Result<(), String> {
-        readiness::check(&self.engine, &self.place, &self.blueprint(node), serves).await.map(drop)
+        readiness::check(&self.engine, &self.place, &self.description(node), serves).await.map(drop)
     }
 
     /// The id of the image that a node's container has, according to docker.
@@ -177,66 +203,112 @@ impl Containers {
     }
 
     /// Docker's description of a node's container.
-    pub async fn describe(&self, node: NodeIndex) -> Result<serde_json::Value, ClusterError> {
+    pub async fn describe(&self, node: NodeIndex) -> Result<Value, ClusterError> {
         let name = self.container(node);
         self.engine.describe(&name).await.map_err(|error| error.during(format!("looking at {name}")))
     }
 
-    /// Gives a node that does not run another image, or other values of variables. It keeps its addresses, its disk, and
-    /// its volumes that have a name.
+    /// Gives a node that does not run another image, or other values of variables. The variables apply to its service in the
+    /// files, and to its container. It keeps its addresses and its data.
     ///
     /// # Errors
-    /// If the image is missing, or docker fails.
+    /// If the image is missing, or compose fails.
     pub async fn switch(
         &self,
         node: NodeIndex,
         image: Option<&str>,
-        variables: &BTreeMap<String, String>,
+        variables: &Variables,
     ) -> Result<(), ClusterError> {
-        let mut blueprint = self.blueprint(node);
-        if let Some(new) = image {
-            if self.engine.image(new).await.is_err() {
-                self.engine.pull(new).await.map_err(|error| error.during(format!("fetching image {new}")))?;
+        if let Some(new) = image
+            && self.engine.image(new).await.is_err()
+        {
+            self.engine.pull(new).await.map_err(|error| error.during(format!("fetching image {new}")))?;
+        }
+        let mut files = self.setup.files.clone();
+        let mut switched = self.switched.lock().get(&node).cloned().unwrap_or_default();
+        switched.extend(variables.clone());
+        let before = Config::read(self.compose, &files, &self.setup.services).await?;
+        files.variables.extend(switched.clone());
+        let after = Config::read(self.compose, &files, &self.setup.services).await?;
+        let Replica { name, service, .. } = &self.replicas()[node.0];
+        let (old, mut new) = (before.service(service), after.service(service).clone());
+        let changed: Vec<&str> = SWITCHED_KEYS.into_iter().filter(|key| old[key] != new[key]).collect();
+        self.own.moves.iter().for_each(|moved| moved.apply(&mut new));
+        self.derived.edit(|content| {
+            let service = &mut content["services"][name];
+            changed.into_iter().for_each(|key| service[key] = new[key].take());
+            for (variable, value) in &switched {
+                service["environment"][variable] = value.replace('$', "$$").into();
             }
-            let old = self.engine.image(&self.image(node).await?).await;
-            blueprint.set_image(&old.map_err(|error| error.during("looking at the old image"))?, new);
+            if let Some(image) = image {
+                service["image"] = image.into();
+            }
+        })?;
+        self.switched.lock().insert(node, switched);
+        // Compose hands anonymous volumes on to the new container. A file of this program has its data elsewhere.
+        if !self.setup.starts {
+            self.remove_container(node).await?;
         }
-        for (name, value) in variables {
-            blueprint.set_variable(name, value);
-        }
-        self.recreate(node, blueprint, async { Ok(()) }).await
+        self.create_again(node).await
     }
 
-    /// Removes a node's container, and creates it from `blueprint` after `between`.
-    async fn recreate(
-        &self,
-        node: NodeIndex,
-        blueprint: Blueprint,
-        between: impl Future<Output = Result<(), ClusterError>>,
-    ) -> Result<(), ClusterError> {
-        let doing = || format!("creating {} again", blueprint.name);
-        self.engine.remove_with_volumes(&blueprint.name).await.map_err(|error| error.during(doing()))?;
-        let outcome = between.await;
-        blueprint.create(&self.engine).await.map_err(|error| error.during(doing()))?;
-        *self.blueprints[node.0].lock() = blueprint;
-        outcome
+    async fn remove_container(&self, node: NodeIndex) -> Result<(), ClusterError> {
+        let name = self.container(node);
+        self.engine.remove_with_volumes(&name).await.map_err(|error| error.during(format!("removing {name}")))
+    }
+
+    /// Lets compose create a node's container from the present file.
+    async fn create_again(&self, node: NodeIndex) -> Result<(), ClusterError> {
+        let service = &self.replicas()[node.0].name;
+        self.derived.edit(|content| {
+            services::remove(&mut content["services"][service], &["restart"]);
+            if let Some(deploy) = content["services"][service].get_mut("deploy") {
+                services::remove(deploy, &["restart_policy"]);
+            }
+        })?;
+        let arguments = ["up", "--no-start", "--no-deps", "--force-recreate", service];
+        self.derived.compose(&arguments, self.survey.start_limit).await?;
+        *self.descriptions[node.0].lock() = Description::of(&self.describe(node).await?);
+        Ok(())
+    }
+
+    /// Gives the volumes and folders of a node that was removed their first content. Those of several services stay.
+    async fn clear_mounts(&self, container: &Value) -> Result<(), ClusterError> {
+        let others = others::describe_all(&self.engine, self.project().name()).await?;
+        let mounts = others.iter().flat_map(|other| other["Mounts"].as_array()).flatten();
+        let shared: Vec<&str> = mounts.filter_map(|mount| mount["Source"].as_str()).collect();
+        for source in volume::writable(container).filter_map(|mount| mount["Source"].as_str()) {
+            if shared.iter().all(|other| !Path::new(other).starts_with(source)) {
+                self.own.copies.renew(Path::new(source)).await?;
+            }
+        }
+        volume::remove_named(self.project().name(), container).await
+    }
+
+    fn project(&self) -> &Project {
+        &self.derived.project
+    }
+
+    /// The parts that the run has in place of the user's.
+    pub fn notes(&self) -> &[String] {
+        &self.own.notes
     }
 
     pub(crate) fn container(&self, node: NodeIndex) -> String {
-        self.blueprint(node).name
+        self.description(node).name
     }
 
     /// Describes the services that failed, were restarted or are unhealthy, with the end of their logs.
     pub(crate) async fn troubles(&self, except: &[String]) -> Result<Vec<String>, ClusterError> {
-        let mut all = others::describe_all(&self.engine, self.project.name()).await?;
-        all.retain(|container| !except.iter().any(|service| service == Blueprint::of(container).service()));
+        let mut all = others::describe_all(&self.engine, self.project().name()).await?;
+        all.retain(|container| !except.iter().any(|service| service == Description::of(container).service()));
         Ok(others::troubles(&all).await)
     }
 
     /// Appends the output of each container to the file of its service, if that has one.
     pub(crate) async fn save_logs(&self, file: impl Fn(&str) -> Option<PathBuf>) -> Result<(), ClusterError> {
-        for container in others::describe_all(&self.engine, self.project.name()).await? {
-            let container = Blueprint::of(&container);
+        for container in others::describe_all(&self.engine, self.project().name()).await? {
+            let container = Description::of(&container);
             if let Some(path) = file(container.service()) {
                 others::save_log(&container.name, &path).await?;
             }
@@ -246,7 +318,8 @@ impl Containers {
 
     /// Removes everything, without saving logs.
     pub(crate) async fn discard(&self) -> Result<(), ClusterError> {
-        let removed = self.project.remove().await;
+        self.project().stop_compose();
+        let removed = self.project().remove().await;
         if let Some(watchdog) = self.watchdog.lock().take() {
             watchdog.dismiss();
         }
@@ -256,7 +329,6 @@ impl Containers {
 
 #[async_trait]
 impl Hosts for Containers {
-    /// An address that is not fixed is unspecified until the first start.
     fn address(&self, node: NodeIndex) -> IpAddr {
         self.links.address(node).unwrap_or(Ipv4Addr::UNSPECIFIED.into())
     }
@@ -266,21 +338,16 @@ impl Hosts for Containers {
     }
 
     async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {
-        let container = self.blueprint(node);
+        let container = self.description(node);
         let command = if self.links.is_up(node).await.map_err(|error| error.to_string())? {
             scripts::inside(&container, script)
         } else {
-            scripts::beside(self.project.name(), &container, script)
+            scripts::beside(self.project().name(), &container, script)
         };
         script.run_as(command, |command| self.place.spawn(command)).await
     }
 
     async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {
-        if !all.disturbed.is_empty() {
-            return Err(ClusterError::Spec(
-                "packets between containers cannot be delayed or lost".to_owned(),
-            ));
-        }
         self.links.apply(all).await
     }
 
@@ -296,6 +363,18 @@ impl Hosts for Containers {
         self.links.dropped().await
     }
 
+    fn disturbed(&self) -> BTreeMap<Link, Disturbed> {
+        self.links.disturbed(Purpose::Faults)
+    }
+
+    async fn delay(&self, delays: &Delays, includes_probes: bool) -> Option<Result<(), ClusterError>> {
+        Some(self.links.delay(delays, includes_probes).await)
+    }
+
+    fn delayed(&self) -> BTreeMap<Link, Disturbed> {
+        self.links.disturbed(Purpose::Latency)
+    }
+
     /// Without a known port, this only shows whether the container's kernel answers.
     async fn knock(&self, node: &Node) -> Port {
         // The address of a container that has ended may belong to another one.
@@ -307,19 +386,18 @@ impl Hosts for Containers {
     }
 
     fn disk(&self, node: NodeIndex) -> Option<&Disk> {
-        self.volumes[node.0].as_ref().map(|volume| &volume.disk)
+        self.own.disks[node.0].as_ref().map(|volume| &volume.disk)
     }
 
     /// The container is as it was before its first start.
     async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {
         let description = self.describe(node.index).await?;
-        let empty = async {
-            match &self.volumes[node.index.0] {
-                Some(volume) => volume.reset().await,
-                None => volume::renew(self.project.name(), &description).await,
-            }
+        self.remove_container(node.index).await?;
+        let cleared = match &self.own.disks[node.index.0] {
+            Some(volume) => volume.reset().await,
+            None => self.clear_mounts(&description).await,
         };
-        self.recreate(node.index, self.blueprint(node.index), empty).await
+        self.create_again(node.index).await.and(cleared)
     }
 
     async fn remove(&self) -> Vec<String> {
@@ -335,33 +413,28 @@ impl Hosts for Containers {
         if let Err(error) = self.discard().await {
             remarks.push(format!(
                 "something of the compose project {} may be left: {error}",
-                self.project.name()
+                self.project().name()
             ));
         }
         remarks
     }
 }
 
-/// The origin of a container that exists from the creation of its project on.
-#[derive(Debug)]
-struct Composed {
-    links: Arc<Links>,
-    node: NodeIndex,
-    what: String,
-}
-
-#[async_trait]
-impl Origin for Composed {
-    async fn provide(&mut self, _launch: Launcher<'_>) -> Result<String, ClusterError> {
-        Ok(self.what.clone())
-    }
-
-    async fn started(&self) -> Result<(), ClusterError> {
-        self.links.notice(self.node).await
-    }
-
-    /// Other services might fail without the node, and would then be reported.
-    async fn remove(&mut self) -> Result<bool, ClusterError> {
-        Ok(false)
+/// Fails if the containers' addresses exist only in a network of the daemon.
+async fn check_route(links: &Links) -> Result<(), ClusterError> {
+    links.is_up(NodeIndex(0)).await?;
+    match links.address(NodeIndex(0)) {
+        Some(IpAddr::V4(address)) if !is_routed(address) => Err(ClusterError::Docker {
+            doing: "connecting to the containers".to_owned(),
+            message: format!("there is no route to {address}, so adapters cannot reach them"),
+            remedy: if daemon::is_outside() {
+                "the daemon runs outside Assay's container or machine; start Assay's container with `--network host`"
+            } else {
+                "rootless Docker, rootless Podman and Docker Desktop hide the addresses of containers; use a daemon of root on \
+                 this machine"
+            }
+            .to_owned(),
+        }),
+        Some(_) | None => Ok(()),
     }
 }

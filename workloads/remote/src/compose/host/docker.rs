@@ -1,11 +1,13 @@
 //! Runs the docker and compose programs of the host.
 
 use cluster::{ClusterError, Tool};
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::path::PathBuf;
 use std::process::Stdio;
+use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
+use tokio::time::timeout;
 
 /// The compose file with machines, network and harness. In this crate it is a link to the file in the repository's
 /// root.
@@ -13,6 +15,9 @@ const FILE: &str = include_str!("../../../docker-compose.yml");
 
 /// Compose's environment variables that could make it use another file.
 const STRAY: [&str; 4] = ["COMPOSE_FILE", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES", "COMPOSE_PATH_SEPARATOR"];
+
+/// Time limit of a call that names none. On a busy machine, docker needs minutes to build a small image.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Runs docker with these arguments, and returns its output.
 ///
@@ -23,7 +28,7 @@ pub(in super::super) async fn docker<S: AsRef<OsStr>>(
 ) -> Result<String, ClusterError> {
     let mut command = Command::new("docker");
     command.args(arguments);
-    converse(command, "").await
+    converse(command, "", TIMEOUT).await
 }
 
 /// Starts docker with these arguments. It shares this program's output.
@@ -35,7 +40,7 @@ pub(super) fn docker_beside(arguments: &[&str]) -> Result<Child, ClusterError> {
 }
 
 /// Runs a command with `input`, and returns its standard output.
-async fn converse(mut command: Command, input: &str) -> Result<String, ClusterError> {
+async fn converse(mut command: Command, input: &str, limit: Duration) -> Result<String, ClusterError> {
     command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -53,7 +58,14 @@ async fn converse(mut command: Command, input: &str) -> Result<String, ClusterEr
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
     let failed = |message: String| ClusterError::Tool(Tool { command: line.clone(), message });
-    let output = child.wait_with_output().await.map_err(|e| failed(e.to_string()))?;
+    let late = |_| {
+        failed(format!(
+            "it has not ended after {} s; see what the containers and the docker daemon log",
+            limit.as_secs()
+        ))
+    };
+    let output =
+        timeout(limit, child.wait_with_output()).await.map_err(late)?.map_err(|e| failed(e.to_string()))?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
@@ -101,7 +113,7 @@ impl Compose {
             });
         }
         for compose in [Compose::Plugin, Compose::Program] {
-            if converse(compose.command(["version"]), "").await.is_ok() {
+            if converse(compose.command(["version"]), "", TIMEOUT).await.is_ok() {
                 return Ok(compose);
             }
         }
@@ -127,22 +139,19 @@ impl Compose {
         command
     }
 
-    /// Runs compose on files of the user, with the project's name.
+    /// Runs compose with further environment variables.
     ///
     /// # Errors
     /// Compose's error message.
-    pub(super) async fn run_files(
+    pub(in super::super) async fn run_with(
         self,
-        files: &[PathBuf],
-        project: &str,
-        arguments: &[&str],
+        arguments: Vec<&OsStr>,
+        variables: &BTreeMap<String, String>,
+        limit: Duration,
     ) -> Result<String, ClusterError> {
-        let mut command = self.command(["--project-name", project]);
-        for file in files {
-            command.arg("--file").arg(file);
-        }
-        command.args(arguments);
-        converse(command, "").await
+        let mut command = self.command(arguments);
+        command.envs(variables);
+        converse(command, "", limit).await
     }
 
     /// Runs compose on our compose file, with these environment variables.
@@ -159,6 +168,6 @@ impl Compose {
             command.env_remove(name);
         }
         command.args(arguments).envs(variables.iter().map(|(name, value)| (name, value)));
-        converse(command, FILE).await
+        converse(command, FILE, TIMEOUT).await
     }
 }

@@ -8,11 +8,12 @@ use cluster::linux::proc;
 use nix::mount::{MntFlags, umount2};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, geteuid};
-use std::ffi::OsString;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const FOLDERS: &str = "/var/tmp";
 /// The file in a project's folder that names its [`Owner`]. The containers of a user's file have no label for that.
@@ -55,13 +56,20 @@ impl Project {
         self.compose.run(&all, arguments).await
     }
 
-    /// Runs compose in this project on files of the user.
-    pub(in super::super) async fn compose_files(
+    /// The same for the file that `arguments` name.
+    pub(in super::super) async fn compose_with(
         &self,
-        files: &[PathBuf],
-        arguments: &[&str],
+        arguments: Vec<&OsStr>,
+        variables: &BTreeMap<String, String>,
+        limit: Duration,
     ) -> Result<String, ClusterError> {
-        self.compose.run_files(files, &self.name, arguments).await
+        let own = vec![OsStr::new("--project-name"), OsStr::new(&self.name)];
+        self.compose.run_with([own, arguments].concat(), variables, limit).await
+    }
+
+    /// The folder for copies of the user's folders.
+    pub(in super::super) fn copies(&self) -> PathBuf {
+        self.folder().join("copies")
     }
 
     /// The folder for files that end with the project, such as disks. It is not below the run's folder: containers often mount a folder
@@ -121,7 +129,7 @@ impl Project {
     }
 
     /// Kills the compose programs that still work on this project, because they would create more of it.
-    pub(super) fn stop_compose(&self) {
+    pub(in super::super) fn stop_compose(&self) {
         let words = format!("\0--project-name\0{}\0", self.name);
         for pid in proc::pids().into_iter().filter(|pid| proc::text(pid, "cmdline").contains(&words)) {
             // An error means that it has just ended.
@@ -146,14 +154,39 @@ impl Project {
     /// The first error. The remaining steps are still attempted.
     pub(in super::super) async fn remove(&self) -> Result<(), ClusterError> {
         let servers = self.remove_servers().await;
+        let used_images = self.images_for_copies().await;
         let labelled = self.remove_labelled().await;
+        self.remove_copies(&used_images).await;
         let images = self.remove_images().await;
         // Without the claim, which ends with the folder, `assay clean` would not find the remaining parts.
         servers.and(labelled).and(images).and(self.remove_disks()).inspect_err(|_| drop(self.claim()))
     }
 
+    /// The images of the project's containers, if these may have written files that this user cannot remove.
+    async fn images_for_copies(&self) -> BTreeSet<String> {
+        if geteuid().is_root() || !self.copies().exists() {
+            return BTreeSet::new();
+        }
+        let filter = format!("label={COMPOSE_PROJECT}={}", self.name);
+        let listed = docker(["ps", "--all", "--format", "{{.Image}}", "--filter", &filter]).await;
+        listed.unwrap_or_default().lines().map(str::to_owned).collect()
+    }
+
+    /// Removes the files of other users from the copies, in a container of the first image that has `rm`. The removal of the
+    /// project's folder reports a failure.
+    async fn remove_copies(&self, images: &BTreeSet<String>) {
+        let mount = format!("--volume={}:/project", self.folder().display());
+        for image in images {
+            if fs::remove_dir_all(self.copies()).is_ok() || !self.copies().exists() {
+                return;
+            }
+            let options = ["run", "--rm", "--network=none", "--user=0", "--entrypoint=rm", &mount];
+            let _ = docker(options.into_iter().chain([image, "-rf", "/project/copies"])).await;
+        }
+    }
+
     /// Removes what has compose's label of this project. Volumes and networks that existed before have another one.
-    async fn remove_labelled(&self) -> Result<(), ClusterError> {
+    pub(in super::super) async fn remove_labelled(&self) -> Result<(), ClusterError> {
         let filter = format!("label={COMPOSE_PROJECT}={}", self.name);
         for (list, remove) in [
             (&["ps", "--all"][..], &["rm", "--force", "--volumes"][..]),

@@ -12,14 +12,14 @@ const RANGES: [[u8; 2]; 3] = [[10, 213], [172, 31], [192, 168]];
 
 /// A subnet: an address and the length of its prefix in bits.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Subnet {
+pub(in super::super) struct Subnet {
     address: u32,
     bits: u32,
 }
 
 impl Subnet {
     /// Parses a subnet such as `10.213.7.0/24`; `None` if it is not IPv4.
-    pub(super) fn parse(text: &str) -> Option<Subnet> {
+    pub(in super::super) fn parse(text: &str) -> Option<Subnet> {
         let (address, bits) = text.trim().split_once('/')?;
         let address: Ipv4Addr = address.parse().ok()?;
         let bits: u32 = bits.parse().ok().filter(|&bits| bits <= 32)?;
@@ -27,20 +27,30 @@ impl Subnet {
     }
 
     /// The first three numbers of a /24.
-    pub(super) fn prefix(self) -> String {
+    pub(in super::super) fn prefix(self) -> String {
         let [a, b, c, _] = self.address.to_be_bytes();
         format!("{a}.{b}.{c}")
     }
 
-    fn overlaps(self, other: Subnet) -> bool {
+    pub(in super::super) fn first(self) -> Ipv4Addr {
+        self.address.into()
+    }
+
+    pub(in super::super) fn overlaps(self, other: Subnet) -> bool {
         let common = self.bits.min(other.bits);
         (self.address ^ other.address).leading_zeros() >= common
     }
 }
 
+impl fmt::Display for Subnet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.first(), self.bits)
+    }
+}
+
 impl fmt::Debug for Subnet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", Ipv4Addr::from_bits(self.address), self.bits)
+        write!(f, "{self}")
     }
 }
 
@@ -54,7 +64,7 @@ pub async fn free_subnet() -> Result<String, ClusterError> {
 }
 
 /// Subnets in use by docker's networks and by this machine's routes.
-pub(super) async fn used() -> Result<Vec<Subnet>, ClusterError> {
+pub(in super::super) async fn used() -> Result<Vec<Subnet>, ClusterError> {
     let list = || docker(["network", "ls", "--quiet"]);
     let format = "{{range .IPAM.Config}}{{.Subnet}} {{end}}";
     let subnets = loop {
@@ -84,7 +94,7 @@ pub(super) fn exhausted(used: &[Subnet]) -> ClusterError {
 
 /// Subnets that overlap none of the `used` ones. `choice` selects the first one, so that simultaneous runs rarely try
 /// the same.
-pub(super) fn free(used: &[Subnet], choice: u64) -> impl Iterator<Item = Subnet> {
+pub(in super::super) fn free(used: &[Subnet], choice: u64) -> impl Iterator<Item = Subnet> + use<> {
     let first = u8::try_from(choice % 256).expect("it is below 256");
     let all = RANGES.into_iter().flat_map(move |[a, b]| {
         (0..=255u8).map(move |n| {
@@ -94,6 +104,12 @@ pub(super) fn free(used: &[Subnet], choice: u64) -> impl Iterator<Item = Subnet>
     });
     let used = used.to_vec();
     all.filter(move |subnet| !used.iter().any(|used| used.overlaps(*subnet)))
+}
+
+/// Whether this machine has a route to an address, other than the default route.
+pub(in super::super) fn is_routed(address: Ipv4Addr) -> bool {
+    let routes = routed(&fs::read_to_string("/proc/net/route").unwrap_or_default());
+    routes.iter().any(|route| route.overlaps(Subnet { address: address.to_bits(), bits: 32 }))
 }
 
 /// Subnets to which this machine has routes, from the content of /proc/net/route. Default routes are ignored.

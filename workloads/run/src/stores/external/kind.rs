@@ -5,7 +5,7 @@ use super::workloads::{protocol_workloads, why_unserved};
 use crate::failure::Failure;
 use crate::request::model::refused;
 use crate::request::{Cluster, Concurrency, Nodes, Profile, Request};
-use crate::runner::PreparedStore;
+use crate::runner::{PreparedStore, may_be_secret};
 use crate::setup::faults::{fault_names, faults_of};
 use crate::setup::promise;
 use crate::setup::rounds::{Choice, Space, Workload};
@@ -66,11 +66,13 @@ impl StoreKind for Subject {
     }
 
     fn pin(&self, request: &mut Request) {
+        // A command is shown and stored, so it takes no value that may be a secret.
+        let inherited = self.compose_files().into_iter().flat_map(|files| files.inherited());
+        let is_plain =
+            |(name, value): &(String, String)| name.ends_with("IMAGE") || !may_be_secret(name, value);
+        request.store.env.extend(inherited.filter(is_plain));
         let hosts = &mut request.hosts;
-        if self.endpoints().is_some()
-            || !request.store.compose_file.is_empty()
-            || self.stateful_set().is_some()
-        {
+        if self.endpoints().is_some() || self.compose_files().is_some() || self.stateful_set().is_some() {
             hosts.nodes = None;
             hosts.node_count = None;
             return;

@@ -163,7 +163,7 @@ impl Bed {
         if request.pods.statefulset.is_some() {
             outcome.add((&request.pods, &remote.context, &remote.image, &named.adapter));
         } else if !named.compose_file.is_empty() {
-            outcome.add((&named.compose_file, &named.nodes_from, &named.targets, &named.adapter));
+            outcome.add((&named.compose_file, &named.nodes_from, &named.targets, &named.adapter, &named.env));
         } else if !named.speaks_protocol() && !request.running.endpoints.is_empty() {
             outcome.add((
                 &request.running.access.user,

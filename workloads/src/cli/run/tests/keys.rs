@@ -22,6 +22,9 @@ const SYSTEM_KEYS: &str = "
     claim = 'z'; client = 'z'; server = { program = 'sh' }; endpoints = { setup = 'z', cleanup = 'z' };
     requires = [{ name = 'z', check = 'true', install = 'z' }]";
 
+/// The tests of containers show the effect of this key.
+const NEEDS_DOCKER: &str = "compose";
+
 const WORKLOAD_KEYS: &str = "rate = 7; mix = { write = 1 }; keys = 2; uses-per-key = 1; steps = 9; value-bytes = 9; amount = 99; \
     adds-per-element = 1; model = 'absent'; generator = 'g'; keep-checks = true; settings = { a = 1 }";
 
@@ -33,7 +36,7 @@ fn keys(bed: &mut Bed, line: &str, samples: &'static str) -> Vec<(String, &'stat
         let sample = samples.split(';').map(str::trim).find(|sample| sample.starts_with(&format!("{key} =")));
         (key.to_owned(), sample.unwrap_or_else(|| panic!("add a sample of `{key}`")))
     };
-    known.split('`').skip(1).step_by(2).map(with_sample).collect()
+    known.split('`').skip(1).step_by(2).filter(|key| *key != NEEDS_DOCKER).map(with_sample).collect()
 }
 
 #[test]
