@@ -487,9 +487,11 @@ fn system_file_with_compose_runs_on_a_copy_of_the_data() {
     let path = |name: &str| project.folder.path().join(name);
     fs::create_dir(path("data")).unwrap();
     fs::write(path("b.yml"), "services: {db: {volumes: ['./data:/data']}, peer: {scale: 0}}").unwrap();
-    let keys = "port = 37000\nadapter = './adapter'\ncompose = { files = ['a.yml', 'b.yml'], nodes = ['db'] }";
+    let keys =
+        "port = 37000\nadapter = './adapter'\ncompose = { files = ['a.yml', 'b.yml'], nodes = ['db'] }";
     fs::write(path("store.toml"), keys).unwrap();
-    let mut run = project.assay("run --system-file store.toml -w lin-kv --faults none --time-limit 1s --out out");
+    let mut run =
+        project.assay("run --system-file store.toml -w lin-kv --faults none --time-limit 1s --out out");
     assert!(matches!(run.status().unwrap().code(), Some(0 | 3)));
     assert!(project.read("lin-kv/history.jsonl").contains("\"ok\""));
     let results = project.read("results.json");

@@ -2,7 +2,7 @@
 //! replace no image of the user.
 
 use super::config::{Config, count};
-use super::services::remove;
+use super::mapping::remove;
 use serde_json::Value;
 
 /// Renames the built images in all services that use them, and returns the services that build one.

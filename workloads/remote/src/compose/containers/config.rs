@@ -2,6 +2,7 @@
 
 use super::super::host::{Compose, docker};
 use super::files::Files;
+use super::mapping::entries;
 use super::mounts::Mount;
 use super::volume;
 use cluster::ClusterError;
@@ -239,11 +240,6 @@ impl Config {
         let merged = serde_yaml_ng::from_str(text).unwrap();
         Config { files: vec!["c.yml".into()], folder: "/".into(), name: "shop".into(), merged }
     }
-}
-
-/// The keys and values of a mapping; none if it is absent.
-pub(super) fn entries(mapping: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    mapping.as_object().into_iter().flatten()
 }
 
 pub(super) fn count(service: &Value) -> u64 {

@@ -50,7 +50,8 @@ impl Copies {
             if is_special || all.copies.keys().any(|original| path.starts_with(original)) {
                 continue;
             }
-            let (shown, copy) = (path.display().to_string(), folder.join(all.copies.len().to_string()));
+            let shown = path.display().to_string();
+            let copy = folder.join(all.copies.len().to_string());
             let mut budget = BYTES_MAX;
             let no_copy = match spend(&path, &mut budget) {
                 _ if daemon::is_outside() => {

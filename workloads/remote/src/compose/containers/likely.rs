@@ -1,8 +1,9 @@
 //! Guesses which services of a compose file are the store.
 
 use super::super::host::Compose;
-use super::config::{Config, count, entries};
+use super::config::{Config, count};
 use super::files::Files;
+use super::mapping::entries;
 use cluster::ClusterError;
 use serde_json::Value;
 use std::collections::BTreeMap;

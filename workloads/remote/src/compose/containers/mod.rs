@@ -14,6 +14,7 @@ mod firewall;
 mod lack;
 mod likely;
 mod links;
+mod mapping;
 mod mounts;
 mod namespace;
 mod networks;

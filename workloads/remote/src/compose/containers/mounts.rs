@@ -1,7 +1,7 @@
 //! Derives the volumes and mounted folders of a run, so that it writes to none of the user's.
 
-use super::config::entries;
 use super::copies::{Copies, Source};
+use super::mapping::entries;
 use serde_json::{Map, Value, json};
 use std::path::Path;
 

@@ -1,8 +1,8 @@
 //! Derives the networks of a run. Each is a bridge of the run's own, on which the nodes keep their addresses after a restart.
 
-use super::super::host::{Subnet, free};
-use super::config::entries;
-use super::services::remove;
+use super::super::host::{Subnet, exhausted, free};
+use super::mapping::{entries, remove};
+use cluster::ClusterError;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -27,7 +27,8 @@ impl Move {
     /// Changes the addresses in all texts.
     pub(super) fn apply(&self, settings: &mut Value) {
         let text = settings.to_string().replace(&self.old.to_string(), &self.new.to_string());
-        let (mut moved, old) = (String::new(), format!("{}.", self.prefix));
+        let old = format!("{}.", self.prefix);
+        let mut moved = String::new();
         for (at, part) in text.split(&old).enumerate() {
             if at > 0 {
                 let is_inside_number = moved.ends_with(|letter: char| letter.is_ascii_digit());
@@ -46,7 +47,7 @@ pub(super) fn derive(
     nodes: &[&str],
     mut used: Vec<Subnet>,
     choice: u64,
-) -> Result<Vec<Move>, String> {
+) -> Result<Vec<Move>, ClusterError> {
     let joined = entries(&project["services"]).flat_map(|(_, service)| entries(&service["networks"]));
     let keys: BTreeSet<String> = joined.map(|(key, _)| key.clone()).collect();
     let wanted: Vec<Subnet> = keys.iter().filter_map(|key| wanted_subnet(project, key)).collect();
@@ -55,8 +56,9 @@ pub(super) fn derive(
     for key in keys {
         let old = &project["networks"][&key];
         let spare = free(&[&used[..], &wanted].concat(), choice).next();
-        let spare = spare.ok_or("no subnet is free; remove unused networks with `docker network prune`")?;
-        let (mut subnet, mut moved) = (spare, None);
+        let spare = spare.ok_or_else(|| exhausted(&used))?;
+        let mut subnet = spare;
+        let mut moved = None;
         let mut pool = json!({});
         match wanted_subnet(project, &key) {
             Some(own) if used.iter().any(|used| used.overlaps(own)) => {
@@ -123,7 +125,7 @@ fn wanted_subnet(project: &Value, network: &str) -> Option<Subnet> {
     }
 }
 
-fn common_prefix(project: &Value, network: &str, subnet: Subnet) -> Result<String, String> {
+fn common_prefix(project: &Value, network: &str, subnet: Subnet) -> Result<String, ClusterError> {
     let addresses = fixed(project, network, "ipv4_address");
     let mut prefixes: BTreeSet<&str> =
         addresses.filter_map(|address| Some(address.rsplit_once('.')?.0)).collect();
@@ -131,20 +133,25 @@ fn common_prefix(project: &Value, network: &str, subnet: Subnet) -> Result<Strin
     if prefixes.is_empty() {
         return Ok(first);
     }
-    Err(format!(
+    Err(ClusterError::Spec(format!(
         "the subnet {subnet} of the network `{network}` is in use, and its addresses do not fit into a /24; stop the containers that \
          use it, and remove their network"
-    ))
+    )))
 }
 
-fn fix_addresses(project: &mut Value, nodes: &[&str], key: &str, network: &Value) -> Result<(), String> {
+fn fix_addresses(
+    project: &mut Value,
+    nodes: &[&str],
+    key: &str,
+    network: &Value,
+) -> Result<(), ClusterError> {
     let text = format!("{project}{network}");
     for pool in network["ipam"]["config"].as_array().into_iter().flatten() {
         let subnet = pool["subnet"].as_str().unwrap_or_default();
         let parts =
             subnet.split_once('/').and_then(|(first, bits)| first.parse().ok().zip(bits.parse().ok()));
         let (first, bits): (IpAddr, u32) =
-            parts.ok_or_else(|| format!("{subnet} is no subnet; correct it"))?;
+            parts.ok_or_else(|| ClusterError::Spec(format!("{subnet} is no subnet; correct it")))?;
         let family = if first.is_ipv4() { "ipv4_address" } else { "ipv6_address" };
         let addresses = highest(first, bits).map(|address| address.to_string());
         let mut unused = addresses.filter(|address| !text.contains(&format!("\"{address}\"")));
@@ -152,9 +159,9 @@ fn fix_addresses(project: &mut Value, nodes: &[&str], key: &str, network: &Value
             if let Some(endpoint) = project["services"][node]["networks"].get_mut(key)
                 && endpoint[family].is_null()
             {
-                let address = unused
-                    .next()
-                    .ok_or_else(|| format!("the subnet {subnet} is full; choose a larger one"))?;
+                let address = unused.next().ok_or_else(|| {
+                    ClusterError::Spec(format!("the subnet {subnet} is full; choose a larger one"))
+                })?;
                 endpoint[family] = address.into();
             }
         }
@@ -182,7 +189,7 @@ fn highest(first: IpAddr, bits: u32) -> impl Iterator<Item = IpAddr> {
 mod tests {
     use super::*;
 
-    fn derived(text: &str, used: &str) -> Result<Value, String> {
+    fn derived(text: &str, used: &str) -> Result<Value, ClusterError> {
         let mut project: Value = serde_yaml_ng::from_str(text).unwrap();
         derive(&mut project, &["db"], vec![Subnet::parse(used).unwrap()], 7).map(|_| project)
     }

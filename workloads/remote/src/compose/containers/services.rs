@@ -3,7 +3,9 @@
 //! A service for each replica lets compose give each its own address and disk, and start it alone.
 
 use super::super::labels::SERVICE;
-use super::config::{Config, entries};
+use super::config::Config;
+use super::mapping::{entries, remove};
+use cluster::ClusterError;
 use serde_json::{Map, Value, json};
 
 /// The keys with which a service joins a namespace of another.
@@ -16,7 +18,7 @@ pub(super) fn container_name(project: &str, replica: &str) -> String {
 }
 
 /// The value of `services` for the run. The error tells which service would reach beyond the run.
-pub(super) fn derive(config: &Config, project: &str, notes: &mut Vec<String>) -> Result<Value, String> {
+pub(super) fn derive(config: &Config, project: &str, notes: &mut Vec<String>) -> Result<Value, ClusterError> {
     let mut all = Map::new();
     let mut publishers = Vec::new();
     for (name, original) in config.services() {
@@ -26,10 +28,10 @@ pub(super) fn derive(config: &Config, project: &str, notes: &mut Vec<String>) ->
         for (number, replica) in (1..).zip(config.replica_names(name)) {
             let mut service = original.clone();
             redirect(config, &mut service).map_err(|what| {
-                format!(
+                config.mistake(format!(
                     "the service `{name}` has {what}, which reaches beyond the run's containers; change that in a further compose \
                      file, or give the service a profile so that it does not start"
-                )
+                ))
             })?;
             join_networks(config, (name, number), &mut service);
             remove(&mut service, &["external_links", "ports", "profiles", "scale"]);
@@ -51,12 +53,6 @@ pub(super) fn derive(config: &Config, project: &str, notes: &mut Vec<String>) ->
         ));
     }
     Ok(all.into())
-}
-
-pub(super) fn remove(mapping: &mut Value, keys: &[&str]) {
-    if let Some(mapping) = mapping.as_object_mut() {
-        mapping.retain(|key, _| !keys.contains(&key.as_str()));
-    }
 }
 
 /// Makes a service refer to the derived services. The error is a setting that refers to something else.
@@ -146,7 +142,7 @@ fn join_networks(config: &Config, (name, number): (&str, u64), service: &mut Val
 mod tests {
     use super::*;
 
-    fn derived(text: &str) -> Result<Value, String> {
+    fn derived(text: &str) -> Result<Value, ClusterError> {
         derive(&Config::of(text), "run", &mut Vec::new())
     }
 
@@ -181,7 +177,7 @@ mod tests {
     #[test]
     fn service_that_reaches_beyond_the_run_is_refused() {
         for setting in ["network_mode: host", "pid: 'container:x'", "volumes_from: ['container:x']"] {
-            let error = derived(&format!("services: {{a: {{{setting}}}}}")).unwrap_err();
+            let error = derived(&format!("services: {{a: {{{setting}}}}}")).unwrap_err().to_string();
             assert!(error.contains(setting.split(':').next().unwrap()), "{error}");
         }
     }

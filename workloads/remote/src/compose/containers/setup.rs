@@ -10,7 +10,7 @@ use super::files::Files;
 use super::mounts::{self, Mount};
 use super::networks::{self, Move};
 use super::volume::Volume;
-use super::{builds, others, services};
+use super::{builds, mapping, others, services};
 use cluster::{ClusterError, NodeIndex, starting};
 use serde_json::Value;
 use std::path::PathBuf;
@@ -70,9 +70,8 @@ impl Builder<'_> {
         let Builder { config, derived, .. } = &self;
         let mut own = Replacements::default();
         let mut content = config.merged.clone();
-        services::remove(&mut content, &["name"]);
-        let services = services::derive(config, derived.project.name(), &mut own.notes);
-        content["services"] = services.map_err(|why| config.mistake(why))?;
+        mapping::remove(&mut content, &["name"]);
+        content["services"] = services::derive(config, derived.project.name(), &mut own.notes)?;
         let folder = derived.project.copies();
         own.copies = Copies::make(folder, &mounts::written_paths(&content), &mut own.notes).await?;
         mounts::use_copies(&mut content, &own.copies)
@@ -112,7 +111,7 @@ impl Builder<'_> {
         self.derived.edit(|content| {
             content.clone_from(&self.config.merged);
             let services = content["services"].as_object_mut().into_iter().flatten();
-            services.for_each(|(_, service)| services::remove(service, &["profiles"]));
+            services.for_each(|(_, service)| mapping::remove(service, &["profiles"]));
         })?;
         let arguments: Vec<&str> =
             command.iter().copied().chain(services.iter().map(String::as_str)).collect();

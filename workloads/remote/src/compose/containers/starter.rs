@@ -2,9 +2,9 @@
 
 use super::super::container::Origin;
 use super::super::engine::Engine;
-use super::config::entries;
 use super::derived::Derived;
 use super::links::Links;
+use super::mapping::entries;
 use super::services::{SHARING, container_name};
 use async_trait::async_trait;
 use cluster::testbed::Launcher;

@@ -15,7 +15,7 @@ use super::services::{self, container_name};
 use super::setup::{Builder, Replacements, Setup};
 use super::shaping::Purpose;
 use super::starter::Starter;
-use super::{lack, others, readiness, scripts, volume};
+use super::{lack, mapping, others, readiness, scripts, volume};
 use async_trait::async_trait;
 use cluster::linux::disk::Disk;
 use cluster::linux::place::Place;
@@ -68,7 +68,7 @@ impl Containers {
     ) -> Result<Survey, ClusterError> {
         let config = Config::read(Compose::find().await?, files, services).await?;
         let mut replicas = config.replicas(services)?;
-        services::derive(&config, "", &mut Vec::new()).map_err(|why| config.mistake(why))?;
+        services::derive(&config, "", &mut Vec::new())?;
         for Replica { service, no_disk, .. } in &mut replicas {
             *no_disk =
                 config.data_folder(service, config.service(service)["image"].as_str(), data).await.err();
@@ -231,7 +231,8 @@ impl Containers {
         files.variables.extend(switched.clone());
         let after = Config::read(self.compose, &files, &self.setup.services).await?;
         let Replica { name, service, .. } = &self.replicas()[node.0];
-        let (old, mut new) = (before.service(service), after.service(service).clone());
+        let old = before.service(service);
+        let mut new = after.service(service).clone();
         let changed: Vec<&str> = SWITCHED_KEYS.into_iter().filter(|key| old[key] != new[key]).collect();
         self.own.moves.iter().for_each(|moved| moved.apply(&mut new));
         self.derived.edit(|content| {
@@ -261,9 +262,9 @@ impl Containers {
     async fn create_again(&self, node: NodeIndex) -> Result<(), ClusterError> {
         let service = &self.replicas()[node.0].name;
         self.derived.edit(|content| {
-            services::remove(&mut content["services"][service], &["restart"]);
+            mapping::remove(&mut content["services"][service], &["restart"]);
             if let Some(deploy) = content["services"][service].get_mut("deploy") {
-                services::remove(deploy, &["restart_policy"]);
+                mapping::remove(deploy, &["restart_policy"]);
             }
         })?;
         let arguments = ["up", "--no-start", "--no-deps", "--force-recreate", service];

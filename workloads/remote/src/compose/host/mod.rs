@@ -15,6 +15,6 @@ pub(super) use front::socket;
 pub use leftovers::sweep;
 pub(super) use project::Project;
 pub use subnet::free_subnet;
-pub(super) use subnet::{Subnet, free, is_routed, used as used_subnets};
+pub(super) use subnet::{Subnet, exhausted, free, is_routed, used as used_subnets};
 pub(super) use watchdog::Watchdog;
 pub use watchdog::{SUBCOMMAND as WATCHDOG, watch};

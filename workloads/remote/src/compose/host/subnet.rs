@@ -84,7 +84,7 @@ pub(in super::super) async fn used() -> Result<Vec<Subnet>, ClusterError> {
     Ok(used)
 }
 
-pub(super) fn exhausted(used: &[Subnet]) -> ClusterError {
+pub(in super::super) fn exhausted(used: &[Subnet]) -> ClusterError {
     ClusterError::Docker {
         doing: "looking for a free subnet".to_owned(),
         message: format!("all are taken: {used:?}"),
