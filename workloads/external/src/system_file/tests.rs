@@ -33,7 +33,7 @@ fn mistakes_name_their_line_and_the_nearest_word() {
         (format!("{LEAST}[groups.router]\nnodes = 1\nstrat = 'x'"), 6, "did you mean `start`?"),
         (format!("{LEAST}[custom-faults.Flush]"), 4, "small letters"),
         ("port = 70000".to_owned(), 1, "70000"),
-        ("port = 5\nadapter = 'x'".to_owned(), 1, "missing field `start`"),
+        ("start = 'x'\nadapter = 'x'".to_owned(), 1, "missing field `port`"),
     ] {
         let error = read(&text).unwrap_err();
         assert!(error.contains(&format!("line {line}")) && error.contains(say), "{text}: {error}");
