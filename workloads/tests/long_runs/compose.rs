@@ -450,6 +450,7 @@ async fn sweep_removes_only_the_parts_of_a_dead_run() {
     let users = format!("users-{pid}");
     let script = format!(
         "docker create --name {name}-script --label assay.project={name} $0 none &&
+        docker volume create --label com.docker.compose.project={name} {name}_data &&
         docker create --name {users} --volume {name}_data:/data $0 none &&
         kill -KILL $(pgrep -P {pid} -f compose-watchdog) {pid}"
     );
