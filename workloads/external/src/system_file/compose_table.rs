@@ -1,16 +1,15 @@
 //! `[compose]`: the user's compose files as the hosts of a system file.
 
-use super::SystemFile;
-use remote::compose::{Files, Setup, Survey};
+use remote::compose::Survey;
 use serde::Deserialize;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct ComposeTable {
     /// Relative to the system file. Without any, those that compose uses in its folder.
     #[serde(default)]
-    files: Vec<PathBuf>,
+    pub(super) files: Vec<PathBuf>,
     /// The services with an adapter.
     pub(crate) nodes: Vec<String>,
     /// Further services that faults hit.
@@ -26,115 +25,5 @@ impl ComposeTable {
     /// Those of `nodes` first.
     pub(crate) fn services(&self) -> Vec<String> {
         [&self.nodes[..], &self.targets].concat()
-    }
-}
-
-impl SystemFile {
-    /// The compose files of `[compose]`, with the variables of `[environment]`.
-    pub fn compose_files(&self) -> Option<Files> {
-        let files = &self.compose.as_ref()?.files;
-        let mut paths: Vec<PathBuf> = files.iter().map(|file| self.folder().join(file)).collect();
-        if paths.is_empty() {
-            paths.push(self.folder().to_owned());
-        }
-        Some(Files { paths, variables: self.environment.clone() })
-    }
-
-    pub(crate) fn compose_setup(&self, folder: &Path, has_disks: bool) -> Option<Setup> {
-        let table = self.compose.as_ref()?;
-        let mut setup = Setup::new(self.compose_files()?, table.services(), folder.to_owned());
-        setup.disks = if has_disks { table.nodes.clone() } else { Vec::new() };
-        setup.data.clone_from(&table.data_folder);
-        Some(setup)
-    }
-
-    /// Why a service of `nodes` cannot have a disk.
-    pub(crate) fn no_disk(&self) -> Option<String> {
-        let table = self.compose.as_ref()?;
-        let mut members =
-            table.survey.replicas.iter().filter(|replica| table.nodes.contains(&replica.service));
-        let why = members.find_map(|replica| replica.no_disk.as_ref())?;
-        Some(why.replace("--data-folder PATH", "`data-folder` in [compose]"))
-    }
-
-    /// Why the other keys do not fit the presence or absence of `[compose]`.
-    pub(super) fn contradiction_with_compose(&self) -> Option<String> {
-        let Some(table) = &self.compose else {
-            let why = "missing field `start`; name the command of the server, or a compose file in [compose]";
-            return self.start.is_empty().then(|| why.to_owned());
-        };
-        if table.nodes.is_empty() {
-            return Some("`nodes` in [compose] is empty; name the services that get requests".to_owned());
-        }
-        if table.data_folder.as_ref().is_some_and(|folder| !folder.starts_with('/')) {
-            return Some(
-                "`data-folder` in [compose] is relative; write the absolute path in the container".to_owned(),
-            );
-        }
-        let of_compose = [
-            ("`start`", !self.start.is_empty()),
-            ("`prepare`", self.prepare.is_some()),
-            ("`start-in-turn`", self.start_in_turn),
-            ("`nodes`", self.nodes.is_some()),
-            ("`image`", self.image.is_some()),
-            ("`user`", self.user.is_some()),
-            ("[groups]", !self.groups.is_empty()),
-            ("[server]", self.server.is_some()),
-        ];
-        let (key, _) = of_compose.into_iter().find(|(_, is_set)| *is_set)?;
-        Some(format!(
-            "{key} does not apply beside [compose], since the compose file says what runs; remove it"
-        ))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use cluster::NodeIndex;
-    use remote::compose::Replica;
-    use std::fs;
-
-    fn read(folder: &Path, keys: &str) -> Result<SystemFile, crate::toml_file::SystemError> {
-        fs::write(folder.join("compose.yaml"), "services: {db: {command: '$SYNC'}}").unwrap();
-        fs::write(folder.join("store.toml"), format!("port = 1\nadapter = 'a'\n{keys}")).unwrap();
-        SystemFile::read(&folder.join("store.toml"))
-    }
-
-    #[test]
-    fn either_start_or_compose_says_what_runs() {
-        let folder = tempfile::tempdir().unwrap();
-        for (keys, say) in [
-            ("", "missing field `start`"),
-            ("start = 'x'\ncompose.nodes = ['db']", "`start` does not apply"),
-            ("compose.nodes = []", "is empty"),
-        ] {
-            assert!(read(folder.path(), keys).unwrap_err().to_string().contains(say), "{keys}");
-        }
-    }
-
-    #[test]
-    fn variables_of_the_compose_file_can_be_set() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut file = read(folder.path(), "compose.nodes = ['db']").unwrap();
-        file.set("SYNC", "no").unwrap();
-        assert!(file.set("SYNK", "no").is_err());
-        assert_eq!(file.compose_files().unwrap().variables["SYNC"], "no");
-    }
-
-    #[test]
-    fn nodes_have_the_names_of_their_containers() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut file = read(folder.path(), "compose = { nodes = ['db'], targets = ['log'] }").unwrap();
-        let replica = |(name, service): (&str, &str)| Replica {
-            name: name.into(),
-            service: service.into(),
-            no_disk: None,
-        };
-        file.compose.as_mut().unwrap().survey.replicas =
-            [("db-1", "db"), ("db-2", "db"), ("log", "log")].map(replica).into();
-        assert_eq!(file.roles(2).map(|role| role.port).collect::<Vec<_>>(), [Some(1), Some(1), None]);
-        let variables = file.variables(NodeIndex(1), 2, &["a", "b", "c"].map(str::to_owned));
-        assert_eq!(["NODE", "SERVICE", "IPS"].map(|name| &*variables[name]), ["db-2", "db", "a b"]);
     }
 }

@@ -1,6 +1,7 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
 pub(crate) mod compose_file;
+mod compose_hosts;
 mod compose_table;
 mod config_file;
 pub(crate) mod endpoints;

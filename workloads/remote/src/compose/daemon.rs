@@ -1,6 +1,7 @@
 //! Whether the docker daemon shares its processes and files with this process.
 
-use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
+use nix::sys::socket::getsockopt;
+use nix::sys::socket::sockopt::PeerCredentials;
 use nix::unistd::geteuid;
 use std::env;
 use std::os::unix::net::UnixStream;
