@@ -225,6 +225,7 @@ mod tests {
         let entry = Entry { thread, number: SYS_fsync, args, at: Duration::ZERO };
         for (pattern, is_hit) in [("*", true), ("*/*", false)] {
             let failpoint = Failpoint {
+                except: Vec::new(),
                 host: Ipv4Addr::UNSPECIFIED,
                 calls: vec!["fsync".to_owned()],
                 files: vec![program.parent().unwrap().to_owned()],

@@ -204,6 +204,7 @@ mod tests {
     fn before_creating(folder: &Path, name: &str) -> Failpoint {
         let calls = vec!["open".to_owned(), "openat".to_owned()];
         Failpoint {
+            except: Vec::new(),
             host: Ipv4Addr::UNSPECIFIED,
             reported: calls.clone(),
             calls,

@@ -370,7 +370,7 @@ impl Writer<'_> {
             return Err(BeyondPromise);
         }
         if name.is_none() && handling == Handling::Hold {
-            let mut ends = [self.cast.actor(act.side), &self.neighbour(act).to_owned()].map(String::from);
+            let mut ends = [self.cast.actor(act.side), self.neighbour(act)].map(String::from);
             if *direction == Direction::ToActor {
                 ends.reverse();
             }
