@@ -11,7 +11,7 @@ const CANDIDATES: [&str; 2] = ["/usr/bin/python3", "python3"];
 const PRINT_PROGRAM: &str = "import sys; assert sys.version_info >= (3, 9); print(sys.executable, end='')";
 
 /// `None` if the machine has no Python 3.9 or newer.
-pub static PROGRAM: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
+pub(crate) static PROGRAM: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
     CANDIDATES.into_iter().find_map(|name| {
         let output = Command::new(name).args(["-c", PRINT_PROGRAM]).output().ok()?;
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned().into())
@@ -19,7 +19,7 @@ pub static PROGRAM: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
 });
 
 /// A value of `PATH` with which `python3` is [`PROGRAM`].
-pub fn path() -> OsString {
+pub(crate) fn path() -> OsString {
     let usual = env::var_os("PATH").unwrap_or_default();
     let Some(folder) = PROGRAM.as_deref().and_then(|program| program.parent()) else { return usual };
     env::join_paths(iter::once(folder.to_owned()).chain(env::split_paths(&usual))).expect("folders of PATH")

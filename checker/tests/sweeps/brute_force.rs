@@ -5,7 +5,7 @@ use checker::spec::SequentialSpec;
 
 /// Returns whether some order of the calls is legal and respects real time. Any calls that never returned may be left
 /// out. Suitable for at most about seven calls.
-pub fn linearizable<S: SequentialSpec>(spec: &S, calls: &[Call<S::Op>]) -> bool {
+pub(crate) fn linearizable<S: SequentialSpec>(spec: &S, calls: &[Call<S::Op>]) -> bool {
     let all: Vec<&Call<S::Op>> = calls.iter().collect();
     any_order(spec, &spec.init(), &all)
 }

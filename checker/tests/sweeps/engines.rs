@@ -55,7 +55,7 @@ fn agree<S: SequentialSpec>(spec: &S, calls: &[Call<S::Op>], seed: u64) -> bool 
 }
 
 /// Compares the engines on `rounds` histories, each as generated and once more with one response changed.
-pub fn differ<S: SequentialSpec>(
+pub(crate) fn differ<S: SequentialSpec>(
     spec: &S,
     rounds: u64,
     mut ask: impl FnMut(&mut ChaCha8Rng) -> S::Op,
@@ -87,7 +87,7 @@ fn register_op(action: Action) -> RegisterOp {
     RegisterOp { key: Arc::from("k"), action }
 }
 
-pub fn ask_register(rng: &mut ChaCha8Rng) -> RegisterOp {
+pub(crate) fn ask_register(rng: &mut ChaCha8Rng) -> RegisterOp {
     let value = rng.random_range(0..3);
     register_op(match rng.random_range(0..3) {
         0 => Action::Read(None),
@@ -104,7 +104,7 @@ fn registers_of_few_values() {
     differ(&Register::default(), 1500, ask_register, answer_register, spoil_register);
 }
 
-pub fn answer_register(state: &RegisterState, op: &RegisterOp) -> RegisterOp {
+pub(crate) fn answer_register(state: &RegisterState, op: &RegisterOp) -> RegisterOp {
     register_op(match op.action {
         Action::Read(_) => {
             Action::Read(state.value.map(|value| Found { value, mod_revision: None, version: None }))
@@ -189,25 +189,25 @@ fn registers_that_count_versions() {
     differ(&Register { versions: true }, 1500, ask_register, answer, spoil);
 }
 
-pub fn set_op(action: SetAction) -> SetOp {
+pub(crate) fn set_op(action: SetAction) -> SetOp {
     SetOp { key: Arc::from("s"), action }
 }
 
-pub fn ask_set(rng: &mut ChaCha8Rng) -> SetOp {
+pub(crate) fn ask_set(rng: &mut ChaCha8Rng) -> SetOp {
     set_op(match rng.random_range(0..2) {
         0 => SetAction::Add(rng.random_range(0..5)),
         _ => SetAction::Read(Vec::new()),
     })
 }
 
-pub fn answer_set(state: &BTreeSet<i64>, op: &SetOp) -> SetOp {
+pub(crate) fn answer_set(state: &BTreeSet<i64>, op: &SetOp) -> SetOp {
     set_op(match op.action {
         SetAction::Add(element) => SetAction::Add(element),
         SetAction::Read(_) => SetAction::Read(state.iter().copied().collect()),
     })
 }
 
-pub fn spoil_set(rng: &mut ChaCha8Rng, op: &mut SetOp) {
+pub(crate) fn spoil_set(rng: &mut ChaCha8Rng, op: &mut SetOp) {
     match &mut op.action {
         SetAction::Add(element) => *element = (*element + 1) % 5,
         SetAction::Read(found) if found.is_empty() => found.push(1),
@@ -249,7 +249,7 @@ fn lists() {
     differ(&Lists, 1000, ask, answer_lists, spoil);
 }
 
-pub fn answer_lists(state: &<Lists as SequentialSpec>::State, txn: &ListTxn) -> ListTxn {
+pub(crate) fn answer_lists(state: &<Lists as SequentialSpec>::State, txn: &ListTxn) -> ListTxn {
     let mut now = state.clone();
     let steps = txn.0.iter().map(|step| match step {
         ListStep::Append { key, element } => {
@@ -266,13 +266,13 @@ pub fn answer_lists(state: &<Lists as SequentialSpec>::State, txn: &ListTxn) -> 
 
 /// The keys of a deletion in a transaction. The replay does not decide about a key that a transaction deletes without an
 /// upper end and puts again.
-pub fn bounded(keys: KeyRange) -> KeyRange {
+pub(crate) fn bounded(keys: KeyRange) -> KeyRange {
     let end = keys.end.map(|end| if end == "\0" { "d".to_owned() } else { end });
     KeyRange { end, ..keys }
 }
 
 /// Returns a random request on the keys `a` and `b`.
-pub fn ask_kv(rng: &mut ChaCha8Rng, depth: u32) -> Request {
+pub(crate) fn ask_kv(rng: &mut ChaCha8Rng, depth: u32) -> Request {
     let key = ["a", "b"][rng.random_range(0..2)].to_owned();
     let keys = KeyRange { key: key.clone(), end: rng.random_bool(0.4).then(|| "\0".to_owned()) };
     match rng.random_range(0..if depth == 0 { 10 } else { 7 }) {
@@ -309,7 +309,7 @@ pub fn ask_kv(rng: &mut ChaCha8Rng, depth: u32) -> Request {
 }
 
 /// Returns the correct response of a store. A rejected request is replaced by one that is always accepted.
-pub fn answer_kv(state: &Store, op: &KvOp) -> KvOp {
+pub(crate) fn answer_kv(state: &Store, op: &KvOp) -> KvOp {
     let mut next = state.clone();
     match next.apply(&op.request) {
         Ok(reply) => KvOp {

@@ -19,10 +19,10 @@ use crate::simulated_store::may_be_refused;
 use crate::support::random_histories::{self, Shape};
 use crate::{brute_force, busy_stores};
 
-pub const BEGINNING: InitialStore = InitialStore { revision: None, shared: false };
+pub(crate) const BEGINNING: InitialStore = InitialStore { revision: None, shared: false };
 
 /// Runs the check by revisions on linearizable and serializable calls; `None` if it cannot decide.
-pub fn by_revision(
+pub(crate) fn by_revision(
     calls: &[Call<KvOp>],
     serializable: &[Call<KvOp>],
     beginning: InitialStore,
@@ -182,7 +182,7 @@ fn reads_at_old_revisions_agree_with_brute_force() {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Effect {
+pub(crate) enum Effect {
     Answered,
     /// It took effect, but there was no response.
     Unknown,
@@ -196,7 +196,7 @@ impl Effect {
 }
 
 /// Returns a store's responses to requests, one after the other.
-pub fn in_turn(asked: impl IntoIterator<Item = (Value, Effect)>) -> Vec<Call<KvOp>> {
+pub(crate) fn in_turn(asked: impl IntoIterator<Item = (Value, Effect)>) -> Vec<Call<KvOp>> {
     let mut store = Store::new();
     let call = |(at, (json, effect)): (u32, (Value, Effect))| {
         let request: Request = serde_json::from_value(json).expect("it is a request");

@@ -270,7 +270,7 @@ fn spoil(rng: &mut ChaCha8Rng, calls: &mut [Call<KvOp>]) {
 
 /// Returns whether an operation without a response may have been rejected because of a compaction. The replay does not
 /// model that.
-pub fn may_be_refused(calls: &[Call<KvOp>]) -> bool {
+pub(crate) fn may_be_refused(calls: &[Call<KvOp>]) -> bool {
     fn is_past(request: &Request) -> bool {
         match request {
             Request::Range(range) => range.revision > 0,

@@ -15,17 +15,17 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 /// A server on a free port. It stops when this is dropped.
-pub struct Store {
+pub(crate) struct Store {
     pub runtime: Runtime,
     pub address: SocketAddr,
     pub fake: Fake,
 }
 
-pub fn store_with(tls: Option<Arc<Tls>>) -> Store {
+pub(crate) fn store_with(tls: Option<Arc<Tls>>) -> Store {
     start(tls, Limits::default())
 }
 
-pub fn store_with_quota(bytes: u64) -> Store {
+pub(crate) fn store_with_quota(bytes: u64) -> Store {
     start(None, Limits { quota_bytes: Some(bytes), ..Limits::default() })
 }
 
@@ -39,21 +39,21 @@ fn start(tls: Option<Arc<Tls>>, limits: Limits) -> Store {
     Store { runtime, address, fake }
 }
 
-pub fn store() -> Store {
+pub(crate) fn store() -> Store {
     store_with(None)
 }
 
 impl Store {
-    pub fn endpoint(&self) -> Endpoint {
+    pub(crate) fn endpoint(&self) -> Endpoint {
         Endpoint::parse(&self.address.to_string()).unwrap()
     }
 
-    pub fn revision(&self) -> i64 {
+    pub(crate) fn revision(&self) -> i64 {
         self.fake.state().kv().revision()
     }
 
     /// Enables authentication, with only a root user with this password.
-    pub fn require_root(&self, password: &str) {
+    pub(crate) fn require_root(&self, password: &str) {
         let url = format!("http://{}", self.address);
         self.runtime.block_on(async {
             let mut auth = AuthClient::connect(url).await.unwrap();
@@ -68,7 +68,7 @@ impl Store {
 }
 
 /// Writes a self-signed certificate for this machine, and its key.
-pub fn own_certificate(dir: &Path) -> (PathBuf, PathBuf) {
+pub(crate) fn own_certificate(dir: &Path) -> (PathBuf, PathBuf) {
     let names = vec!["127.0.0.1".to_owned(), "localhost".to_owned()];
     let made = rcgen::generate_simple_self_signed(names).unwrap();
     let (cert, key) = (dir.join("cert.pem"), dir.join("key.pem"));
@@ -77,6 +77,6 @@ pub fn own_certificate(dir: &Path) -> (PathBuf, PathBuf) {
     (cert, key)
 }
 
-pub fn tls(cert: &Path, key: &Path) -> Tls {
+pub(crate) fn tls(cert: &Path, key: &Path) -> Tls {
     Tls::open(Accept::anybody(Own { cert: cert.into(), key: key.into() }), false).unwrap()
 }

@@ -8,7 +8,7 @@ use super::operation::{Op, Outcome, integer, number};
 use super::reference::Reference;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Change {
+pub(crate) enum Change {
     /// Any part of an answer.
     Field,
     Revision,
@@ -22,7 +22,7 @@ pub enum Change {
 
 impl Change {
     /// Answers have many fields, so that change is the most frequent.
-    pub const ALL: [Change; 9] = [
+    pub(crate) const ALL: [Change; 9] = [
         Change::Field,
         Change::Field,
         Change::Field,
@@ -35,7 +35,12 @@ impl Change {
     ];
 
     /// Returns `None` if the history gave no occasion for the change.
-    pub fn apply(self, reference: &impl Reference, mut ops: Vec<Op>, draw: &mut Draw) -> Option<Vec<Op>> {
+    pub(crate) fn apply(
+        self,
+        reference: &impl Reference,
+        mut ops: Vec<Op>,
+        draw: &mut Draw,
+    ) -> Option<Vec<Op>> {
         let spares_repetitions = draw.chance(85);
         let fits = |op: &Op| match self {
             Change::Field

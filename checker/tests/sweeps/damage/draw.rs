@@ -10,7 +10,7 @@ use crate::support::random_histories::rng;
 /// Key 1 with element 23 reads like key 12 with element 3.
 const COLLIDING: [i128; 6] = [23, 3, 2, 123, 1, 12];
 const TEXTS: [&str; 8] = ["a", "ab", "b", "1/a", "a b", "x,y", "q\"", "é"];
-pub const KEYS: [[&str; 2]; 6] = [
+pub(crate) const KEYS: [[&str; 2]; 6] = [
     ["x", "y"],
     ["1", "12"],
     ["a", "a/1"],
@@ -22,14 +22,14 @@ pub const KEYS: [[&str; 2]; 6] = [
 const REPEATED: usize = 4;
 
 #[derive(Clone, Copy, Debug)]
-pub enum Values {
+pub(crate) enum Values {
     From(i128),
     Colliding,
     Texts,
     WithNull,
 }
 
-pub struct Draw {
+pub(crate) struct Draw {
     rng: ChaCha8Rng,
     pub values: Values,
     fresh: usize,
@@ -37,7 +37,7 @@ pub struct Draw {
 }
 
 impl Draw {
-    pub fn new(seed: u64) -> Draw {
+    pub(crate) fn new(seed: u64) -> Draw {
         let mut draw = Draw { rng: rng(seed), values: Values::Texts, fresh: 0, keys: KEYS[0] };
         draw.keys = draw.pick(&KEYS);
         draw.values = match draw.below(32) {
@@ -52,43 +52,43 @@ impl Draw {
         draw
     }
 
-    pub fn below(&mut self, end: usize) -> usize {
+    pub(crate) fn below(&mut self, end: usize) -> usize {
         self.rng.random_range(0..end)
     }
 
-    pub fn chance(&mut self, percent: usize) -> bool {
+    pub(crate) fn chance(&mut self, percent: usize) -> bool {
         self.below(100) < percent
     }
 
-    pub fn pick<T: Clone>(&mut self, all: &[T]) -> T {
+    pub(crate) fn pick<T: Clone>(&mut self, all: &[T]) -> T {
         all[self.below(all.len())].clone()
     }
 
     /// Like [`Draw::pick`]; `None` if there is no choice.
-    pub fn any<T>(&mut self, all: impl IntoIterator<Item = T>) -> Option<T> {
+    pub(crate) fn any<T>(&mut self, all: impl IntoIterator<Item = T>) -> Option<T> {
         let mut all: Vec<T> = all.into_iter().collect();
         (!all.is_empty()).then(|| all.swap_remove(self.below(all.len())))
     }
 
-    pub fn value(&mut self) -> Value {
+    pub(crate) fn value(&mut self) -> Value {
         let place = self.below(REPEATED);
         self.nth(place)
     }
 
     /// Returns a value that this function has not returned before.
-    pub fn fresh(&mut self) -> Value {
+    pub(crate) fn fresh(&mut self) -> Value {
         self.fresh += 1;
         self.nth(self.fresh - 1)
     }
 
     /// Returns a small positive number that this function has not returned before.
-    pub fn serial(&mut self) -> usize {
+    pub(crate) fn serial(&mut self) -> usize {
         self.fresh += 1;
         self.fresh
     }
 
     /// Returns a value that the history may have, or a similar one.
-    pub fn similar(&mut self) -> Value {
+    pub(crate) fn similar(&mut self) -> Value {
         let place = self.below(self.fresh.max(REPEATED) + 1);
         self.nth(place)
     }

@@ -7,14 +7,14 @@ use super::operation::{Op, Outcome, by_key};
 use super::reference::Guarantee;
 use super::subject::is_read;
 
-pub fn is_missing(reference: &impl Guarantee, ops: &[Op]) -> bool {
+pub(crate) fn is_missing(reference: &impl Guarantee, ops: &[Op]) -> bool {
     by_key(ops).iter().any(|ops| {
         is_written_and_unread(ops) || is_drained_unseen(ops) || reference.ends_without_a_write(ops)
     })
 }
 
 /// Returns whether an object has an acknowledged write and final reads, none of which has an answer.
-pub fn is_written_and_unread(ops: &[Op]) -> bool {
+pub(crate) fn is_written_and_unread(ops: &[Op]) -> bool {
     let final_reads: Vec<&Op> = ops.iter().filter(|op| op.is_final).collect();
     holds_a_write(ops)
         && !final_reads.is_empty()
@@ -22,7 +22,7 @@ pub fn is_written_and_unread(ops: &[Op]) -> bool {
 }
 
 /// Returns whether a drain without an answer would excuse the loss of an acknowledged element.
-pub fn is_drained_unseen(ops: &[Op]) -> bool {
+pub(crate) fn is_drained_unseen(ops: &[Op]) -> bool {
     holds_a_write(ops) && ops.iter().any(|op| op.request.f == "drain" && op.outcome == Outcome::Info)
 }
 

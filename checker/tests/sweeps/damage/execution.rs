@@ -9,10 +9,10 @@ const INFO_PERCENT: usize = 8;
 const FAIL_PERCENT: usize = 6;
 const LAG_PERCENT: usize = 40;
 /// An error that says nothing about the state.
-pub const UNAVAILABLE: &str = "unavailable";
+pub(crate) const UNAVAILABLE: &str = "unavailable";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Mistake {
+pub(crate) enum Mistake {
     Dropped,
     Doubled,
     /// The effect follows that of a later request.
@@ -28,7 +28,7 @@ pub enum Mistake {
 }
 
 impl Mistake {
-    pub const ALL: [Mistake; 7] = [
+    pub(crate) const ALL: [Mistake; 7] = [
         Mistake::Dropped,
         Mistake::Doubled,
         Mistake::Delayed,
@@ -54,7 +54,11 @@ struct Execution<'a, R: Reference> {
 }
 
 /// Returns a history; `None` if it gave no occasion for the mistake.
-pub fn execute<R: Reference>(reference: &R, draw: &mut Draw, mistake: Option<Mistake>) -> Option<Vec<Op>> {
+pub(crate) fn execute<R: Reference>(
+    reference: &R,
+    draw: &mut Draw,
+    mistake: Option<Mistake>,
+) -> Option<Vec<Op>> {
     let keys = reference.keys(draw);
     let count = 5 + draw.below(4) + 2 * keys.len();
     let clients = 1 + draw.below(CLIENTS_MAX);

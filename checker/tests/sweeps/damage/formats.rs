@@ -6,7 +6,7 @@ use super::operation::{Op, Outcome, integer, number};
 use super::reference::Reference;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Format {
+pub(crate) enum Format {
     Assay,
     Edn,
     /// One array of events.
@@ -36,7 +36,7 @@ impl Format {
         Format::JepsenLog,
     ];
 
-    pub fn all_for(reference: &impl Reference, ops: &[Op]) -> Vec<Format> {
+    pub(crate) fn all_for(reference: &impl Reference, ops: &[Op]) -> Vec<Format> {
         let fits = |format: &Format| match format {
             Format::Assay => true,
             _ if reference.needs_own_format(ops) => false,
@@ -47,15 +47,15 @@ impl Format {
     }
 
     /// Whether the tool of the format defines what `fail` means.
-    pub fn defines_outcomes(self) -> bool {
+    pub(crate) fn defines_outcomes(self) -> bool {
         matches!(self, Format::Assay | Format::Edn | Format::JepsenLog)
     }
 
-    pub fn marks_final_reads(self) -> bool {
+    pub(crate) fn marks_final_reads(self) -> bool {
         self != Format::JepsenLog
     }
 
-    pub fn write(self, spec: &str, reference: &impl Reference, ops: &[Op]) -> String {
+    pub(crate) fn write(self, spec: &str, reference: &impl Reference, ops: &[Op]) -> String {
         let repeated = if self == Format::JsonLines { None } else { Some(reference.acknowledged()) };
         let field = |op: &Op| reference.answer_field(op.request.f).filter(|_| self != Format::JepsenLog);
         let events = || events(ops).into_iter().map(|(op, ends)| event(op, ends, repeated, field(op)));

@@ -89,7 +89,7 @@ struct Transactions<'a> {
 }
 
 /// Returns whether the transactions have the level. `before` tells by their indexes which other order is known.
-pub fn has_level(ops: &[Op], lists: bool, level: &str, before: impl Fn(usize, usize) -> bool) -> bool {
+pub(crate) fn has_level(ops: &[Op], lists: bool, level: &str, before: impl Fn(usize, usize) -> bool) -> bool {
     let level = Level::named(level);
     let holds = |ops: &[Op]| readings(ops, lists).iter().any(|txns| txns.has_level(&level, &before));
     // A dirty read does not show that its writer has committed.
@@ -99,7 +99,7 @@ pub fn has_level(ops: &[Op], lists: bool, level: &str, before: impl Fn(usize, us
     holds(ops) || level.visible == Visible::Uncommitted && holds(&ops.iter().map(abort).collect::<Vec<_>>())
 }
 
-pub fn steps(value: &Value) -> &[Value] {
+pub(crate) fn steps(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 

@@ -6,29 +6,29 @@ use serde_json::Value;
 const HUGE: char = '#';
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Request {
+pub(crate) struct Request {
     pub f: &'static str,
     pub value: Value,
 }
 
-pub fn request(f: &'static str, value: impl Into<Value>) -> Request {
+pub(crate) fn request(f: &'static str, value: impl Into<Value>) -> Request {
     Request { f, value: value.into() }
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Outcome {
+pub(crate) enum Outcome {
     /// The answer, and the store's revision.
     Ok(Value, Option<i64>),
     Fail(&'static str),
     Info,
 }
 
-pub fn ok(answer: impl Into<Value>) -> Outcome {
+pub(crate) fn ok(answer: impl Into<Value>) -> Outcome {
     Outcome::Ok(answer.into(), None)
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Op {
+pub(crate) struct Op {
     pub process: usize,
     pub key: Option<String>,
     pub request: Request,
@@ -40,48 +40,48 @@ pub struct Op {
 }
 
 impl Op {
-    pub fn answer(&self) -> Option<&Value> {
+    pub(crate) fn answer(&self) -> Option<&Value> {
         match &self.outcome {
             Outcome::Ok(answer, _) => Some(answer),
             Outcome::Fail(_) | Outcome::Info => None,
         }
     }
 
-    pub fn is_ok(&self) -> bool {
+    pub(crate) fn is_ok(&self) -> bool {
         self.answer().is_some()
     }
 
-    pub fn is_fail(&self) -> bool {
+    pub(crate) fn is_fail(&self) -> bool {
         matches!(self.outcome, Outcome::Fail(_))
     }
 
     /// Returns whether the operation was certainly over when the other one began.
-    pub fn precedes(&self, other: &Op) -> bool {
+    pub(crate) fn precedes(&self, other: &Op) -> bool {
         self.outcome != Outcome::Info && self.ended < other.invoked
     }
 
     /// Returns whether the other operation may have seen an effect of this one.
-    pub fn may_affect(&self, other: &Op) -> bool {
+    pub(crate) fn may_affect(&self, other: &Op) -> bool {
         !self.is_fail() && self.invoked < other.ended
     }
 }
 
 /// Returns whether each answer to a function repeats its argument. Other tools acknowledge a call in that way.
-pub fn repeats_arguments(ops: &[Op], f: &str) -> bool {
+pub(crate) fn repeats_arguments(ops: &[Op], f: &str) -> bool {
     let mut calls = ops.iter().filter(|op| op.request.f == f && op.is_ok()).peekable();
     calls.peek().is_some() && calls.all(|op| op.answer() == Some(&op.request.value))
 }
 
-pub fn by_key(ops: &[Op]) -> Vec<Vec<Op>> {
+pub(crate) fn by_key(ops: &[Op]) -> Vec<Vec<Op>> {
     let keys: std::collections::BTreeSet<&Option<String>> = ops.iter().map(|op| &op.key).collect();
     keys.into_iter().map(|key| ops.iter().filter(|op| op.key == *key).cloned().collect()).collect()
 }
 
-pub fn number(number: i128) -> Value {
+pub(crate) fn number(number: i128) -> Value {
     i64::try_from(number).map_or_else(|_| format!("{HUGE}{number}").into(), Value::from)
 }
 
 /// The inverse of [`number`].
-pub fn integer(value: &Value) -> Option<i128> {
+pub(crate) fn integer(value: &Value) -> Option<i128> {
     value.as_i64().map(i128::from).or_else(|| value.as_str()?.strip_prefix(HUGE)?.parse().ok())
 }

@@ -6,13 +6,17 @@ use super::operation::{Op, Outcome, by_key};
 use super::reference::Reference;
 
 /// Returns whether the operations of each key have an order that respects real time and gives their outcomes.
-pub fn linearizable<R: Reference>(reference: &R, ops: &[Op]) -> bool {
+pub(crate) fn linearizable<R: Reference>(reference: &R, ops: &[Op]) -> bool {
     by_key(ops).iter().all(|ops| has_order(reference, ops, |one, other| ops[one].precedes(&ops[other])))
 }
 
 /// Returns whether the operations of one object have an order that gives their outcomes. `precedes` tells by their indexes
 /// which must come before which. Operations without an answer may be left out.
-pub fn has_order<R: Reference>(reference: &R, ops: &[Op], precedes: impl Fn(usize, usize) -> bool) -> bool {
+pub(crate) fn has_order<R: Reference>(
+    reference: &R,
+    ops: &[Op],
+    precedes: impl Fn(usize, usize) -> bool,
+) -> bool {
     let counts = |op: &Op| match op.outcome {
         Outcome::Fail(error) => reference.refusals(op.request.f).contains(&error),
         Outcome::Ok(..) | Outcome::Info => true,
@@ -40,7 +44,11 @@ pub fn has_order<R: Reference>(reference: &R, ops: &[Op], precedes: impl Fn(usiz
 }
 
 /// Returns the sum of each selection of the amounts.
-pub fn sums<T: Clone>(zero: T, amounts: impl IntoIterator<Item = T>, add: impl Fn(&T, &T) -> T) -> Vec<T> {
+pub(crate) fn sums<T: Clone>(
+    zero: T,
+    amounts: impl IntoIterator<Item = T>,
+    add: impl Fn(&T, &T) -> T,
+) -> Vec<T> {
     amounts.into_iter().fold(vec![zero], |sums, amount| {
         sums.iter().flat_map(|sum| [sum.clone(), add(sum, &amount)]).collect()
     })

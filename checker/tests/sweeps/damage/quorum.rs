@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::operation::Op;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Level {
+pub(crate) struct Level {
     read_after_write: bool,
     read_your_writes: bool,
     monotonic_reads: bool,
@@ -18,7 +18,7 @@ pub struct Level {
 }
 
 impl Level {
-    pub fn named(name: &str) -> Level {
+    pub(crate) fn named(name: &str) -> Level {
         let has = |guarantee| name == guarantee || name == "session-guarantees";
         let level = Level {
             read_after_write: name == "read-after-write",
@@ -31,7 +31,7 @@ impl Level {
         level
     }
 
-    pub fn allows_lag(self) -> bool {
+    pub(crate) fn allows_lag(self) -> bool {
         !self.read_after_write
     }
 }
@@ -41,7 +41,7 @@ fn precedes_in_session(first: &Op, then: &Op) -> bool {
 }
 
 /// Returns whether the operations on one set have the level.
-pub fn set_has_level(ops: &[Op], level: Level) -> bool {
+pub(crate) fn set_has_level(ops: &[Op], level: Level) -> bool {
     let (reads, adds): (Vec<&Op>, Vec<&Op>) = ops.iter().partition(|op| op.request.f == "read");
     let elements = |read: &Op| read.answer().and_then(Value::as_array).cloned().unwrap_or_default();
     reads.iter().filter(|read| read.is_ok()).all(|read| {
@@ -71,14 +71,14 @@ pub fn set_has_level(ops: &[Op], level: Level) -> bool {
 }
 
 /// The part of an answer that tells the state of a register. Null is an absent register.
-pub enum Found {
+pub(crate) enum Found {
     Value(Value),
     /// This names no write, so the session guarantees do not apply.
     OtherThan(Value),
 }
 
 /// An operation on a register. It reads before it writes, and need not be atomic.
-pub struct Access<'a> {
+pub(crate) struct Access<'a> {
     pub op: &'a Op,
     pub found: Option<Found>,
     /// The value that it wrote, or may have written.
@@ -95,7 +95,7 @@ struct Register<'a> {
 }
 
 /// Returns whether the accesses to one register, in the order of their invocation, have the level.
-pub fn register_has_level(accesses: &[Access<'_>], level: Level) -> bool {
+pub(crate) fn register_has_level(accesses: &[Access<'_>], level: Level) -> bool {
     let writes = (0..accesses.len()).filter(|at| accesses[*at].wrote.is_some()).collect();
     let register = Register { accesses, level, writes };
     (0..accesses.len()).all(|at| accesses[at].found.is_none() || !register.sources(at).is_empty())

@@ -9,7 +9,7 @@ use super::draw::Draw;
 use super::operation::{Op, Outcome, Request};
 
 /// A plain implementation of one object that serves one request at a time.
-pub trait Reference: Sized {
+pub(crate) trait Reference: Sized {
     /// Each key has its own.
     type State: Clone + Default + Eq + Hash;
 
@@ -97,7 +97,7 @@ pub trait Reference: Sized {
 }
 
 /// A reference with the guarantee that the manual states for its spec.
-pub trait Guarantee: Reference {
+pub(crate) trait Guarantee: Reference {
     /// Decides by brute force whether a history keeps the guarantee.
     fn allows(&self, ops: &[Op]) -> bool;
 

@@ -14,7 +14,7 @@ use super::reference::Guarantee;
 
 /// The choices that do not follow from the seed.
 #[derive(Clone, Copy, Debug)]
-pub struct Variant {
+pub(crate) struct Variant {
     pub level: Option<&'static str>,
     pub is_broken: bool,
     pub values: Values,
@@ -22,13 +22,13 @@ pub struct Variant {
 }
 
 impl Variant {
-    pub fn sound(level: Option<&'static str>) -> Variant {
+    pub(crate) fn sound(level: Option<&'static str>) -> Variant {
         Variant { level, is_broken: false, values: Values::From(1), keys: KEYS[0] }
     }
 }
 
 /// Returns the levels at which a spec is tested. `None` is its default.
-pub fn levels(spec: &str) -> Vec<Option<&'static str>> {
+pub(crate) fn levels(spec: &str) -> Vec<Option<&'static str>> {
     match spec {
         "list-append" | "rw-register" => names().map(Some).collect(),
         "register" | "set" | "g-set" => {
@@ -39,7 +39,7 @@ pub fn levels(spec: &str) -> Vec<Option<&'static str>> {
 }
 
 /// The part of a [`Guarantee`] that does not depend on its type of states.
-pub trait Definition {
+pub(crate) trait Definition {
     fn accepts(&self, ops: &[Op]) -> bool;
     fn file(&self, spec: &str, ops: &[Op]) -> String;
     fn files(&self, spec: &str, ops: &[Op]) -> Vec<(Format, String)>;
@@ -65,7 +65,7 @@ impl<R: Guarantee> Definition for R {
     }
 }
 
-pub struct Subject {
+pub(crate) struct Subject {
     spec: &'static str,
     pub ops: Vec<Op>,
     pub options: Options,
@@ -74,21 +74,25 @@ pub struct Subject {
     pub acknowledged: &'static [&'static str],
 }
 
-pub struct Judged {
+pub(crate) struct Judged {
     pub verdict: &'static str,
     pub report: CheckReport,
     file: String,
 }
 
 impl Judged {
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         self.file.clone() + &render::report(&self.report)
     }
 }
 
 impl Subject {
     /// Returns `None` if the history of this seed gave no occasion for its mistake.
-    pub fn new<R: Guarantee + 'static>(spec: &'static str, seed: u64, variant: Variant) -> Option<Subject> {
+    pub(crate) fn new<R: Guarantee + 'static>(
+        spec: &'static str,
+        seed: u64,
+        variant: Variant,
+    ) -> Option<Subject> {
         let mut draw = Draw::new(seed);
         draw.values = variant.values;
         draw.keys = variant.keys;
@@ -108,7 +112,7 @@ impl Subject {
         })
     }
 
-    pub fn judge(&self, ops: &[Op]) -> Judged {
+    pub(crate) fn judge(&self, ops: &[Op]) -> Judged {
         let file = self.definition.file(self.spec, ops);
         let (_, history) = read_plain(file.as_bytes(), Path::new("changed")).expect("the history is read");
         let report = check(&history, &self.options);
@@ -116,7 +120,7 @@ impl Subject {
     }
 }
 
-pub fn is_read(request: &Request) -> bool {
+pub(crate) fn is_read(request: &Request) -> bool {
     match request.f {
         "txn" => request.value.as_array().is_some_and(|steps| steps.iter().all(|step| step[0] == "r")),
         // The poll of a group takes messages away from the other consumers.

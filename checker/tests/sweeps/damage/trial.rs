@@ -20,14 +20,14 @@ const NO_DOUBTS: &str = "doubts=none";
 const OF_OWN_FILES: [&str; 3] =
     ["were not read back", "each last read until it succeeds", "let that client repeat"];
 
-pub struct Trial {
+pub(crate) struct Trial {
     pub damage: String,
     /// Whether the history keeps the guarantee.
     pub is_allowed: bool,
     pub files: Vec<Judged>,
 }
 
-pub struct Judged {
+pub(crate) struct Judged {
     pub format: Format,
     pub text: String,
     /// A file that the import refuses counts as `unknown`.
@@ -38,18 +38,18 @@ pub struct Judged {
 }
 
 impl Judged {
-    pub fn is_wrong(&self) -> bool {
+    pub(crate) fn is_wrong(&self) -> bool {
         self.verdict != self.right && self.verdict != "unknown"
     }
 
     /// Returns whether only the judge could decide.
-    pub fn is_undecided(&self) -> bool {
+    pub(crate) fn is_undecided(&self) -> bool {
         self.verdict != self.right && self.verdict == "unknown"
     }
 }
 
 /// Returns `None` if the history of this seed gave no occasion for its damage.
-pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
+pub(crate) fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
     let mut draw = Draw::new(seed);
     let reference = R::new(spec, &mut draw);
     let (damage, ops) = if draw.chance(45) {
@@ -90,7 +90,7 @@ pub fn trial<R: Guarantee>(spec: &'static str, seed: u64) -> Option<Trial> {
 }
 
 /// Reads and checks a file as `assay check` does. It gets `--spec` if asked, or if it would assume another spec.
-pub fn judge(
+pub(crate) fn judge(
     text: &str,
     setting: Option<&str>,
     spec: &str,

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The browser's program: the one that `ASSAY_CHROMIUM` names, or one with a usual name; `None` if there is none.
-pub fn program() -> Option<PathBuf> {
+pub(crate) fn program() -> Option<PathBuf> {
     if let Some(named) = std::env::var_os("ASSAY_CHROMIUM") {
         return Some(named.into());
     }
@@ -24,7 +24,7 @@ pub fn program() -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
-pub struct Browser {
+pub(crate) struct Browser {
     child: Child,
     to: ChildStdin,
     from: Receiver<Value>,
@@ -35,7 +35,7 @@ pub struct Browser {
 }
 
 impl Browser {
-    pub fn start(program: &Path) -> Browser {
+    pub(crate) fn start(program: &Path) -> Browser {
         let profile = tempfile::tempdir().unwrap();
         // Chromium reads from file descriptor 3 and writes to 4. The shell connects the pipes to them.
         let mut child = Command::new("sh")
@@ -84,7 +84,7 @@ impl Browser {
         browser
     }
 
-    pub fn call(&mut self, method: &str, params: Value) -> Value {
+    pub(crate) fn call(&mut self, method: &str, params: Value) -> Value {
         self.next += 1;
         let id = self.next;
         let mut message = json!({ "id": id, "method": method, "params": params });
@@ -117,24 +117,24 @@ impl Browser {
     }
 
     /// Sets the window size in CSS pixels.
-    pub fn resize(&mut self, width: u32, height: u32, mobile: bool) {
+    pub(crate) fn resize(&mut self, width: u32, height: u32, mobile: bool) {
         let metrics = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": mobile });
         self.call("Emulation.setDeviceMetricsOverride", metrics);
     }
 
-    pub fn open(&mut self, url: &str, ready: &str) {
+    pub(crate) fn open(&mut self, url: &str, ready: &str) {
         self.call("Page.navigate", json!({ "url": url }));
         self.wait(&format!("document.readyState === 'complete' && ({ready})"));
     }
 
-    pub fn eval(&mut self, expression: &str) -> Value {
+    pub(crate) fn eval(&mut self, expression: &str) -> Value {
         let params = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
         let result = self.call("Runtime.evaluate", params);
         assert!(result["exceptionDetails"].is_null(), "{expression}: {}", result["exceptionDetails"]);
         result["result"]["value"].clone()
     }
 
-    pub fn wait(&mut self, expression: &str) {
+    pub(crate) fn wait(&mut self, expression: &str) {
         let end = Instant::now() + PATIENCE;
         while self.eval(expression) != json!(true) {
             assert!(Instant::now() < end, "{expression} does not come true; errors: {:?}", self.errors);
@@ -143,7 +143,7 @@ impl Browser {
     }
 
     /// Scrolls to the element that `selector` matches, and clicks at its centre.
-    pub fn click(&mut self, selector: &str) {
+    pub(crate) fn click(&mut self, selector: &str) {
         let middle = format!(
             "(() => {{ const e = document.querySelector({selector:?}); e.scrollIntoView({{ block: 'center' }});
                const b = e.getBoundingClientRect(); return [b.x + b.width / 2, b.y + b.height / 2]; }})()"
@@ -152,7 +152,7 @@ impl Browser {
         self.click_at(at[0].as_f64().expect(selector), at[1].as_f64().expect(selector));
     }
 
-    pub fn click_at(&mut self, x: f64, y: f64) {
+    pub(crate) fn click_at(&mut self, x: f64, y: f64) {
         for kind in ["mouseMoved", "mousePressed", "mouseReleased"] {
             let button = if kind == "mouseMoved" { "none" } else { "left" };
             let params = json!({ "type": kind, "x": x, "y": y, "button": button, "clickCount": 1 });
@@ -160,14 +160,14 @@ impl Browser {
         }
     }
 
-    pub fn ctrl_wheel(&mut self, x: f64, y: f64, delta: f64) {
+    pub(crate) fn ctrl_wheel(&mut self, x: f64, y: f64, delta: f64) {
         let params =
             json!({ "type": "mouseWheel", "x": x, "y": y, "deltaX": 0, "deltaY": delta, "modifiers": 2 });
         self.call("Input.dispatchMouseEvent", params);
     }
 
     /// Takes a screenshot as PNG. It is also written to the folder in `ASSAY_SCREENSHOTS`, if set.
-    pub fn screenshot(&mut self, name: &str) -> Vec<u8> {
+    pub(crate) fn screenshot(&mut self, name: &str) -> Vec<u8> {
         use base64::Engine;
         let shot = self.call("Page.captureScreenshot", json!({ "format": "png" }));
         let text = shot["data"].as_str().expect("an image");

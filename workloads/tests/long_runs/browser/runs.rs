@@ -15,7 +15,7 @@ const RATE: u64 = 2000;
 const PROCESSES: u64 = 9;
 
 /// Creates a run, in which one read misses an element if `forged`. Returns the number of anomalies found.
-pub fn make(dir: &Path, operations: u64, forged: bool) -> usize {
+pub(crate) fn make(dir: &Path, operations: u64, forged: bool) -> usize {
     fs::create_dir_all(dir.join("set")).unwrap();
     fs::create_dir_all(dir.join("nodes")).unwrap();
     let path = dir.join("set/history.jsonl");

@@ -14,7 +14,7 @@ const TOO_LOW: &str = "precondition_failed";
 type Amounts = [i128; ACCOUNTS];
 
 #[derive(Clone)]
-pub struct Bank {
+pub(crate) struct Bank {
     level: Option<&'static str>,
     allows_debt: bool,
     initial: Amounts,

@@ -9,7 +9,7 @@ use crate::damage::reference::{Guarantee, Reference};
 
 const REFUSED: &str = "precondition_failed";
 
-pub struct Conditional {
+pub(crate) struct Conditional {
     spec: &'static str,
     /// The version after the first write.
     first: i64,

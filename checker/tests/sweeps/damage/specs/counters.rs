@@ -7,7 +7,7 @@ use crate::damage::operation::{Op, Outcome, Request, by_key, integer, number, ok
 use crate::damage::orders::{linearizable, sums};
 use crate::damage::reference::{Guarantee, Reference};
 
-pub struct Counter {
+pub(crate) struct Counter {
     is_linearizable: bool,
     is_eventual: bool,
     /// Whether an addition answers the new total.

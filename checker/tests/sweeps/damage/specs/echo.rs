@@ -6,7 +6,7 @@ use crate::damage::draw::Draw;
 use crate::damage::operation::{Op, Outcome, Request, ok, request};
 use crate::damage::reference::{Guarantee, Reference};
 
-pub struct Echo;
+pub(crate) struct Echo;
 
 impl Reference for Echo {
     type State = ();

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::super::operation::{Op, Outcome, integer};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Pair {
+pub(crate) struct Pair {
     pub key: String,
     pub value: String,
     pub created: i64,
@@ -17,31 +17,31 @@ pub struct Pair {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Event {
+pub(crate) struct Event {
     /// After a deletion it has only its key and `modified`.
     pub pair: Pair,
     pub before: Option<Pair>,
 }
 
 impl Event {
-    pub fn deletes(&self) -> bool {
+    pub(crate) fn deletes(&self) -> bool {
         self.pair.version == 0
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Store {
+pub(crate) struct Store {
     pub events: Vec<Event>,
 }
 
 impl Store {
     /// Returns the revision of the last event. That of an empty store is 1.
-    pub fn revision(&self) -> i64 {
+    pub(crate) fn revision(&self) -> i64 {
         self.events.last().map_or(1, |event| event.pair.modified)
     }
 
     /// Returns the pairs of a range after a revision, by key.
-    pub fn at(&self, revision: i64, range: &Value) -> Vec<Pair> {
+    pub(crate) fn at(&self, revision: i64, range: &Value) -> Vec<Pair> {
         let events = self
             .events
             .iter()
@@ -50,16 +50,16 @@ impl Store {
         last.into_values().filter(|event| !event.deletes()).map(|event| event.pair.clone()).collect()
     }
 
-    pub fn now(&self, range: &Value) -> Vec<Pair> {
+    pub(crate) fn now(&self, range: &Value) -> Vec<Pair> {
         self.at(i64::MAX, range)
     }
 
-    pub fn get(&self, key: &str) -> Option<Pair> {
+    pub(crate) fn get(&self, key: &str) -> Option<Pair> {
         self.now(&json!({"key": key})).pop()
     }
 
     /// Returns the previous pair.
-    pub fn put(&mut self, key: &str, value: &str, lease: i64, revision: i64) -> Option<Pair> {
+    pub(crate) fn put(&mut self, key: &str, value: &str, lease: i64, revision: i64) -> Option<Pair> {
         let before = self.get(key);
         let (created, version) =
             before.as_ref().map_or((revision, 1), |pair| (pair.created, pair.version + 1));
@@ -68,7 +68,7 @@ impl Store {
         before
     }
 
-    pub fn delete(&mut self, pairs: &[Pair], revision: i64) {
+    pub(crate) fn delete(&mut self, pairs: &[Pair], revision: i64) {
         for before in pairs {
             let pair = Pair { key: before.key.clone(), modified: revision, ..Pair::default() };
             self.events.push(Event { pair, before: Some(before.clone()) });
@@ -76,7 +76,7 @@ impl Store {
     }
 
     /// Returns whether all conditions of a transaction hold, and the requests of that branch.
-    pub fn branch<'a>(&self, txn: &'a Value) -> (bool, &'a [Value]) {
+    pub(crate) fn branch<'a>(&self, txn: &'a Value) -> (bool, &'a [Value]) {
         let succeeded = list(&txn["compare"]).iter().all(|compare| self.holds(compare));
         (succeeded, list(&txn[if succeeded { "success" } else { "failure" }]))
     }
@@ -106,25 +106,25 @@ impl Store {
 }
 
 /// Returns whether the `key` and `end` of an object include a key.
-pub fn covers(range: &Value, key: &str) -> bool {
+pub(crate) fn covers(range: &Value, key: &str) -> bool {
     let first = text(&range["key"]);
     range["end"].as_str().map_or(key == first, |end| (first..end).contains(&key))
 }
 
-pub fn list(value: &Value) -> &[Value] {
+pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-pub fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or("")
 }
 
-pub fn int(value: &Value) -> i64 {
+pub(crate) fn int(value: &Value) -> i64 {
     value.as_i64().unwrap_or(0)
 }
 
 /// Returns whether two values are equal. As in Protocol Buffers, a field that is missing has its default value.
-pub fn same(one: &Value, other: &Value) -> bool {
+pub(crate) fn same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Object(a), Value::Object(b)) => {
             a.keys().chain(b.keys()).all(|name| same(&one[name], &other[name]))
@@ -138,7 +138,7 @@ pub fn same(one: &Value, other: &Value) -> bool {
 }
 
 /// Returns whether an answer still has the fields and types that the driver gives it.
-pub fn keeps_types(changed: &Op, before: &Op) -> bool {
+pub(crate) fn keeps_types(changed: &Op, before: &Op) -> bool {
     fn fits(changed: &Value, before: &Value) -> bool {
         match (changed, before) {
             (Value::Object(a), Value::Object(b)) => {
@@ -158,11 +158,11 @@ pub fn keeps_types(changed: &Op, before: &Op) -> bool {
     changed.answer().zip(before.answer()).is_none_or(|(changed, before)| fits(changed, before))
 }
 
-pub fn header(op: &Op) -> Option<i64> {
+pub(crate) fn header(op: &Op) -> Option<i64> {
     if let Outcome::Ok(_, revision) = op.outcome { revision } else { None }
 }
 
 /// The observation that the store was empty at the start, and that only the workload writes to it.
-pub fn empty_store() -> Vec<Value> {
+pub(crate) fn empty_store() -> Vec<Value> {
     vec![json!({"type": "observe", "node": "n1", "f": "base", "value": {"revision": 1, "alone": true}})]
 }

@@ -8,7 +8,7 @@ use crate::damage::draw::Draw;
 use crate::damage::operation::{Op, Outcome, Request, by_key, ok, request};
 use crate::damage::reference::{Guarantee, Reference};
 
-pub struct UniqueIds {
+pub(crate) struct UniqueIds {
     ids: Vec<Value>,
 }
 
@@ -41,7 +41,7 @@ impl Guarantee for UniqueIds {
 }
 
 /// Pairs of inserts, as in `jepsen.tests.adya`.
-pub struct ExclusiveRows {
+pub(crate) struct ExclusiveRows {
     keys: Vec<Value>,
     requests: Cell<usize>,
 }

@@ -21,7 +21,7 @@ enum Form {
     Steps,
 }
 
-pub struct Kafka {
+pub(crate) struct Kafka {
     form: Form,
     /// The distance between two offsets, which may have gaps.
     stride: usize,

@@ -12,22 +12,22 @@ const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted"
 const FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
 const KEYS: [&str; 3] = ["a", "ab", "b"];
 
-pub struct Kv;
+pub(crate) struct Kv;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct State {
+pub(crate) struct State {
     store: Store,
     compacted: i64,
 }
 
-pub fn keys(draw: &mut Draw) -> Value {
+pub(crate) fn keys(draw: &mut Draw) -> Value {
     match draw.below(3) {
         0 => json!({"key": "a", "end": draw.pick(&["b", "c"])}),
         _ => json!({"key": draw.pick(&KEYS)}),
     }
 }
 
-pub fn compare(store: &Store, draw: &mut Draw) -> Value {
+pub(crate) fn compare(store: &Store, draw: &mut Draw) -> Value {
     let mut compare = keys(draw);
     compare["op"] = draw.pick(&["=", "=", "!=", "<", ">"]).into();
     let pair = store.now(&compare).pop().unwrap_or_default();

@@ -26,7 +26,7 @@ fn effective(ops: &[Op]) -> Vec<&Op> {
 }
 
 /// Each operation reports the whole life of a lease.
-pub struct Leases;
+pub(crate) struct Leases;
 
 impl Reference for Leases {
     type State = ();
@@ -119,7 +119,7 @@ impl Guarantee for Leases {
 }
 
 /// Each holder of the lock adds an element to a list.
-pub struct Lock {
+pub(crate) struct Lock {
     is_fenced: bool,
 }
 
@@ -204,10 +204,10 @@ impl Guarantee for Lock {
 }
 
 /// A leader may resign or lose its lease at any time.
-pub struct Election;
+pub(crate) struct Election;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct Office {
+pub(crate) struct Office {
     term: i64,
     leader: Option<i64>,
 }

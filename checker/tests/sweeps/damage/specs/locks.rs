@@ -12,7 +12,7 @@ use crate::damage::reference::{Guarantee, Reference};
 
 const REFUSED: &str = "precondition_failed";
 
-pub struct Mutex {
+pub(crate) struct Mutex {
     /// The token before the first one, if an `acquire` answers a fencing token.
     tokens_after: Option<i128>,
     names_tokens: bool,
@@ -74,7 +74,7 @@ impl Guarantee for Mutex {
     }
 }
 
-pub struct TryLock {
+pub(crate) struct TryLock {
     holders: RefCell<Vec<Value>>,
 }
 

@@ -7,7 +7,7 @@ use crate::damage::operation::{Op, Outcome, Request, integer, ok, repeats_argume
 use crate::damage::orders::linearizable;
 use crate::damage::reference::{Guarantee, Reference};
 
-pub struct Log {
+pub(crate) struct Log {
     tells_offsets: bool,
 }
 
@@ -55,7 +55,7 @@ impl Guarantee for Log {
     }
 }
 
-pub struct Strings;
+pub(crate) struct Strings;
 
 fn text(value: &Value) -> String {
     integer(value)

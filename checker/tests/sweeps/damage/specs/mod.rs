@@ -14,7 +14,7 @@ mod queues;
 mod registers;
 mod sessions;
 mod sets;
-pub mod transactions;
+pub(crate) mod transactions;
 mod watches;
 
 use super::reference::Guarantee;
@@ -22,7 +22,7 @@ use super::subject::{Subject, Variant};
 use super::trial::{Trial, trial};
 
 /// Each function takes the name of a spec and a seed.
-pub struct Tests {
+pub(crate) struct Tests {
     pub trial: fn(&'static str, u64) -> Option<Trial>,
     pub subject: fn(&'static str, u64, Variant) -> Option<Subject>,
 }
@@ -33,7 +33,7 @@ impl Tests {
     }
 }
 
-pub const ALL: &[(&str, Tests)] = &[
+pub(crate) const ALL: &[(&str, Tests)] = &[
     ("register", Tests::of::<registers::Register>()),
     ("multi-register", Tests::of::<registers::MultiRegister>()),
     ("long-fork", Tests::of::<registers::LongFork>()),

@@ -9,7 +9,7 @@ use crate::damage::reference::{Guarantee, Reference};
 
 const EMPTY: &str = "empty";
 
-pub struct Queue {
+pub(crate) struct Queue {
     spec: &'static str,
     put: &'static str,
     take: &'static str,

@@ -14,7 +14,7 @@ use crate::damage::reference::{Guarantee, Reference};
 const MISMATCH: &str = "precondition_failed";
 const ABSENT: &str = "key_does_not_exist";
 
-pub struct Register {
+pub(crate) struct Register {
     functions: Vec<&'static str>,
     has_unique_values: bool,
     /// Whether a `cas` that does not swap fails, instead of answering `false`.
@@ -158,7 +158,7 @@ fn lacks_an_answer(ops: &[Op]) -> bool {
     ops.iter().any(|op| op.outcome == ok(())) || steps.any(|step| *step == json!(["r", step[1]]))
 }
 
-pub struct MultiRegister;
+pub(crate) struct MultiRegister;
 
 impl Reference for MultiRegister {
     type State = Registers;
@@ -208,7 +208,7 @@ impl Guarantee for MultiRegister {
 }
 
 /// Registers that are written once. Readers may lag, but all see the writes in one order.
-pub struct LongFork {
+pub(crate) struct LongFork {
     unwritten: std::cell::RefCell<Vec<&'static str>>,
     keys: Vec<&'static str>,
 }

@@ -13,7 +13,7 @@ use super::kv::{compare, keys};
 
 const LEASES: [i64; 2] = [7, 8];
 
-pub struct Sessions;
+pub(crate) struct Sessions;
 
 #[derive(Default)]
 struct Session {

@@ -8,7 +8,7 @@ use crate::damage::orders::linearizable;
 use crate::damage::quorum::{Level, set_has_level};
 use crate::damage::reference::{Guarantee, Reference};
 
-pub struct Set {
+pub(crate) struct Set {
     functions: Vec<&'static str>,
     has_unique_elements: bool,
     is_eventual: bool,

@@ -12,7 +12,7 @@ use super::super::operation::{Op, Outcome, Request, request};
 use super::super::reference::{Guarantee, Reference};
 use super::etcd::header;
 
-pub struct Transactions {
+pub(crate) struct Transactions {
     lists: bool,
     level: &'static str,
     keys: [&'static str; 2],
@@ -21,7 +21,7 @@ pub struct Transactions {
 }
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct Store {
+pub(crate) struct Store {
     /// Number of transactions that wrote.
     commits: i64,
     /// The values that were written to each key, each with its revision.

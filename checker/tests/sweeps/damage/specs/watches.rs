@@ -9,10 +9,10 @@ use super::etcd::{Event, Store, covers, header, int, keeps_types, list, same, te
 
 const KEYS: [&str; 2] = ["a", "ab"];
 
-pub struct Watches;
+pub(crate) struct Watches;
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub struct State {
+pub(crate) struct State {
     store: Store,
     compacted: i64,
 }
