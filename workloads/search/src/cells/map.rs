@@ -70,7 +70,7 @@ impl Area {
         let arisen = self.arisen();
         let share = |count: usize| format!("width:{}%", (100 * count).div_ceil(self.known.max(count).max(1)));
         let title = format!("{arisen} in this search, {} in all, of {}", self.ever, self.known);
-        html! { td.area.found[has_finding] title=(title) {
+        html! { td.field.found[has_finding] title=(title) {
             (arisen) small { " / " (self.known) }
             div.bars { div.ever style=(share(self.ever)) {} div.now style=(share(arisen)) {} }
         } }
