@@ -4,7 +4,9 @@ mod act;
 mod cast;
 mod script;
 mod stage;
+mod takeover;
 mod vary;
+mod work;
 mod write;
 
 pub(super) use act::{Act, Company, Direction, Late, Messages, Mishap, Side, Stop, Takeover, Victim, Work};
