@@ -9,7 +9,7 @@ use super::election::{Election, Reign, has_centre};
 use super::kinds::has_own_pace;
 use super::message_profile::MessageProfile;
 use super::outcome::Outcome;
-use crate::announce::announce;
+use crate::announce::{announce, next_aloud};
 use crate::episode_run::EpisodeRun;
 use crate::episodes::set_episodes;
 use checker::sort::SharedSort;
@@ -142,7 +142,9 @@ impl Survey<'_> {
         set_episodes(&mut order.request, &episodes);
         let mut order = Some(order);
         let Some((Order { request, out, .. }, trial)) =
-            Pool::new(self.width, self.stop).next(|| order.take())
+            next_aloud(&mut Pool::new(self.width, self.stop), "watching the store's messages", || {
+                order.take()
+            })
         else {
             return;
         };
@@ -186,7 +188,7 @@ impl Survey<'_> {
             let mut answered = Vec::new();
             let mut served = Vec::new();
             let mut longest = Duration::ZERO;
-            while let Some((order, trial)) = pool.next(|| {
+            while let Some((order, trial)) = next_aloud(&mut pool, "trying the store without faults", || {
                 waiting.next().map(|at| {
                     self.order(
                         &format!("{}-{}s", self.space.workloads[at].name, length.as_secs()),

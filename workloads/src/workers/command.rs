@@ -1,5 +1,6 @@
 //! A worker runs another subcommand of this program.
 
+use super::ledger;
 use super::protocol::Report;
 pub(super) use run::trial::GRACE;
 use std::io::{BufRead, BufReader};
@@ -18,16 +19,18 @@ const POLL: Duration = Duration::from_millis(20);
 /// Maximum wait for the last lines. A process that the command has left behind may keep the pipe open.
 const LAST_LINES_LIMIT: Duration = Duration::from_secs(2);
 
-/// Runs the command to its end, or interrupts it once `stop` is set.
+/// Runs the command to its end, or interrupts it once `stop` is set. `out` is relative to the worker's `folder`.
 pub(super) fn run(
     subcommand: &str,
+    folder: &Path,
     out: &Path,
     words: &[String],
     stop: &AtomicBool,
 ) -> Result<Report, Failure> {
     let mut command = Command::new(std::env::current_exe()?);
     let words = secrets::conceal(words);
-    secrets::hand_over(command.args([subcommand, "--out"]).arg(out).args(&words), &words);
+    secrets::hand_over(command.args([subcommand, "--out"]).arg(folder.join(out)).args(&words), &words);
+    command.env(ledger::VARIABLE, folder.join(ledger::FOLDER));
     // The coordinator writes the one summary.
     command.env_remove("GITHUB_STEP_SUMMARY");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());

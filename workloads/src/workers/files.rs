@@ -1,4 +1,4 @@
-//! Copies files from a worker to the coordinator.
+//! Copies files between a worker and the coordinator.
 
 use super::protocol::Report;
 use base64::Engine;
@@ -42,6 +42,10 @@ fn send_one(folder: &Path, path: &Path) -> io::Result<Vec<PathBuf>> {
             return Ok(Vec::new());
         }
     }
+}
+
+pub(super) fn pieces(bytes: &[u8]) -> Vec<String> {
+    bytes.chunks(PIECE_BYTES as usize).map(|piece| STANDARD.encode(piece)).collect()
 }
 
 /// Whether a path from a worker stays below the folder to which it is joined.

@@ -16,6 +16,7 @@ mod crew;
 mod files;
 mod generate;
 mod history;
+pub(crate) mod ledger;
 mod link;
 mod merge;
 mod protocol;

@@ -58,6 +58,11 @@ pub(super) enum Order {
         out: PathBuf,
         words: Vec<String>,
     },
+    /// Appends these bytes, in Base64, to a file of the worker's folder.
+    Put {
+        path: PathBuf,
+        data: String,
+    },
     /// Sends these files and folders of the worker's folder, as far as they exist.
     Fetch(Vec<PathBuf>),
 }

@@ -1,6 +1,7 @@
 //! The rounds of `assay search` on several workers.
 
 use super::crew::Crew;
+use super::ledger;
 use super::search::{Ending, search_until, seeded};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -11,18 +12,25 @@ use search::Outcome;
 /// A worker's output folder.
 const OUT: &str = "search";
 
-/// Runs `assay search WORDS` on every worker. Their folders come back into `out`, and their results into `outcome`.
+/// Runs `assay search WORDS` on every worker. Their folders come back into `out`, their results into `outcome`, and their ledgers
+/// into `memory`.
 pub(crate) fn rounds(
     crew: &mut Crew,
     words: &[String],
     ends_at_anomaly: bool,
-    (seed, out): (u64, &Path),
+    (seed, out, memory): (u64, &Path, &Path),
     outcome: &mut Outcome,
     stop: &AtomicBool,
 ) -> Result<(), Failure> {
+    let lent = ledger::lend(crew, memory, stop);
     let endings = search_until(crew, ("search", OUT), seeded(words, seed), stop, ends_at_anomaly)?;
-    for failure in crew.fetch(out, |_| vec![OUT.into()]).into_values() {
+    for failure in crew.fetch(out, |_| vec![OUT.into(), ledger::FOLDER.into()]).into_values() {
         outcome.doubt(failure.to_string());
+    }
+    let fetched: Vec<_> =
+        (0..crew.len()).map(|worker| out.join(Crew::folder(worker)).join(ledger::FOLDER)).collect();
+    if let Err(error) = ledger::take_back(&fetched, memory, &lent) {
+        tracing::warn!(folder = %memory.display(), %error, "the next search cannot go on from this one");
     }
     for (worker, ending) in endings.into_iter().enumerate() {
         let folder = Path::new(&Crew::folder(worker)).join(OUT);

@@ -96,7 +96,10 @@ fn work(orders: &Receiver<Order>, folder: &Path, origin: Instant, stop: &AtomicB
             (Order::ReadFinal, Some(job)) => job.read_final(stop),
             (Order::RemoveKeys { store, prefix }, _) => generate::remove_keys(&store, &prefix, folder),
             (Order::Run { subcommand, out, words }, _) => {
-                command::run(&subcommand, &folder.join(out), &words, stop)
+                command::run(&subcommand, folder, &out, &words, stop)
+            }
+            (Order::Put { path, data }, _) => {
+                files::receive(folder, &path, &data).map(|()| Report::Done).map_err(Failure::from)
             }
             (Order::Fetch(paths), _) => files::send(folder, &paths),
             (

@@ -10,7 +10,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-use crate::announce::announce;
+use crate::announce::{announce, next_aloud};
 use crate::doubt::{NoVerdict, shows_wrong_answer};
 use crate::earlier::{Earlier, SEARCHES, State, TRIES};
 use crate::finding::Finding;
@@ -97,7 +97,9 @@ impl Remembered {
         if !self.tests.is_empty() {
             announce(&format!("replaying {}", counted(self.tests.len(), "earlier finding")));
         }
-        while let Some((order, trial)) = pool.next(|| self.next_order()) {
+        while let Some((order, trial)) =
+            next_aloud(&mut pool, "replaying earlier findings", || self.next_order())
+        {
             if !self.add(order.tag, &order.request, trial, &order.out, pool.is_overloaded(), outcome) {
                 trial::remove(&order.out);
             }

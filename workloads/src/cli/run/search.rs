@@ -112,6 +112,8 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     let seed = request.seed.unwrap_or_else(stores::fresh_seed);
     let mut outcome = Outcome::new(setup::command(program, &typed::with_seed("search", seed)?), seed);
     log();
+    let memory = std::env::var_os(workers::ledger::VARIABLE)
+        .map_or_else(|| search::ledger_folder(request), Into::into);
     let out;
     if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
         let flags = [request_of_worker(request)?.flags(), args.own_flags()].concat();
@@ -119,7 +121,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         let stop = interrupt::flag()?;
         let mut crew = Crew::start(&site, &stop)?;
         out = out::make(request.output.out.as_deref(), "search")?;
-        workers::rounds(&mut crew, &flags, !args.keep_going, (seed, &out), &mut outcome, &stop)?;
+        workers::rounds(&mut crew, &flags, !args.keep_going, (seed, &out, &memory), &mut outcome, &stop)?;
     } else {
         if request.clock.virtual_time {
             cluster::virtual_time::choose();
@@ -150,7 +152,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
                 && cluster::netns::allows_virtual_time(),
             width,
             out: out.clone(),
-            memory: Some(search::ledger_folder(request)),
+            memory: Some(memory),
             stop,
         }
         .run(&mut outcome)?;
