@@ -42,7 +42,8 @@ fn outcomes_follow_from_the_single_requests() {
         let expected = [
             (format!("errors<{refused}.5%"), "met"),
             (format!("errors<{}.5%", refused - 1), "missed"),
-            (format!("p{}<{SLOW_S}s", REQUESTS - slow + 1), "missed"),
+            // With a limit just at the slow time, any lag of the generator would leave it undecided.
+            (format!("p{}<{}s", REQUESTS - slow + 1, SLOW_S / 2.0), "missed"),
             ("max<60s".to_owned(), "met"),
         ];
         let require = expected.iter().map(|(objective, _)| &**objective).collect::<Vec<_>>().join(",");

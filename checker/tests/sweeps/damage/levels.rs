@@ -248,6 +248,8 @@ fn long_history_of_registers_with_reversed_writes_is_decided() {
         events(1, &["invoke", "ok"], json!([["w", z, 2]]));
         events(0, &["ok"], json!([["w", z, 1]]));
         events(2, &["invoke", "ok"], json!([["r", z, 2]]));
+        // A file must read most of its writes back.
+        events(2, &["invoke", "ok"], json!([["r", x, 1], ["r", y, 1]]));
     }
     let (_, history) = read_plain(text.as_bytes(), Path::new("reversed")).expect("the history is read");
     let report =

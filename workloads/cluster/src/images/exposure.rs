@@ -115,7 +115,7 @@ impl Album {
         let mut unplugged = Vec::new();
         for node in testbed.nodes() {
             let loses_power = loss.is_some_and(|loss| loss == POWER_LOSS_OF_ALL || node.index == victim);
-            if let Some(disk) = testbed.hosts().disk(node.index).filter(|_| loses_power) {
+            if loses_power && let Some(disk) = testbed.hosts().disk(node.index) {
                 if !disk.copy_stored(&folder.join(DISKS)).await? {
                     return fs::remove_dir_all(&folder).map(|()| None).map_err(writing());
                 }

@@ -69,8 +69,10 @@ impl Writer<'_> {
 
     /// Makes the first node that stands for election the actor, and ends the act at an event of that election.
     pub(super) fn stop_candidate(&mut self, act: &Act, event: &Event) -> Written {
-        let candidacy =
-            self.stage.candidacy.as_ref().filter(|_| self.stage.has_leader()).ok_or(BeyondPromise)?;
+        if !self.stage.has_leader() {
+            return Err(BeyondPromise);
+        }
+        let candidacy = self.stage.candidacy.as_ref().ok_or(BeyondPromise)?;
         let is_first = event.point == *candidacy && event.at == Role::Actor;
         let stands = candidacy.step(is_first && matches!(act.stop, Stop::After(_)));
         let within = Duration::from_millis(self.stage.election_ms() + self.stage.catch_up_ms());

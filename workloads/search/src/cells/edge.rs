@@ -77,8 +77,8 @@ impl Edge {
             let mut nodes = vec![None];
             if is_on_one_node(fault) {
                 // Without a known leader, one of the members must be it.
-                let members = stage.members.iter().filter(|_| !stage.has_leader());
-                nodes.extend(members.chain(&space.groups).cloned().map(Some));
+                let members = if stage.has_leader() { &[][..] } else { &stage.members };
+                nodes.extend(members.iter().chain(&space.groups).cloned().map(Some));
             }
             for node in nodes {
                 let mut edge = Edge { fault, node, course: Course::Asked };
@@ -100,9 +100,9 @@ impl Edge {
         if self.causes_failover(stage) && self.fault.family() != Family::Kill {
             courses.push(Course::Reads);
             for to in [Asked::Bystander, Asked::Victim, Asked::Successor] {
-                let is_known = to == Asked::Victim || stage.has_leader();
-                let first = [true, false].map(|is_conditional| Course::First { is_conditional, to });
-                courses.extend(first.into_iter().filter(|_| is_known));
+                if to == Asked::Victim || stage.has_leader() {
+                    courses.extend([true, false].map(|is_conditional| Course::First { is_conditional, to }));
+                }
             }
         }
         let may_cut = stage.has_leader() && stage.has_witnesses() && stage.allows("partition-bridge");

@@ -115,7 +115,7 @@ impl Cells {
                 self.has_outlasted_timers |=
                     matches!(situation, Situation::Edge(edge) if edge.outlasts_timers());
             }
-            if let Some(episode) = situation.watches().filter(|_| arose) {
+            if arose && let Some(episode) = situation.watches() {
                 let events = events_of(episode, &run.events, entry.cast.each_ref().map(String::as_str));
                 self.ledger.watched.add(setup.settings.clone(), episode, events);
             }
@@ -151,7 +151,8 @@ impl Cells {
         let has_come = result == Reach::Reached;
         if has_come {
             let took = Duration::from_secs_f64(took_s);
-            let earlier_ms = self.ledger.failover_ms.filter(|_| self.map.has_seen_failover == Some(true));
+            let earlier_ms =
+                if self.map.has_seen_failover == Some(true) { self.ledger.failover_ms } else { None };
             self.ledger.failover_ms = earlier_ms.max(Some(took.as_millis() as u32));
             space.note_failover(took);
         }

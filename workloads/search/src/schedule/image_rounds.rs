@@ -60,7 +60,7 @@ impl Schedule<'_> {
             return self.add_unknown(round, why, out);
         }
         // A round ends at the branch that fails.
-        let failed = learnt.branches.last().filter(|_| results.verdict == Conclusion::Anomaly);
+        let failed = if results.verdict == Conclusion::Anomaly { learnt.branches.last() } else { None };
         for branch in &learnt.branches {
             let is_finding = failed.is_some_and(|failed| failed.label == branch.label);
             self.cells.note_branch(&branch.label, branch.has_arisen, is_finding);

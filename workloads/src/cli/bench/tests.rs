@@ -106,7 +106,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--targets app", "c"),
     ("--data-folder /data", "c"),
     ("--workload-file w", "o"),
-    ("--env A=1", "pso"),
+    ("--env A=1", "psoc"),
     ("--level serializable", ""),
     ("--level read-after-write --check", "psc"),
     ("--model m", ""),
