@@ -156,11 +156,8 @@ fn register_in_python_agrees_with_the_spec() {
                 // Only a spec knows which calls are writes, and it asks for their receipts only after it has found an order.
                 let lacks_receipts =
                     result["verdict"] == "unknown" && result.to_string().contains("whether writes were kept");
-                format!(
-                    "{} {}",
-                    if lacks_receipts { &json!("valid") } else { &result["verdict"] },
-                    result["history"]
-                )
+                let verdict = if lacks_receipts { json!("valid") } else { result["verdict"].clone() };
+                format!("{verdict} {}", result["history"])
             }))
         });
     assert_eq!(of_spec.len(), of_model.len());

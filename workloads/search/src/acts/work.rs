@@ -94,6 +94,8 @@ impl Writer<'_> {
         };
         let step = |[from, to]: [Vec<String>; 2]| {
             let step = Break::intercept(handling, name.as_deref(), from, to);
+            // Most types go only one way. The wait for such a message shows whether it came.
+            let step = if *direction == Direction::Both { step.optional() } else { step };
             // The copy of a later message would repair the harm of an earlier one.
             if handling == Handling::Copy { step.only_first(1) } else { step }
         };

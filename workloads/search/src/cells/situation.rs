@@ -242,20 +242,20 @@ impl Protocol {
 
     fn is_basic_delay(&self, direction: Direction, stage: &Stage<'_>) -> bool {
         use Disturbance::{Copy, Hold, Switch};
-        let is_program = stage.space.shows_messages;
+        let shows_messages = stage.space.shows_messages;
         let exposures: &[Exposure] = match (self.episode, self.disturbance) {
             (Episode::Read, Hold { has_crash: false }) if direction == Direction::ToActor => {
                 &[Exposure::Woken]
             }
-            (Episode::Write, Hold { has_crash: false } | Copy) if is_program => {
+            (Episode::Write, Hold { has_crash: false } | Copy) if shows_messages => {
                 &[Exposure::Deposed, Exposure::Stranded]
             }
             (Episode::RelayedWrite, Hold { has_crash: false }) => &[Exposure::Overwritten],
             (Episode::RelayedWrite, Copy) => &[Exposure::Overwritten, Exposure::Compacted],
-            (Episode::Election, Hold { has_crash: false }) if is_program => {
+            (Episode::Election, Hold { has_crash: false }) if shows_messages => {
                 &[Exposure::Deposed, Exposure::Overtaken]
             }
-            (Episode::Election, Hold { has_crash: true }) if is_program => &[Exposure::Overtaken],
+            (Episode::Election, Hold { has_crash: true }) if shows_messages => &[Exposure::Overtaken],
             (Episode::Election, Copy) => &[Exposure::Deposed, Exposure::LeadsNext],
             (Episode::Rivals, Hold { .. } | Switch) => &[Exposure::Overtaken],
             (Episode::CatchUpBySnapshot, Copy) => &[Exposure::LeadsNext],
