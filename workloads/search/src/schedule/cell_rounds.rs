@@ -19,7 +19,7 @@ use run::trial::{Order, Trial};
 
 /// Rounds of cells have seeds of their own, so that those of the other rounds do not depend on them.
 const SEEDS: u64 = 500_000;
-/// The time of a round: until the search knows the store's events, which only the end of a round tells, and from then on.
+/// The time of a round: until each workload has had one and the search knows the store's events, and from then on.
 const LENGTH: [Duration; 2] = [Duration::from_secs(15), Duration::from_secs(50)];
 const LONG_LENGTH: Duration = Duration::from_secs(60);
 /// A round lasts at least as long as this number of starts.
@@ -79,6 +79,7 @@ impl Schedule<'_> {
                 each * VIRTUAL_SITUATIONS
             }
             _ if is_virtual => each * TRIAL_SITUATIONS,
+            Pace::Short if self.cells.lacks_workload(self.space) => LENGTH[0],
             Pace::Short => LENGTH[usize::from(self.cells.knows_events() || !self.space.shows_calls)],
             Pace::Quiet | Pace::Loaded => LONG_LENGTH + each * 2,
             Pace::FullDisk => each,
