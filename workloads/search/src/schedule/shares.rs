@@ -18,7 +18,9 @@ impl Lane {
     /// The cost of its first round.
     fn guess_s(self) -> f64 {
         match self {
-            Lane::Cells | Lane::LongCells | Lane::FullDisk => 2.0,
+            // Low enough for its one cell to come before the long ones, which would leave a short search no time for it.
+            Lane::FullDisk => 0.3,
+            Lane::Cells | Lane::LongCells => 2.0,
             Lane::Load => 4.0,
             Lane::Images => 10.0,
         }
