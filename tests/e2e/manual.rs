@@ -232,7 +232,7 @@ fn pages_stay_below_their_word_limit() {
 #[test]
 fn examples_of_the_libraries_are_parts_of_doc_tests() {
     let read = |path| fs::read_to_string(root().join(path)).expect("a readable file");
-    let page = read("docs/libraries.md");
+    let page = read("docs/own-tests.md");
     let examples: Vec<&str> = page.split("```").filter_map(|block| block.strip_prefix("rust\n")).collect();
     let sources = ["workloads/run/src/request/mod.rs", "checker/src/lib.rs", "workloads/harness/src/lib.rs"];
     assert_eq!(examples.len(), sources.len());
