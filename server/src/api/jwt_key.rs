@@ -15,7 +15,6 @@ pub(super) fn verifying_key(method: Algorithm, pem: &[u8]) -> Option<DecodingKey
     let key = PrivateKeyDer::from_pem_slice(pem).ok()?;
     let der = key.secret_der();
     match method {
-        Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512 => None,
         Algorithm::ES256 | Algorithm::ES384 => {
             let kind = if method == Algorithm::ES256 {
                 &ECDSA_P256_SHA256_FIXED_SIGNING
@@ -39,6 +38,7 @@ pub(super) fn verifying_key(method: Algorithm, pem: &[u8]) -> Option<DecodingKey
             let public: rsa::PublicKeyComponents<Vec<u8>> = pair.public().into();
             Some(DecodingKey::from_rsa_raw_components(&public.n, &public.e))
         }
+        _ => None,
     }
 }
 

@@ -51,7 +51,7 @@ pub(crate) fn open(files: &JwtFiles) -> Result<Tokens, String> {
     type Parse<K> = fn(&[u8]) -> Result<K, jsonwebtoken::errors::Error>;
     let (decode, encode): (Parse<DecodingKey>, Parse<EncodingKey>) = match files.method {
         Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512 => {
-            (|secret| Ok(DecodingKey::from_secret(secret)), |secret| Ok(EncodingKey::from_secret(secret)))
+            (DecodingKey::from_secret, EncodingKey::from_secret)
         }
         Algorithm::ES256 | Algorithm::ES384 => (DecodingKey::from_ec_pem, EncodingKey::from_ec_pem),
         Algorithm::EdDSA => (DecodingKey::from_ed_pem, EncodingKey::from_ed_pem),
@@ -61,6 +61,7 @@ pub(crate) fn open(files: &JwtFiles) -> Result<Tokens, String> {
         | Algorithm::PS256
         | Algorithm::PS384
         | Algorithm::PS512 => (DecodingKey::from_rsa_pem, EncodingKey::from_rsa_pem),
+        other => return Err(format!("{other:?} is no sign-method known here")),
     };
     let verify = match jwt_key::verifying_key(files.method, &verify) {
         Some(key) => key,
@@ -106,7 +107,8 @@ impl Tokens {
         let signed = match &self.jwt {
             Some(JwtKeys { sign: None, .. }) => return Err(ApiError::InvalidToken),
             Some(JwtKeys { method, sign: Some(key), .. }) => encode(&Header::new(*method), &claims, key),
-            None => encode(&Header::default(), &claims, &EncodingKey::from_secret(&auth.secret)),
+            None => EncodingKey::from_secret(&auth.secret)
+                .and_then(|key| encode(&Header::default(), &claims, &key)),
         };
         signed.map_err(|error| {
             tracing::error!(%error, "cannot sign a token");
@@ -121,9 +123,10 @@ impl Tokens {
     pub(crate) fn verify(&self, token: &str, auth: &AuthStore) -> Result<Principal, ApiError> {
         let claims = match &self.jwt {
             Some(keys) => read(token, &keys.verify, keys.method),
-            // With an empty secret, any client could forge a signature.
-            None if auth.secret.is_empty() => None,
-            None => read(token, &DecodingKey::from_secret(&auth.secret), Algorithm::HS256),
+            // An empty secret gives no key. With it, any client could forge a signature.
+            None => DecodingKey::from_secret(&auth.secret)
+                .ok()
+                .and_then(|key| read(token, &key, Algorithm::HS256)),
         };
         let claims = claims.ok_or(ApiError::InvalidToken)?;
         let is_expired = unix_s(runtime::wall_clock()) >= claims.exp;
@@ -244,9 +247,11 @@ mod tests {
     #[test]
     fn tokens_signed_with_an_empty_secret_are_refused() {
         let mut auth = store();
-        auth.secret = b""[..].into();
         let tokens = Tokens::simple(Duration::from_secs(300));
-        let forged = tokens.issue("root", &auth).expect("anybody can sign with nothing");
+        // HMAC pads its key with zeros (RFC 2104), so this key signs as the empty one does.
+        auth.secret = b"\0"[..].into();
+        let forged = tokens.issue("root", &auth).expect("a token");
+        auth.secret = b""[..].into();
         assert_eq!(tokens.verify(&forged, &auth), Err(ApiError::InvalidToken));
         change(&mut auth, Change::Enable(AuthEnable { secret: b"new"[..].into() }));
         let token = tokens.issue("u", &auth).expect("a token");
@@ -266,8 +271,8 @@ mod tests {
     fn jwt_is_invalid_after_a_change_of_users() {
         let keys = || JwtKeys {
             method: Algorithm::HS256,
-            sign: Some(EncodingKey::from_secret(b"operator's")),
-            verify: DecodingKey::from_secret(b"operator's"),
+            sign: Some(EncodingKey::from_secret(b"operator's").expect("a key")),
+            verify: DecodingKey::from_secret(b"operator's").expect("a key"),
         };
         let mut auth = store();
         let tokens = Tokens::jwt(Duration::from_secs(300), keys());

@@ -160,7 +160,7 @@ impl Pool {
             (Progress::CarriedOut, true) => (usize::MAX, ApiError::RESPONSE_DROPPED),
         };
         let add = |claimed: usize| claimed.checked_add(more).filter(|sum| *sum <= limit);
-        self.0.claimed.fetch_update(Relaxed, Relaxed, add).map(drop).map_err(|_| refusal)
+        self.0.claimed.try_update(Relaxed, Relaxed, add).map(drop).map_err(|_| refusal)
     }
 }
 

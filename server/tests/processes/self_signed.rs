@@ -3,7 +3,6 @@
 use crate::fleet::{Fleet, PATIENCE, serves};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::ClientConfig;
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use server::tls::Anybody;
@@ -23,7 +22,7 @@ fn make_certificate(dir: &Path) {
 
 /// Requests /version over TLS, with or without the client certificate.
 async fn version(address: &str, dir: &Path, with_certificate: bool) -> io::Result<String> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(tls::provider());
     let config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?

@@ -2,7 +2,6 @@
 
 use crate::authority::Authority;
 use crate::fleet::{Fleet, PATIENCE};
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -20,7 +19,7 @@ async fn version(address: &str, authority: &Authority, name: Option<&str>) -> io
     let mut roots = RootCertStore::empty();
     let ca = CertificateDer::from_pem_file(authority.file("ca", "pem")).map_err(io::Error::other)?;
     roots.add(ca).map_err(io::Error::other)?;
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(tls::provider()))
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?
         .with_root_certificates(roots);

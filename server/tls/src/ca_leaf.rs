@@ -171,7 +171,6 @@ mod tests {
     use rcgen::{
         BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     };
-    use rustls::crypto::ring;
 
     fn params(name: &str, purposes: &[ExtendedKeyUsagePurpose]) -> CertificateParams {
         let mut params = CertificateParams::new(["localhost".to_string()]).expect("a name");
@@ -189,7 +188,7 @@ mod tests {
 
     #[test]
     fn authority_that_signed_the_certificate_decides() {
-        let algorithms = ring::default_provider().signature_verification_algorithms;
+        let algorithms = crate::provider().signature_verification_algorithms;
         let [key, other_key] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
         let own = params("a", &[]).self_signed(&key).expect("a certificate");
         let impostor = params("a", &[]).self_signed(&other_key).expect("a certificate");

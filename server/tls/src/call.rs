@@ -5,7 +5,6 @@ use super::reloading::Reloading;
 use super::{Accept, Own, TlsError};
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
 use rustls::server::NoServerSessionStorage;
 use rustls::{ClientConfig, ClientConnection, Connection, ServerConfig, ServerConnection};
@@ -40,7 +39,7 @@ impl PeerTls {
         let allowed = accept.allowed.clone();
         let call = Reloading::new(files, move || {
             let fault = |error: rustls::Error| TlsError::new(&caller.cert, error);
-            let provider = Arc::new(ring::default_provider());
+            let provider = Arc::new(crate::provider());
             let authority_verifier: Arc<dyn ServerCertVerifier> = match &ca {
                 None => Arc::new(Anybody { provider: provider.clone() }),
                 Some(ca) => check::servers(ca, &provider)?,

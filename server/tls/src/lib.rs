@@ -21,3 +21,12 @@ pub use check::{Allowed, Anybody};
 pub use files::{Own, TlsError, read_key_file, system_authorities};
 pub use subject::common_name;
 pub use versions::TlsVersions;
+
+/// The cryptography of every connection.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but AWS-LC would add a large C library to every build"
+)]
+pub fn provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}

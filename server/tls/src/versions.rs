@@ -1,6 +1,6 @@
 //! The allowed TLS versions and cipher suites: etcd's `--cipher-suites`, `--tls-min-version` and `--tls-max-version`.
 
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::version::{TLS12, TLS13};
 use rustls::{CipherSuite, SupportedProtocolVersion};
 
@@ -74,7 +74,7 @@ impl TlsVersions {
     }
 
     pub(super) fn provider(&self) -> CryptoProvider {
-        let mut provider = ring::default_provider();
+        let mut provider = crate::provider();
         if let Some(named) = &self.suites {
             provider
                 .cipher_suites
@@ -86,7 +86,7 @@ impl TlsVersions {
 
 /// The supported suites among these names.
 fn parse_suites(names: &[String]) -> Result<Vec<CipherSuite>, String> {
-    let known: Vec<(String, CipherSuite)> = (ring::default_provider().cipher_suites.iter())
+    let known: Vec<(String, CipherSuite)> = (crate::provider().cipher_suites.iter())
         .filter(|suite| suite.version() == &TLS12)
         .map(|suite| (format!("{:?}", suite.suite()), suite.suite()))
         .collect();

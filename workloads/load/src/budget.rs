@@ -45,7 +45,7 @@ impl WriteBudget {
     pub fn admit(&self, path: &str, message: &[u8]) -> Result<(), &str> {
         let cost = PAGE_WASTE * cost_bytes(path, message);
         let add = |charged: u64| Some(charged + cost).filter(|sum| *sum <= self.ceiling.load(Relaxed));
-        if cost == 0 || self.refusal().is_none() && self.charged.fetch_update(Relaxed, Relaxed, add).is_ok() {
+        if cost == 0 || self.refusal().is_none() && self.charged.try_update(Relaxed, Relaxed, add).is_ok() {
             return Ok(());
         }
         Err(self.refusal.get_or_init(|| self.reason.lock().clone()))

@@ -5,7 +5,6 @@ use hyper_util::rt::TokioIo;
 use proto::etcdserverpb::auth_client::AuthClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{AuthenticateRequest, StatusRequest};
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -38,7 +37,7 @@ impl Security {
     /// # Errors
     /// A text for the user that names the file.
     pub fn open(&self) -> Result<Arc<ClientConfig>, String> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(tls::provider());
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| format!("no version of TLS can be spoken: {error}"))?;

@@ -305,7 +305,7 @@ impl<'a> Run<'a> {
                 return;
             }
             self.take_block(&mut block, &mut cluster, &mut buffers, cache, hand_on, &mut out);
-            let _ = self.waiting.fetch_update(Relaxed, Relaxed, |n| Some(n.saturating_sub(states as u64)));
+            let _ = self.waiting.try_update(Relaxed, Relaxed, |n| Some(n.saturating_sub(states as u64)));
             self.after_block();
         }
         if !out.words.is_empty() {
