@@ -46,10 +46,11 @@ fn each_test_program_fails_exactly_one_stage() {
         ("a-new-crate", "main", "waiting"),
     ] {
         let work = tempfile::tempdir().unwrap();
-        fs::create_dir(work.path().join("deps")).unwrap();
-        symlink("/bin/false", work.path().join(format!("deps/{program}-0123"))).unwrap();
+        let built = work.path().join(format!("build/{package}/0123/out"));
+        fs::create_dir_all(&built).unwrap();
+        symlink("/bin/false", built.join(format!("{program}-0123"))).unwrap();
         let script = format!(
-            "try() {{ CARGO_PKG_NAME={package} GATE_TESTS=$1 .ci/gate/test-program \"$GATE_WORK\"/deps/*; }}
+            "try() {{ CARGO_PKG_NAME={package} GATE_TESTS=$1 .ci/gate/test-program \"$GATE_WORK\"/build/*/*/out/*; }}
              waiting() {{ try waiting; }}; computing() {{ try computing; }}; timing() {{ try timing; }}
              lane one 0 waiting computing timing; await one"
         );
