@@ -17,7 +17,7 @@ pub(crate) struct Rival {
 /// No other tool's figure is known.
 pub(crate) const NONE: Rival = Rival { name: "", ms: None, said: "" };
 
-/// A figure from docs/checker-measurements.md, or a measured one.
+/// A figure from docs/measurements.md, or a measured one.
 pub(crate) const fn took(name: &'static str, ms: f64) -> Rival {
     Rival { name, ms: Some(ms), said: "" }
 }

@@ -1,4 +1,4 @@
-//! Judges a history with a user's model, by the protocol in `docs/model-protocol.md`. The caller does the IO.
+//! Judges a history with a user's model, by the protocol in `docs/models.md`. The caller does the IO.
 
 mod check;
 mod difference;

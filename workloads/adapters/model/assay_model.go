@@ -1,4 +1,4 @@
-// The library for Assay's models and workloads. It speaks version 1 of the protocol in docs/model-protocol.md.
+// The library for Assay's models and workloads. It speaks version 1 of the protocol in docs/models.md.
 
 package main
 

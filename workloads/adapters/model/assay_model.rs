@@ -1,4 +1,4 @@
-//! The library for Assay's models and workloads. It speaks version 1 of the protocol in docs/model-protocol.md.
+//! The library for Assay's models and workloads. It speaks version 1 of the protocol in docs/models.md.
 //! Standard output is for messages only, so print with `eprintln!`.
 #![allow(dead_code, clippy::type_complexity, reason = "a model needs only some of the hooks")]
 

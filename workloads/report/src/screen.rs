@@ -148,10 +148,7 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     for note in &results.notes {
         match results.facts.iter().find(|fact| fact.to_string() == *note) {
             Some(Fact::Tested { .. } | Fact::Files { .. } | Fact::Model { .. }) => tested.push(note),
-            Some(Fact::Known { name }) => {
-                let page = if name.starts_with("etcd/") { "known-bugs" } else { "findings" };
-                screen.always(format!("known     {name}; see docs/{page}.md"))
-            }
+            Some(Fact::Known { name }) => screen.always(format!("known     {name}; see docs/findings.md")),
             Some(Fact::Similar { name }) => {
                 screen.always(format!("similar   to {name}, but it may be another bug; see docs/findings.md"))
             }

@@ -1,4 +1,4 @@
-//! Users' models: programs that judge histories and generate requests. `docs/model-protocol.md` has their protocol.
+//! Users' models: programs that judge histories and generate requests. `docs/models.md` has their protocol.
 
 mod process;
 mod ready;

@@ -36,7 +36,7 @@ impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "# To accept this finding, add these lines to findings.toml beside the system file; see docs/accepted-findings.md."
+            "# To accept this finding, add these lines to findings.toml beside the system file; see docs/ci.md."
         )?;
         for name in &self.resembles {
             writeln!(

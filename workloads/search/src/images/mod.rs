@@ -1,4 +1,4 @@
-//! Rounds that take crash images of one follower, and restart the cluster from each. `docs/crash-images.md` describes them.
+//! Rounds that take crash images of one follower, and restart the cluster from each. `docs/rounds.md` describes them.
 
 mod script;
 
