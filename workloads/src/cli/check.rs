@@ -67,7 +67,7 @@ pub(super) struct CheckArgs {
     #[arg(long, requires = "model")]
     keep_checks: bool,
     /// Time limit for all checks of a history; undecided checks are then unknown.
-    #[arg(long, alias = "time-limit", value_name = "DURATION", default_value = "60s", value_parser = duration::parse)]
+    #[arg(long = "time-limit", alias = "time", value_name = "DURATION", default_value = "60s", value_parser = duration::parse)]
     time: Duration,
     /// Memory limit for reading a history, and again for a search in it, such as 512MiB or 2GiB. A history that needs
     /// more is unknown [default: half of the free memory, at least 1GiB].
