@@ -4,7 +4,7 @@ use crate::form::{Channel, Compose, Form, Pods, System};
 use crate::protocol::message::is_client;
 use crate::protocol::services::is_service;
 use crate::{Conditions, Endpoints, Placement, Program, RunError, SystemFile, executable};
-use cluster::faults::{Family, Fault, FaultSet, Shape, Target, Turns, UnknownFault};
+use cluster::faults::{Family, Fault, FaultSet, Shape, Switch, Target, Turns, UnknownFault};
 use cluster::testbed::Need;
 use cluster::{Kind, Lack, Spec};
 use remote::Site;
@@ -281,12 +281,19 @@ impl Subject {
     }
 
     /// Parses the value of `--faults`. The names `kill`, `pause`, `partition` and `delete` stand for one fault each, on a minority.
+    /// `upgrade` stands for that of all members, and for a rollback if the store promises one.
     ///
     /// # Errors
     /// The first unknown name.
     pub fn faults(&self, text: &str) -> Result<FaultSet, UnknownFault> {
         let own = self.system_file().map(|(file, _)| file.own_faults()).unwrap_or_default();
         FaultSet::parse(text, &own, |name| {
+            if name == Family::Upgrade.name() {
+                let has_rollback =
+                    self.system_file().is_some_and(|(file, _)| file.promised_rollback().is_some());
+                let switches = [Switch::Rolling].into_iter().chain(has_rollback.then_some(Switch::Rollback));
+                return Some(switches.map(Fault::Upgrade).collect());
+            }
             let short = self.on_minority().into_iter().find(|fault| fault.family().name() == name);
             let custom = || {
                 own.iter().copied().find(|fault| fault.to_string() == format!("{}-{name}", Family::Custom))

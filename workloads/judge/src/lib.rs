@@ -38,7 +38,7 @@ pub use reach::faults as faults_of;
 pub use results::{
     Acceptance, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, ERASING, Fact,
     FaultResult, Impact, LACKING_ON, NodeResult, Percentiles, Proposal, RESULTS_VERSION, Results, Run,
-    UNTESTED, WorkloadResult, count_outcome, load_span, measure, set_impacts,
+    UNTESTED, VersionChange, Versions, WorkloadResult, count_outcome, load_span, measure, set_impacts,
 };
 use results::{Service, recorded_faults};
 pub use steps::{CHECK as STEPS, SITUATIONS, with_misses};

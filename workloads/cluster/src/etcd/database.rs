@@ -3,7 +3,7 @@
 use super::layout::listen_urls;
 use super::status::{MemberClient, MemberStatus};
 use crate::task::erased;
-use crate::testbed::{Admin, Database, Launch, Layout, Members, SnapshotParts, View};
+use crate::testbed::{Admin, Database, Launch, Layout, Members, Rollback, SnapshotParts, Version, View};
 use crate::{ClusterError, Node, NodeIndex, Spec, System};
 use async_trait::async_trait;
 use parking_lot::{Mutex, MutexGuard};
@@ -151,14 +151,32 @@ impl Database for Etcd {
         Some(self)
     }
 
-    async fn upgrade(&self, node: &Node) -> Result<(), String> {
-        self.known().upgraded.insert(node.index);
+    async fn set_version(&self, node: &Node, version: Version) -> Result<(), String> {
+        match version {
+            Version::Old => self.known().upgraded.remove(&node.index),
+            Version::New => self.known().upgraded.insert(node.index),
+        };
         Ok(())
+    }
+
+    /// A cluster takes the minor version of its oldest member, and then refuses older ones:
+    /// <https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/#downgrade>.
+    fn rollback(&self) -> Rollback {
+        let [old, new] = self.versions.each_ref().map(|version| version.split('.').take(2));
+        if old.eq(new) { Rollback::Always } else { Rollback::WhileMixed }
     }
 
     async fn version(&self, node: &Node, pids: &[u32]) -> Value {
         let program = pids.first().and_then(|pid| fs::read_link(format!("/proc/{pid}/exe")).ok());
-        let version = self.clients[node.index.0].status().await.ok().map(|status| status.version);
+        let version = match self.first {
+            System::Etcd { .. } => {
+                self.clients[node.index.0].status().await.ok().map(|status| status.version)
+            }
+            // Its status has the version of etcd that it emulates.
+            System::Assay { .. } => {
+                Some(self.versions[usize::from(self.known().upgraded.contains(&node.index))].clone())
+            }
+        };
         json!({"program": program, "version": version})
     }
 }

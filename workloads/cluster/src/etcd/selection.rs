@@ -1,6 +1,6 @@
 //! The faults that a cluster of etcd or of our server can have.
 
-use crate::faults::{Call, CrashPoint, Family, Fault};
+use crate::faults::{Call, CrashPoint, Family, Fault, Switch};
 use crate::linux::clocks;
 use crate::testbed::Need;
 use crate::{Kind, Lack, Spec, System, virtual_time};
@@ -26,9 +26,13 @@ const PROMISED: [Family; 14] = [
     Family::Admin,
 ];
 
-/// For a store with etcd's API, `all` stands for all faults of its promise.
+/// For a store with etcd's API, `all` stands for all faults of its promise. A rollback is tried only if it is named.
 pub fn fault_names(name: &str) -> Option<Vec<Fault>> {
-    (name == "all").then(|| Fault::all().filter(|fault| PROMISED.contains(&fault.family())).collect())
+    match name {
+        "all" => Some(Fault::all().filter(|fault| PROMISED.contains(&fault.family())).collect()),
+        "upgrade" => Some(vec![Fault::Upgrade(Switch::Rolling)]),
+        _ => None,
+    }
 }
 
 /// Why a cluster cannot meet a need on this machine. For a `netns` cluster, the process must have entered its namespaces.
@@ -59,7 +63,8 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         | Need::LogFiles
         | Need::Members
         | Need::Admin
-        | Need::Upgrade => None,
+        | Need::Upgrade
+        | Need::Rollback => None,
     }
 }
 

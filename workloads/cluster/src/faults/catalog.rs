@@ -8,7 +8,7 @@ use super::kinds::{
 use super::words::Word;
 use super::{
     Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, Laggard,
-    MessageTrouble, Moment, PowerLoss, Rudeness, Shape, Target, Task,
+    MessageTrouble, Moment, PowerLoss, Rudeness, Shape, Switch, Target, Task,
 };
 use crate::testbed::Need;
 use futures_util::future::BoxFuture;
@@ -100,7 +100,7 @@ faults! {
     /// Stops processes with SIGTERM.
     Stop(target: Target) = stop::Stop,
     /// Restarts all processes, one after the other.
-    Rolling = rolling::Rolling<false>,
+    Rolling = rolling::Rolling,
     /// Pauses processes.
     Pause(target: Target) = pause::Pause,
     /// Disconnects a node, and then kills its process.
@@ -127,8 +127,8 @@ faults! {
     Member(change: Change) = member::Member,
     /// Does maintenance.
     Admin(task: Task) = admin::Maintenance,
-    /// Restarts all servers with a new version.
-    Upgrade = rolling::Rolling<true>,
+    /// Restarts servers with another version.
+    Upgrade(switch: Switch) = rolling::Upgrade,
     /// Cuts the power of all nodes, or in the middle of a write.
     Power(loss: PowerLoss) = power::Power,
     /// Damages the files of a node.
@@ -161,12 +161,12 @@ impl Fault {
         self.runs_alone()
             || matches!(
                 self,
-                Fault::Member(_) | Fault::Rolling | Fault::Upgrade | Fault::Disk(DiskTrouble::Lost)
+                Fault::Member(_) | Fault::Rolling | Fault::Upgrade(_) | Fault::Disk(DiskTrouble::Lost)
             )
     }
 
     pub(super) fn hits_any_node(self) -> bool {
-        self.to_string().ends_with("-one") && !matches!(self, Fault::Custom(_))
+        self.to_string().ends_with("-one") && !matches!(self, Fault::Custom(_) | Fault::Upgrade(_))
             || self.family() == Family::Syscall
             || matches!(
                 self,

@@ -39,6 +39,7 @@ pub(crate) use kinds::message::MessageTrouble;
 pub use kinds::moment::Moment;
 pub use kinds::packet::Effect;
 pub use kinds::power::PowerLoss;
+pub use kinds::rolling::Switch;
 pub use kinds::rude_client::Rudeness;
 pub use kinds::syscall::Call;
 pub use ledger::Sink;

@@ -158,7 +158,7 @@ impl Nemesis {
         let mut held = Held::default();
         if let Aim::Nodes(nodes) = &aim {
             planned.nodes.clone_from(nodes);
-            if nodes.is_empty() || fault.family() == Family::Member {
+            if nodes.is_empty() || matches!(fault.family(), Family::Member | Family::Upgrade) {
                 view = begin::view(testbed, &planned, false).await;
                 held = Held::of(stopped);
             }

@@ -108,7 +108,9 @@ impl Family {
             }
             Family::Member => "members are removed, replaced, added as learners; the leader hands over",
             Family::Admin => "defragmentation, snapshots, compaction under load",
-            Family::Upgrade => "all nodes restart with a new version, one after the other",
+            Family::Upgrade => {
+                "nodes restart with a new version, one after the other, or go back to the old one"
+            }
             Family::File => {
                 "a restart on a corrupted, truncated, missing or stale file; the node may refuse to start"
             }

@@ -73,6 +73,7 @@ impl Need {
                 | Need::Members
                 | Need::Admin
                 | Need::Upgrade
+                | Need::Rollback
                 | Need::Custom(_)
                 | Need::Pods
                 | Need::Messages,

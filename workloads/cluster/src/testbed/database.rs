@@ -1,6 +1,6 @@
 //! What the nemesis needs to know of a store.
 
-use super::{Launch, Script};
+use super::{Launch, Rollback, Script, Version};
 use crate::{ClusterError, Node, NodeIndex};
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -90,9 +90,14 @@ pub trait Database: Send + Sync + Debug {
         None
     }
 
-    /// Makes a node run the new version from its next start on.
-    async fn upgrade(&self, node: &Node) -> Result<(), String> {
+    /// Makes a node run this version from its next start on.
+    async fn set_version(&self, node: &Node, _version: Version) -> Result<(), String> {
         Err(format!("{} has no other version", node.name))
+    }
+
+    /// Counts only if the store meets [`Need::Rollback`](super::Need::Rollback).
+    fn rollback(&self) -> Rollback {
+        Rollback::WhileMixed
     }
 
     /// What a running server with these processes shows of its version.

@@ -1,7 +1,7 @@
 //! The nodes of a run: their servers and links.
 
 use super::tracer::TracerSlot;
-use super::{Database, Hosts, Launch, Port, Process, Server};
+use super::{Database, Hosts, Launch, Port, Process, Server, Versions};
 use crate::linux::clocks;
 use crate::linux::disk::work::Storage;
 use crate::linux::process::log_tail;
@@ -67,6 +67,7 @@ pub struct Testbed {
     /// The node that was last seen to lead.
     pub(crate) last_leader: SyncMutex<Option<NodeIndex>>,
     pub(crate) restores: SyncMutex<Vec<SystemTime>>,
+    pub(super) versions: SyncMutex<Versions>,
 }
 
 impl Testbed {
@@ -92,6 +93,7 @@ impl Testbed {
             hits,
             storages,
             restores: SyncMutex::default(),
+            versions: SyncMutex::default(),
         }
     }
 

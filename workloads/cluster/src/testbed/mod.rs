@@ -16,6 +16,7 @@ mod resources;
 mod script;
 mod tracer;
 mod traffic;
+mod versions;
 
 pub use crate::linux::disk::Disk;
 pub use crate::linux::disk::work::Work;
@@ -34,3 +35,4 @@ pub use script::{RunAs, Script};
 pub use traffic::Traffic;
 pub use traffic::Treatment;
 pub(crate) use traffic::{Action, Rule, Types};
+pub use versions::{Rollback, Version, VersionChange, Versions};

@@ -38,6 +38,8 @@ pub enum Need {
     Admin,
     /// There is a second version of the store.
     Upgrade,
+    /// A node may go back to the first version.
+    Rollback,
     /// The store defines the user's own fault of this name.
     Custom(&'static str),
     /// The nodes are the pods of a StatefulSet.
@@ -68,6 +70,7 @@ impl Need {
             | Need::Members
             | Need::Admin
             | Need::Upgrade
+            | Need::Rollback
             | Need::Custom(_)
             | Need::Pods
             | Need::Messages => false,

@@ -8,7 +8,9 @@ use crate::transport::sdk_files::SdkFiles;
 use async_trait::async_trait;
 use cluster::faults::CustomName;
 use cluster::linux::proc;
-use cluster::testbed::{Custom, Database, Launch, Limits, Members, Port, Script, View, last_lines};
+use cluster::testbed::{
+    Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Version, View, last_lines,
+};
 use cluster::{ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;
 use remote::compose::Containers;
@@ -170,12 +172,36 @@ impl Database for Scripted {
         self.file().leave.is_some().then_some(self)
     }
 
-    async fn upgrade(&self, node: &Node) -> Result<(), String> {
+    async fn set_version(&self, node: &Node, version: Version) -> Result<(), String> {
         let upgrade = self.file().upgrade.as_ref().ok_or("the file has no [upgrade]")?;
-        self.scripts.state().upgraded.insert(node.index);
+        match version {
+            Version::Old => self.scripts.state().upgraded.remove(&node.index),
+            Version::New => self.scripts.state().upgraded.insert(node.index),
+        };
         let Some(containers) = &self.containers else { return Ok(()) };
-        let switched = containers.switch(node.index, upgrade.image.as_deref(), &upgrade.environment).await;
-        switched.map_err(|error| error.to_string())
+        let mut variables = self.file().upgraded_variables();
+        let image = match version {
+            Version::Old => {
+                variables
+                    .iter_mut()
+                    .for_each(|(name, value)| value.clone_from(&self.file().environment[name]));
+                self.scripts.state().old_images.remove(&node.index)
+            }
+            Version::New => {
+                if upgrade.image.is_some() {
+                    let container =
+                        containers.describe(node.index).await.map_err(|error| error.to_string())?;
+                    let old = container["Config"]["Image"].as_str().unwrap_or_default();
+                    self.scripts.state().old_images.insert(node.index, old.to_owned());
+                }
+                upgrade.image.clone()
+            }
+        };
+        containers.switch(node.index, image.as_deref(), &variables).await.map_err(|error| error.to_string())
+    }
+
+    fn rollback(&self) -> Rollback {
+        self.file().promised_rollback().unwrap_or(Rollback::WhileMixed)
     }
 
     async fn version(&self, node: &Node, pids: &[u32]) -> Value {

@@ -40,6 +40,8 @@ pub(crate) struct Scripts {
 pub(crate) struct State {
     exports: Exports,
     pub(crate) upgraded: BTreeSet<NodeIndex>,
+    /// The image of each container before its upgrade.
+    pub(crate) old_images: BTreeMap<NodeIndex, String>,
     /// Nodes that have left, and have not joined again.
     pub(crate) outside: BTreeSet<NodeIndex>,
     /// Nodes that have ever left.
@@ -172,8 +174,9 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
         variables.extend(self.file.variables(node, self.members, &addresses));
         let state = self.state();
         variables.extend(state.exports.variables());
-        let upgrade = self.file.upgrade.iter().filter(|_| state.upgraded.contains(&node));
-        variables.extend(upgrade.flat_map(|upgrade| upgrade.environment.clone()));
+        if state.upgraded.contains(&node) {
+            variables.extend(self.file.upgraded_variables());
+        }
         if state.joining.contains(&node) {
             variables.insert("JOINS".to_owned(), "yes".to_owned());
         }

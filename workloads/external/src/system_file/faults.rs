@@ -6,7 +6,6 @@ use cluster::Lack;
 use cluster::faults::{CustomName, Fault, Target};
 use cluster::testbed::Need;
 use serde::Deserialize;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 #[derive(Clone, Debug, Deserialize)]
@@ -22,15 +21,6 @@ impl OwnScripts {
     pub(crate) fn target(&self) -> Target {
         self.target.as_ref().map_or(Target::One, |target| target.0)
     }
-}
-
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Upgrade {
-    pub(crate) image: Option<String>,
-    #[serde(default)]
-    pub(crate) environment: BTreeMap<String, String>,
-    pub(crate) version: Option<String>,
 }
 
 impl SystemFile {
@@ -78,7 +68,10 @@ impl SystemFile {
         match need {
             Need::Leader => add(self.leader.is_some(), "`leader`"),
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
-            Need::Upgrade => add(self.upgrade.is_some(), "[upgrade]"),
+            Need::Upgrade => self.lack_of_upgrade(),
+            Need::Rollback if self.promised_rollback().is_none() => {
+                Lack::always("the store promises no rollback; if it does, add `rollback = true` to [upgrade]")
+            }
             Need::TimeOfDay => add(self.clock.is_some() || cluster::virtual_time::is_chosen(), "`clock`"),
             Need::Custom(name) => {
                 match CustomName::new(name).and_then(|own| self.custom_faults.get(&OwnFault(own))) {

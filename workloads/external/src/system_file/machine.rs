@@ -72,6 +72,9 @@ impl SystemFile {
             return Err(SystemError(format!("not installed: {names}. Install with:\n  {commands}{choice}")));
         }
         self.check_programs()?;
+        if let Some(upgraded) = self.upgraded() {
+            upgraded.check_machine(nodes).map_err(|why| SystemError(format!("[upgrade]: {why}")))?;
+        }
         self.check_memory(nodes)
     }
 

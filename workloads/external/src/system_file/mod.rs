@@ -18,6 +18,7 @@ pub(crate) mod template;
 #[cfg(test)]
 mod tests;
 pub(crate) mod text_log;
+mod upgrade;
 mod variables;
 
 pub(crate) use faults::OwnScripts;
@@ -27,7 +28,6 @@ use crate::toml_file::SystemError;
 use crate::workload::{Tables, WorkloadName};
 use compose_table::ComposeTable;
 use endpoints::{EndpointScripts, Endpoints};
-use faults::Upgrade;
 use requirements::Requirement;
 use roles::Group;
 use serde::Deserialize;
@@ -40,6 +40,7 @@ use system_keys::{
     FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, given_list,
     list, vary,
 };
+use upgrade::Upgrade;
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the file.
 /// `docs/system-file.md` explains the keys.

@@ -47,9 +47,11 @@ impl SystemFile {
         {
             return scripts.variables.iter().any(|variable| variable == name);
         }
-        self.server
-            .as_ref()
-            .is_none_or(|server| ![PROGRAMS, CONFIG].contains(&name) && !server.replaces(name))
+        !self.is_unset_upgrade(name)
+            && self
+                .server
+                .as_ref()
+                .is_none_or(|server| ![PROGRAMS, CONFIG].contains(&name) && !server.replaces(name))
     }
 
     /// The variables that are the same on all nodes.

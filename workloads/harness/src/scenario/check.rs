@@ -3,7 +3,7 @@
 use super::fields::Mistake;
 use super::nodes::{ALL, Binding, KEYWORDS, LEADER, Nodes};
 use super::step::{Await, Break, Damage, Ending, Step};
-use cluster::faults::{Fault, FaultSet};
+use cluster::faults::{Fault, FaultSet, Switch};
 use cluster::testbed::Need;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -90,7 +90,11 @@ impl<'a> Check<'a> {
 
     fn damage(&mut self, Break { damage, label, .. }: &Break) -> Result<(), Mistake> {
         match damage {
-            Damage::Fault { fault: fault @ (Fault::Rolling | Fault::Upgrade), on: Some(_), .. } => {
+            Damage::Fault {
+                fault: fault @ (Fault::Rolling | Fault::Upgrade(Switch::Rolling)),
+                on: Some(_),
+                ..
+            } => {
                 return Err(Mistake(format!("{fault} hits all members in turn; leave out `on`")));
             }
             Damage::Fault { on, .. } => on.iter().try_for_each(|nodes| self.nodes(nodes))?,

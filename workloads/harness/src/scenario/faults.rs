@@ -63,6 +63,8 @@ impl Director<'_> {
         self.undo(|applied| is_isolation && applied.is_isolation && !is_new(applied)).await?;
         if let Some(time) = lasts {
             self.sleep(time).await?;
+        }
+        if lasts.is_some() || damage.ends_with_step() {
             self.undo(is_new).await?;
         }
         Ok(json!({"nodes": hit.iter().map(|node| self.roles.name(*node)).collect::<Vec<_>>()}))
@@ -84,7 +86,7 @@ impl Director<'_> {
             Damage::Fault { on: Some(nodes), .. } => {
                 let nodes = self.any_nodes(nodes).await?;
                 if matches!(fault.family(), Family::Partition | Family::Packet)
-                    || matches!(fault, Fault::Power(_))
+                    || matches!(fault, Fault::Power(_) | Fault::Upgrade(_))
                 {
                     vec![Aim::Nodes(nodes)]
                 } else {

@@ -4,11 +4,11 @@ use super::demand::{Demand, Force, OUTCOMES};
 use super::fields::{Fields, Mistake, Span};
 use super::nodes::{ANY, Binding, Nodes};
 use super::own_client::keys_to_text;
-use super::step::{Await, Break, Damage, Ending, Images, Invocation, Pace, Request, Step};
+use super::step::{Await, Break, Damage, Ending, Images, Invocation, Pace, Request, SHORT_FORMS, Step};
 use crate::{Completion, Wanted};
 use checker::history::event::OpError;
 use cluster::events::{DiskCall, Event};
-use cluster::faults::{Fault, Target};
+use cluster::faults::Fault;
 use cluster::testbed::gate::{Handling, Pattern, Point};
 use serde_json::Value;
 use std::time::Duration;
@@ -20,10 +20,10 @@ const BURST_MAX: u64 = 1000;
 /// The type that stands for every message.
 pub(super) const EVERY: &str = "*";
 /// The field that makes a step. `wait` is also a setting of `request`, so it comes later.
-const VERBS: [&str; 23] = [
+const VERBS: [&str; 25] = [
     "images", "request", "wait", "before", "after", "sleep", "watch", "fault", "kill", "pause", "isolate",
     "cut", "hold", "drop", "copy", "start", "resume", "release", "heal", "abort", "run", "invoke",
-    "complete",
+    "complete", "upgrade", "rollback",
 ];
 
 impl Step {
@@ -175,6 +175,9 @@ fn point(verb: &'static str, fields: &mut Fields) -> Result<Await, Mistake> {
 }
 
 fn damage(verb: &'static str, fields: &mut Fields) -> Result<Damage, Mistake> {
+    if let Some((_, fault)) = SHORT_FORMS.into_iter().find(|(word, _)| *word == verb) {
+        return Ok(Damage::Fault { fault, on: Some(nodes(fields, verb)?), seed: None });
+    }
     let handling = match verb {
         "fault" => {
             let fault = fault(&fields.required::<String>(verb)?)?;
@@ -182,10 +185,6 @@ fn damage(verb: &'static str, fields: &mut Fields) -> Result<Damage, Mistake> {
             let seed = fields.word("seed")?.map(|text| text.parse()).transpose();
             let seed = seed.map_err(|error| Mistake(format!("`seed`: {error}; write a whole number")))?;
             return Ok(Damage::Fault { fault, on: fields.words("on")?.map(Nodes), seed });
-        }
-        "kill" | "pause" => {
-            let fault = if verb == "kill" { Fault::Kill(Target::One) } else { Fault::Pause(Target::One) };
-            return Ok(Damage::Fault { fault, on: Some(nodes(fields, verb)?), seed: None });
         }
         "isolate" => return Ok(Damage::Isolate(nodes(fields, verb)?)),
         "cut" => {

@@ -4,10 +4,10 @@ use super::demand::{Demand, Force};
 use super::fields::Span;
 use super::nodes::{Binding, Nodes};
 use super::parse::{EVERY, WITHIN};
-use super::step::{Await, Break, Damage, Ending, Pace, Request, Step};
+use super::step::{Await, Break, Damage, Ending, Pace, Request, SHORT_FORMS, Step};
 use crate::{Completion, duration};
 use cluster::events::Event;
-use cluster::faults::{Fault, Target};
+use cluster::faults::Fault;
 use cluster::testbed::gate::{Handling, Pattern, Point};
 use serde_json::Value;
 use std::fmt;
@@ -135,11 +135,10 @@ impl Table {
 
     fn damage(&mut self, Break { damage, label, lasts, is_optional }: &Break) {
         match damage {
-            Damage::Fault { fault: Fault::Kill(Target::One), on: Some(on), seed: None } => {
-                self.nodes("kill", on)
-            }
-            Damage::Fault { fault: Fault::Pause(Target::One), on: Some(on), seed: None } => {
-                self.nodes("pause", on)
+            Damage::Fault { fault, on: Some(on), seed: None }
+                if let Some((verb, _)) = SHORT_FORMS.into_iter().find(|(_, short)| short == fault) =>
+            {
+                self.nodes(verb, on)
             }
             Damage::Fault { fault, on, seed } => {
                 self.set("fault", fault.to_string());

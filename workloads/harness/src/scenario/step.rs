@@ -5,7 +5,7 @@ use super::fields::Span;
 use super::nodes::{Binding, Nodes};
 use crate::{Completion, Wanted};
 use cluster::events::Event;
-use cluster::faults::{Fault, Shape};
+use cluster::faults::{Fault, Shape, Switch, Target};
 use cluster::testbed::gate::{Handling, Pattern};
 use serde_json::Value;
 use std::time::Duration;
@@ -103,7 +103,20 @@ pub(super) enum Damage {
     Intercept { handling: Handling, pattern: Pattern, from: Nodes, to: Nodes, limit: Option<Span> },
 }
 
+/// The steps that stand for a fault on the nodes that they name.
+pub(super) const SHORT_FORMS: [(&str, Fault); 4] = [
+    ("kill", Fault::Kill(Target::One)),
+    ("pause", Fault::Pause(Target::One)),
+    ("upgrade", Fault::Upgrade(Switch::One)),
+    ("rollback", Fault::Upgrade(Switch::Rollback)),
+];
+
 impl Damage {
+    /// Whether its step leaves nothing to heal.
+    pub(super) fn ends_with_step(&self) -> bool {
+        matches!(self, Damage::Fault { fault: Fault::Upgrade(_), on: Some(_), .. })
+    }
+
     /// The fault of the catalogue that has the same needs.
     pub(super) fn fault(&self, has_messages: bool) -> Fault {
         match self {

@@ -1,6 +1,7 @@
 //! The facts about a run on which other commands decide. `results.json` has them under `facts`, and as sentences among the notes.
 
 use super::entry::Proposal;
+use super::versions::Versions;
 use crate::words::counted;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,8 @@ pub enum Fact {
     Exactness { is_exact: bool, evidence: String },
     /// The tested `version`, `image` or `settings`.
     Tested { part: String, values: Vec<String> },
+    /// Faults have changed the versions of nodes.
+    Versions(Versions),
     /// The tested files, each with its fingerprint.
     Files { files: Vec<(String, String)> },
     /// A model judges the run, `beside` the usual checks of this workload or alone.
@@ -69,6 +72,7 @@ impl fmt::Display for Fact {
             Fact::Exactness { is_exact: true, evidence } => write!(f, "exact: {evidence}"),
             Fact::Exactness { is_exact: false, evidence } => write!(f, "not exact: {evidence}"),
             Fact::Tested { part, values } => write!(f, "tested {part}: {}", values.join(", ")),
+            Fact::Versions(versions) => write!(f, "versions: {versions}"),
             Fact::Files { files } => {
                 let files: Vec<_> =
                     files.iter().map(|(name, fingerprint)| format!("{name} ({fingerprint})")).collect();

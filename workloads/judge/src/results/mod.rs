@@ -8,6 +8,7 @@ mod fact;
 mod latency;
 mod measure;
 mod run;
+mod versions;
 mod weigh;
 
 pub(crate) use availability::Service;
@@ -22,3 +23,4 @@ pub use run::{
     Anomaly, Check, Conclusion, Counts, ERASING, FaultResult, LACKING_ON, NodeResult, Results, Run,
     VERSION as RESULTS_VERSION, WorkloadResult,
 };
+pub use versions::{VersionChange, Versions};

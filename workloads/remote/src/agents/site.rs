@@ -67,6 +67,7 @@ pub trait Site: Send + Sync + Debug {
             | Need::Members
             | Need::Admin
             | Need::Upgrade
+            | Need::Rollback
             | Need::Custom(_)
             | Need::Messages
             | Need::Pods => &None,

@@ -155,7 +155,9 @@ fn of_cluster(
             text: format!("fault begins: {name}{leads}"),
         });
         let end = fault.end_s.filter(|end| *end <= to);
-        let text = format!("fault is healed: {name}");
+        // The nodes keep their versions.
+        let text =
+            format!("fault {}: {name}", if fault.f == "upgrade" { "is complete" } else { "is healed" });
         events.extend(end.map(|at| Event { at, what: What::Fault, text }));
     }
     let elections = elections(roles);

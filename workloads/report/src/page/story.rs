@@ -37,8 +37,22 @@ pub fn story(results: &Results, dir: &Path) -> Vec<(Priority, String)> {
             lines.push((at, Priority::Story, visible(&line).into_owned()));
         }
     }
+    lines.extend(versions(results));
     lines.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
     lines.into_iter().map(|(_, priority, line)| (priority, line)).collect()
+}
+
+/// The version of each node at the end of the clearest anomaly, or else of the run.
+fn versions(results: &Results) -> Option<Line> {
+    let (.., anomaly) = results.clearest_anomaly()?;
+    let until_ms = anomaly.span_s.map_or(u64::MAX, |[_, end_s]| (end_s * 1e3) as u64);
+    let nodes: Vec<&str> = results.nodes.iter().map(|node| node.name.as_str()).collect();
+    let (at_ms, text) = results.facts.iter().find_map(|fact| match fact {
+        Fact::Versions(versions) => versions.describe(&nodes, until_ms),
+        _ => None,
+    })?;
+    let at = at_ms as f64 / 1e3;
+    Some((at, Priority::High, visible(&format!("from {at:.3} s on, {text}")).into_owned()))
 }
 
 fn tell(results: &Results, dir: &Path) -> Option<Vec<Line>> {

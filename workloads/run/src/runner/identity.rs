@@ -1,14 +1,15 @@
 //! The versions, images, files and settings that a run has tested.
 
 use super::collected::SharedCollected;
-use cluster::testbed::Testbed;
+use cluster::testbed::{self, Testbed, Version};
 use external::Identity;
-use judge::Fact;
+use judge::{Fact, VersionChange, Versions};
 use report::rfc3339;
 use ring::digest::{SHA256, digest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 /// A larger file is named by its size and time, since its checksum would delay every round of a search.
 const CHECKSUM_BYTES_MAX: u64 = 64 << 20;
@@ -55,6 +56,19 @@ pub async fn state(identity: Identity, testbed: Option<&Testbed>, collected: &Sh
     let mut collected = collected.lock();
     facts.into_iter().flatten().for_each(|fact| collected.state(fact));
     collected.notes.extend(failures);
+}
+
+/// The upgrades and rollbacks of a run that began at `started`; `None` if it had none.
+pub(super) fn versions(testbed: &Testbed, started: SystemTime) -> Option<Fact> {
+    let versions = testbed.versions();
+    let [old, new] = versions.names();
+    let change = |&testbed::VersionChange { at, node, to }: &_| VersionChange {
+        at_ms: at.duration_since(started).unwrap_or_default().as_millis() as u64,
+        node: testbed.node(node).name.clone(),
+        is_rollback: to == Version::Old,
+    };
+    let changes: Vec<_> = versions.changes.iter().map(change).collect();
+    (!changes.is_empty()).then_some(Fact::Versions(Versions { old, new, changes }))
 }
 
 /// Each value once, with its nodes if they differ.

@@ -354,6 +354,10 @@ async fn body(
         Trunk { phases: &phases, workloads: &store.phases()[0], collected: &collected }.branch().await;
     };
     while_hosts_last(all_phases, running.testbed(), &collected, &stop).await;
+    let started = SystemTime::now() - start.elapsed();
+    if let Some(fact) = running.testbed().and_then(|testbed| super::identity::versions(testbed, started)) {
+        collected.lock().state(fact);
+    }
     let ends_cluster = running.testbed().is_some() && !collected.lock().wants_cluster();
     progress.phase(if ends_cluster { "ending the cluster" } else { "ending" }, Vec::new());
     collected.lock().speed = tokio::task::spawn_blocking(|| speed_probe?.stop()).await.ok().flatten();

@@ -13,8 +13,12 @@ pub const BASIC: &str = "kill,kill-all,pause,partition,disk-power-loss,disk-powe
 /// Part of every promise, since no store chooses its clients or its neighbours.
 pub const ALWAYS: &str = "client-slow,client-cut,cpu-one";
 
+/// The operations that a search tries as far as the store has the keys for them, unless `--faults` names the promise.
+pub const OPERATIONS: &str = "upgrade";
+
 /// Faults with their special cases, each before the row of its own.
-const SPECIAL_CASES: [(&str, &str); 7] = [
+const SPECIAL_CASES: [(&str, &str); 8] = [
+    ("upgrade-rolling", "upgrade-one"),
     ("kill-minority", "kill-one"),
     (
         "kill-one",

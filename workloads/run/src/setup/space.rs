@@ -145,6 +145,10 @@ fn add_faults(
     } else {
         parse(usual)
     });
+    if request.faults.names.is_none() && !promised.is_empty() {
+        let operations = promise::with_special_cases(&tested.possible(parse(promise::OPERATIONS)).0);
+        promised = promised.iter().chain(operations.iter()).collect();
+    }
     // The pods of a StatefulSet outlive the search, and get only what their owner expects.
     if !promised.is_empty() && request.pods.statefulset.is_none() {
         promised = promised.iter().chain(parse(promise::ALWAYS).iter()).collect();

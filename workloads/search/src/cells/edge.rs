@@ -1,5 +1,6 @@
 //! The cells whose episode is a promised fault itself: requests meet its beginning, its course and its end.
 
+use super::operation::Operation;
 use crate::acts::{OPEN_MS, Stage};
 use crate::episodes::Episode;
 use cluster::faults::{DiskTrouble, Family, Fault, PowerLoss, Shape, Target};
@@ -21,8 +22,8 @@ const ASKED_MS: u64 = 20_000;
 const QUIET_MS: u64 = 3000;
 const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
 
-const VICTIM: &str = "victim";
-const SUCCESSOR: &str = "successor";
+pub(super) const VICTIM: &str = "victim";
+pub(super) const SUCCESSOR: &str = "successor";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Edge {
@@ -48,6 +49,8 @@ enum Course {
     Minute { has_load: bool },
     /// The victim leads afterwards.
     Leads,
+    /// The fault is a part of an operator's work.
+    Operation(Operation),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -89,6 +92,12 @@ impl Edge {
                 }
             }
         }
+        let of_operation = |operation: Operation| Edge {
+            fault: operation.fault(),
+            node: None,
+            course: Course::Operation(operation),
+        };
+        all.extend(Operation::all(stage).map(of_operation));
         if space.may_fill_disk {
             all.push(Edge { fault: FULL_DISK, node: None, course: Course::Leads });
         }
@@ -137,8 +146,8 @@ impl Edge {
         let is_outage = matches!(self.fault, Fault::Kill(Target::All) | Fault::Power(PowerLoss::All));
         match self.course {
             _ if stage.space.shows_messages => false,
-            Course::Asked => is_aimed || is_custom || is_outage,
-            Course::Reads | Course::Leads => true,
+            Course::Asked => is_aimed || is_custom || is_outage || self.fault.family() == Family::Upgrade,
+            Course::Reads | Course::Leads | Course::Operation(_) => true,
             Course::First { is_conditional, .. } => {
                 is_conditional && self.fault.family() == Family::Partition
             }
@@ -150,7 +159,9 @@ impl Edge {
 
     pub(super) fn pace(&self) -> Pace {
         match self.course {
-            Course::Asked | Course::Reads | Course::First { .. } | Course::CutLink => Pace::Short,
+            Course::Asked | Course::Reads | Course::First { .. } | Course::CutLink | Course::Operation(_) => {
+                Pace::Short
+            }
             Course::Outlast | Course::Minute { has_load: false } => Pace::Quiet,
             Course::Minute { has_load: true } => Pace::Loaded,
             Course::Leads => Pace::FullDisk,
@@ -163,8 +174,12 @@ impl Edge {
             Course::Outlast => timers(stage),
             Course::Minute { .. } => MINUTE,
             Course::First { .. } | Course::CutLink => Duration::from_millis(QUIET_MS),
-            Course::Asked | Course::Reads | Course::Leads => Duration::ZERO,
+            Course::Asked | Course::Reads | Course::Leads | Course::Operation(_) => Duration::ZERO,
         }
+    }
+
+    pub(super) fn is_operation(&self) -> bool {
+        matches!(self.course, Course::Operation(_))
     }
 
     pub(super) fn outlasts_timers(&self) -> bool {
@@ -187,6 +202,7 @@ impl Edge {
             Course::Outlast => writer.outlast(),
             Course::Minute { .. } => writer.minute(),
             Course::Leads => writer.leads(),
+            Course::Operation(operation) => writer.steps = operation.steps(stage, key),
         }
         writer.recover();
         writer.steps
@@ -214,7 +230,7 @@ fn timers(stage: &Stage<'_>) -> Duration {
     TIMERS_MIN.max(stage.space.gaps.iter().max().map_or(Duration::ZERO, |gap| *gap * 2))
 }
 
-fn patience(stage: &Stage<'_>) -> Duration {
+pub(super) fn patience(stage: &Stage<'_>) -> Duration {
     if stage.space.shows_messages {
         stage.patience()
     } else if stage.has_failover {
@@ -407,6 +423,7 @@ impl fmt::Display for Edge {
             Course::Minute { has_load: false } => f.write_str(", then an idle minute"),
             Course::Minute { has_load: true } => f.write_str(", then a minute of load"),
             Course::Leads => f.write_str(", then its victim leads"),
+            Course::Operation(operation) => write!(f, ", with {operation}"),
         }
     }
 }

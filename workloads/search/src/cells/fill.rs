@@ -14,6 +14,7 @@ use crate::message_profile::MessageProfile;
 use crate::point::{Event, Point};
 use crate::required::Required;
 use checker::sort::SharedSort;
+use cluster::faults::Family;
 use generator::Rate;
 use harness::scenario::Step;
 use judge::words::counted;
@@ -75,6 +76,10 @@ fn fault_of(situation: &Situation) -> Option<String> {
         Situation::Protocol(_) => None,
         Situation::Edge(edge) => Some(edge.fault.to_string()),
     }
+}
+
+fn changes_versions(situation: &Situation) -> bool {
+    matches!(situation, Situation::Edge(edge) if edge.fault.family() == Family::Upgrade)
 }
 
 fn has_fault(entry: &Entry) -> bool {
@@ -183,6 +188,12 @@ impl Cells {
         let mut took = Duration::ZERO;
         let mut bytes = 0;
         for (situation, is_urgent) in &queue {
+            // Each needs a cluster in the old version. The later cells of the round run on the versions that it has left.
+            if changes_versions(situation)
+                && entries.iter().filter_map(|entry| entry.situation.as_ref()).any(changes_versions)
+            {
+                continue;
+            }
             let waits =
                 if let Situation::Edge(edge) = situation { edge.waits(&stage) } else { Duration::ZERO };
             let is_needed = !entries.iter().any(has_fault) || *is_urgent && fault_of(situation).is_some();
@@ -294,9 +305,11 @@ impl Cells {
         let mut hasher = DefaultHasher::new();
         (self.seed, &name).hash(&mut hasher);
         let of_row = self.of_rows.get(&situation.place()[0]).copied().unwrap_or_default();
+        let is_operation = matches!(situation, Situation::Edge(edge) if edge.is_operation());
         Standing {
             is_basic: situation.is_basic(stage),
-            lot: hasher.finish() as f64 / u64::MAX as f64,
+            // A round has room for few operations, so they cannot wait for a late turn.
+            lot: if is_operation { 0.0 } else { hasher.finish() as f64 / u64::MAX as f64 },
             here: tallies[0],
             elsewhere: tallies[1],
             suspicion: f64::from(of_row.findings) / f64::from(of_row.tries + 4),

@@ -12,6 +12,7 @@ mod fill;
 mod learn;
 mod ledger;
 mod map;
+mod operation;
 mod priority;
 mod settings;
 mod situation;

@@ -2,7 +2,7 @@
 
 use checker::sort::SharedSort;
 use cluster::events::{DiskCall, message_of, without_numbers};
-use cluster::faults::{DiskTrouble, Family, Fault, PlanFile, Shape, Target};
+use cluster::faults::{DiskTrouble, Family, Fault, PlanFile, Shape, Switch, Target};
 use cluster::testbed::gate::Point;
 use harness::scenario::{Await, Break, Step};
 use judge::{FaultResult, Results};
@@ -161,9 +161,12 @@ impl<'a> Writer<'a> {
                 Break::fault(Fault::Disk(DiskTrouble::PowerLoss), Some(nodes.into()), None)
             }
             (_, Some(nodes)) if past.crash_point().is_some() => Break::kill(nodes),
-            (fault @ (Fault::Rolling | Fault::Upgrade | Fault::Stop(Target::All)), _) => {
-                Break::fault(fault, None, Some(past.choice))
-            }
+            (
+                fault @ (Fault::Rolling
+                | Fault::Upgrade(Switch::Rolling | Switch::Rollback)
+                | Fault::Stop(Target::All)),
+                _,
+            ) => Break::fault(fault, None, Some(past.choice)),
             (fault, nodes) => Break::fault(fault, nodes.map(Into::into), Some(past.choice)),
         };
         self.steps.push(action.named(&past.label).into());
@@ -176,6 +179,8 @@ impl<'a> Writer<'a> {
     fn end(&mut self, past: &Past<'_>) {
         self.in_force.retain(|other| other.label != past.label);
         self.steps.push(match past.fault {
+            // Its step has ended it.
+            Fault::Upgrade(Switch::One) => return,
             Fault::Pause(_) => Step::resume(&past.label),
             _ if past.ends_server() => Step::start(&past.label),
             _ => Step::heal(&past.label),

@@ -1,26 +1,33 @@
-//! Restarts all servers one after the other: SIGTERM, start, wait until the node answers, next node.
+//! Restarts servers one after the other: SIGTERM, start, wait until the node answers, next node. In an upgrade or a rollback,
+//! each starts with the other version, and keeps it when the fault ends.
 //!
-//! At most one node is down at a time, and each leader loses its office once. The fault continues until every node has been
-//! restarted, however long that takes. In an upgrade each node starts with the new version, and the restarts are spread
-//! over the duration of the fault, so that versions are mixed under load. A run has at most one upgrade.
+//! At most one node is down at a time. A fault on all members goes on beside the load until the last one has restarted,
+//! however long that takes. Changes of the version are spread over its duration, so that the versions are mixed under load.
 //!
-//! Proof: for each stop, the same as for `stop`; that each node answers again; and for an upgrade, that the running server
-//! shows another version than before.
+//! Proof: for each stop, the same as for `stop`; that each node answers again; and after a change of the version, that the
+//! running server shows another version than before.
 
 use super::kill::revive;
 use super::stop::stop;
 use crate::NodeIndex;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names};
+use crate::backoff::Backoff;
+use crate::faults::injection::{
+    Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
+};
 use crate::faults::repeat::Repeating;
-use crate::faults::words::Word;
+use crate::faults::words::{Word, words};
 use crate::faults::{Family, Target};
-use crate::testbed::{Need, Testbed};
+use crate::testbed::{Need, Rollback, Testbed, Version};
 use rand::seq::SliceRandom;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+/// Time between the first questions for a server's version.
+const VERSION_POLL: Duration = Duration::from_millis(100);
 
 type Proofs = Result<Map<String, Value>, FaultError>;
+type OthersActive = dyn Fn() -> bool + Send + Sync;
 
 #[derive(Debug)]
 struct Restarting {
@@ -35,7 +42,7 @@ impl Active for Restarting {
                 Some(rest) => rest.end().await??,
                 None => Map::new(),
             };
-            for node in scene.testbed.indexes() {
+            for &node in &scene.taken {
                 scene.testbed.start_node(node).await?;
             }
             Ok(json!({"restarted": restarted}))
@@ -43,7 +50,7 @@ impl Active for Restarting {
     }
 }
 
-pub(crate) struct Rolling<const UPGRADES: bool>;
+pub(crate) struct Rolling;
 
 impl Word for () {
     fn word(self) -> &'static str {
@@ -51,82 +58,241 @@ impl Word for () {
     }
 }
 
-impl<const UPGRADES: bool> Definition for Rolling<UPGRADES> {
+impl Definition for Rolling {
     type Detail = ();
     const DETAILS: &[()] = &[()];
-    const FAMILY: Family = if UPGRADES { Family::Upgrade } else { Family::Stop };
+    const FAMILY: Family = Family::Stop;
 
     fn nodes_min((): ()) -> usize {
         1
     }
 
-    fn needs((): ()) -> Vec<Need> {
-        UPGRADES.then_some(Need::Upgrade).into_iter().collect()
+    async fn inject(scene: &mut Scene, (): ()) -> Result<Option<Injection>, FaultError> {
+        let Some(nodes) = take_all(scene) else { return Ok(None) };
+        Ok(roll(scene, nodes.into_iter().map(|node| Restart { node, to: None }).collect()).await)
+    }
+}
+
+words! {
+    /// The change of the versions.
+    Switch {
+        /// Every member that runs the old version gets the new one.
+        Rolling = "rolling",
+        /// One member gets the new version, but never the last of several. Or the named ones get it.
+        One = "one",
+        /// As many members get the new version as the store's promise allows, and then all go back. Or the named ones go back.
+        Rollback = "rollback",
+    }
+}
+
+pub(crate) struct Upgrade;
+
+impl Definition for Upgrade {
+    type Detail = Switch;
+    const DETAILS: &[Switch] = Switch::ALL;
+    const FAMILY: Family = Family::Upgrade;
+
+    fn nodes_min(_: Switch) -> usize {
+        1
     }
 
-    async fn inject(scene: &mut Scene, (): ()) -> Result<Option<Injection>, FaultError> {
-        let mut nodes = scene.take_members(Target::All);
-        if nodes.len() < scene.testbed.members() {
-            return Ok(None);
+    fn needs(switch: Switch) -> Vec<Need> {
+        match switch {
+            Switch::Rolling | Switch::One => vec![Need::Upgrade],
+            Switch::Rollback => vec![Need::Upgrade, Need::Rollback],
         }
-        nodes.shuffle(&mut scene.rng);
-        let detail = json!({"nodes": names(&nodes)});
-        let mut before = Vec::new();
-        if UPGRADES {
-            for &node in nodes.iter() {
-                before.push(version(&scene.testbed, node).await);
+    }
+
+    async fn inject(scene: &mut Scene, switch: Switch) -> Result<Option<Injection>, FaultError> {
+        let testbed = Arc::clone(&scene.testbed);
+        let is_old = |node: &NodeIndex| testbed.version_of(*node) == Version::Old;
+        let mut old: Vec<NodeIndex> = testbed.indexes().take(testbed.members()).filter(is_old).collect();
+        old.shuffle(&mut scene.rng);
+        let must_stay_mixed = testbed.database().rollback() == Rollback::WhileMixed;
+        if !scene.named.is_empty() {
+            let to = if switch == Switch::Rollback { Version::Old } else { Version::New };
+            if to == Version::Old && must_stay_mixed && old.is_empty() {
+                let why = "the store promises a rollback only while the versions are mixed; leave one member in the old version";
+                return Err(FaultError::NotProved(why.to_owned()));
+            }
+            let nodes = scene.take_members(Target::All);
+            return switch_now(scene, &nodes, to).await;
+        }
+        let upgrade = |node| Restart { node, to: Some(Version::New) };
+        let restarts = match switch {
+            Switch::One => {
+                let may_go_on = old.len() > 1 || testbed.members() == 1;
+                let node = may_go_on.then(|| old.into_iter().find(|node| scene.take_node(*node))).flatten();
+                return switch_now(scene, node.as_slice(), Version::New).await;
+            }
+            Switch::Rolling => {
+                let Some(nodes) = take_all(scene) else { return Ok(None) };
+                nodes.into_iter().filter(is_old).map(upgrade).collect()
+            }
+            Switch::Rollback => {
+                let Some(mut nodes) = take_all(scene) else { return Ok(None) };
+                if must_stay_mixed {
+                    let Some(spared) = old.pop() else { return Ok(None) };
+                    nodes.retain(|node| *node != spared);
+                }
+                let back = nodes.into_iter().map(|node| Restart { node, to: Some(Version::Old) });
+                old.into_iter().map(upgrade).chain(back).collect()
+            }
+        };
+        Ok(roll(scene, restarts).await)
+    }
+}
+
+/// All members in a random order; `None` if another fault has reserved one.
+fn take_all(scene: &mut Scene) -> Option<Vec<NodeIndex>> {
+    let mut nodes = scene.take_members(Target::All);
+    nodes.shuffle(&mut scene.rng);
+    (nodes.len() >= scene.testbed.members()).then_some(nodes)
+}
+
+/// Stops the first node, and does the rest in the background.
+async fn roll(scene: &Scene, restarts: Vec<Restart>) -> Option<Injection> {
+    let first = *restarts.first()?;
+    let mut nodes = Vec::new();
+    for Restart { node, .. } in &restarts {
+        if !nodes.contains(node) {
+            nodes.push(*node);
+        }
+    }
+    let act_at = Instant::now();
+    let (proof, rest) = match first.stop(&scene.testbed).await {
+        Ok(stopped) => (Ok(stopped.proof.clone()), Some(go_on(scene, stopped, restarts))),
+        Err(error) => (Err(error), None),
+    };
+    Some(Injection {
+        active: Box::new(Restarting { rest }),
+        detail: json!({"nodes": names(&nodes)}),
+        act_at,
+        proof,
+    })
+}
+
+fn go_on(scene: &Scene, first: Stopped, restarts: Vec<Restart>) -> Repeating<Proofs> {
+    let testbed = Arc::clone(&scene.testbed);
+    let others_active = Arc::clone(&scene.others_active);
+    let pause = scene.lasts.div_f64(restarts.len() as f64);
+    Repeating::start(move |mut until| async move {
+        let mut proofs = Map::new();
+        let mut first = Some(first);
+        for restart in restarts {
+            let stopped = match first.take() {
+                Some(stopped) => stopped,
+                None => restart.stop(&testbed).await?,
+            };
+            let started = restart.start(&testbed, &stopped, &*others_active).await?;
+            let way = if restart.to == Some(Version::Old) { " back" } else { "" };
+            proofs.insert(
+                format!("{}{way}", restart.node),
+                json!({"stopped": stopped.proof, "started": started}),
+            );
+            if restart.to.is_some() {
+                until.wait(pause).await;
             }
         }
-        let act_at = Instant::now();
-        let first = stop(&scene.testbed, nodes[0]).await;
-        let rest = first.is_ok().then(|| {
-            let testbed = Arc::clone(&scene.testbed);
-            let others_active = Arc::clone(&scene.others_active);
-            let pause = scene.lasts.div_f64(nodes.len() as f64);
-            Repeating::start(move |mut until| async move {
-                let mut proofs = Map::new();
-                for (turn, &node) in nodes.iter().enumerate() {
-                    let stopped = if turn == 0 { Value::Null } else { stop(&testbed, node).await? };
-                    let started = match before.get(turn) {
-                        Some(old) => {
-                            let upgraded = upgrade(&testbed, node, old, &*others_active).await?;
-                            until.wait(pause).await;
-                            upgraded
-                        }
-                        None => revive(&testbed, node, &*others_active).await?,
-                    };
-                    proofs.insert(node.to_string(), json!({"stopped": stopped, "started": started}));
-                }
-                Ok(proofs)
-            })
-        });
-        Ok(Some(Injection { active: Box::new(Restarting { rest }), detail, act_at, proof: first }))
-    }
+        Ok(proofs)
+    })
 }
 
-/// Starts a stopped node with the new version.
-async fn upgrade(
-    testbed: &Testbed,
+/// Returns when all these nodes run the other version.
+async fn switch_now(
+    scene: &Scene,
+    nodes: &[NodeIndex],
+    to: Version,
+) -> Result<Option<Injection>, FaultError> {
+    let testbed = &scene.testbed;
+    let act_at = Instant::now();
+    if let Some(node) = nodes.iter().find(|node| node.0 >= testbed.members()) {
+        return Err(FaultError::NotProved(format!("{node} belongs to a group, which has only one version")));
+    }
+    let changing: Vec<NodeIndex> =
+        nodes.iter().copied().filter(|node| testbed.version_of(*node) != to).collect();
+    if changing.is_empty() && !nodes.is_empty() {
+        return Err(FaultError::NotProved(format!(
+            "that is the version of {} already",
+            names(nodes).join(", ")
+        )));
+    }
+    let mut proof = Map::new();
+    for &node in &changing {
+        let restart = Restart { node, to: Some(to) };
+        let stopped = restart.stop(testbed).await?;
+        let started = restart.start(testbed, &stopped, &*scene.others_active).await?;
+        proof.insert(node.to_string(), merged(stopped.proof, started));
+    }
+    let detail = json!({"nodes": names(&changing)});
+    Ok((!changing.is_empty()).then(|| Injection {
+        active: Box::new(Done),
+        detail,
+        act_at,
+        proof: Ok(proof.into()),
+    }))
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Restart {
     node: NodeIndex,
-    old: &Value,
-    others_active: &(dyn Fn() -> bool + Send + Sync),
-) -> Result<Value, FaultError> {
-    testbed.database().upgrade(testbed.node(node)).await.map_err(FaultError::NotProved)?;
-    let started = revive(testbed, node, others_active).await?;
-    let new = version(testbed, node).await;
-    // A part that is missing on one side may only have failed to answer.
-    let differs =
-        |(name, value): (&String, &Value)| !value.is_null() && !old[name].is_null() && *value != old[name];
-    if !new.as_object().is_some_and(|parts| parts.iter().any(differs)) {
-        return Err(FaultError::NotProved(format!("{node} shows the same version after its upgrade: {new}")));
-    }
-    Ok(merged(started, json!({"from": old, "to": new})))
+    /// `None` if the node keeps its version.
+    to: Option<Version>,
 }
 
-async fn version(testbed: &Testbed, node: NodeIndex) -> Value {
-    let version = testbed.database().version(testbed.node(node), &testbed.pids(node).await).await;
-    match testbed.program(node).await {
-        Some(program) => merged(version, json!({ "program": program.display().to_string() })),
-        None => version,
+struct Stopped {
+    proof: Value,
+    /// What the server showed of its version.
+    shown: Value,
+}
+
+impl Restart {
+    async fn stop(self, testbed: &Testbed) -> Result<Stopped, FaultError> {
+        let shown = if self.to.is_some() { version(testbed, self.node).await } else { Value::Null };
+        Ok(Stopped { proof: stop(testbed, self.node).await?, shown })
     }
+
+    async fn start(
+        self,
+        testbed: &Testbed,
+        Stopped { shown: before, .. }: &Stopped,
+        others_active: &OthersActive,
+    ) -> Result<Value, FaultError> {
+        let node = self.node;
+        let Some(to) = self.to else { return revive(testbed, node, others_active).await };
+        testbed.set_version(node, to).await.map_err(FaultError::NotProved)?;
+        let started = revive(testbed, node, others_active).await?;
+        let after = version(testbed, node).await;
+        // A part that is missing on one side may only have failed to answer.
+        let differs = |(name, value): (&String, &Value)| {
+            !value.is_null() && !before[name].is_null() && *value != before[name]
+        };
+        if !after.as_object().is_some_and(|parts| parts.iter().any(differs)) {
+            let change = if to == Version::New { "upgrade" } else { "rollback" };
+            return Err(FaultError::NotProved(format!(
+                "{node} shows the same version after its {change}: {after}"
+            )));
+        }
+        Ok(merged(started, json!({"from": before, "to": after})))
+    }
+}
+
+/// What a server shows of its version. One that runs may need the time of a start before it tells.
+async fn version(testbed: &Testbed, node: NodeIndex) -> Value {
+    let start = Instant::now();
+    let backoff = Backoff::new(VERSION_POLL);
+    let mut shown = loop {
+        let shown = testbed.database().version(testbed.node(node), &testbed.pids(node).await).await;
+        let may_tell = matches!(testbed.state(node).await, crate::ProcessState::Running { .. })
+            && start.elapsed() < testbed.database().limits().start;
+        if shown.get("version") != Some(&Value::Null) || !may_tell {
+            break shown;
+        }
+        backoff.pause().await;
+    };
+    if let Some(program) = testbed.program(node).await {
+        shown = merged(shown, json!({ "program": program.display().to_string() }));
+    }
+    testbed.note_shown(testbed.version_of(node), &shown);
+    shown
 }

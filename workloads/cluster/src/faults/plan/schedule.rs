@@ -1,7 +1,7 @@
 //! The schedule of faults, drawn from the seed before the run.
 
 use crate::NodeIndex;
-use crate::faults::{FailoverTest, Family, Fault, FaultSet, Trigger, View};
+use crate::faults::{FailoverTest, Family, Fault, FaultSet, Switch, Trigger, View};
 use checker::sort::SharedSort;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -196,12 +196,19 @@ impl Plan {
         plan.numbered(earlier)
     }
 
-    /// Orders and numbers the faults. Drops all upgrades but the first of the run.
+    /// Orders and numbers the faults. A run has one upgrade of all members, which follows the other changes of versions.
     pub(crate) fn numbered(mut self, earlier: &[Planned]) -> Plan {
         self.faults.shared_sort_by_key(|planned| planned.start_ms);
-        let mut is_upgraded = earlier.iter().any(|planned| planned.fault == Fault::Upgrade);
-        self.faults
-            .retain(|planned| planned.fault != Fault::Upgrade || !std::mem::replace(&mut is_upgraded, true));
+        let is_complete = |planned: &Planned| planned.fault == Fault::Upgrade(Switch::Rolling);
+        let mut is_upgraded = earlier.iter().any(is_complete);
+        self.faults.retain(|planned| !is_complete(planned) || !std::mem::replace(&mut is_upgraded, true));
+        if let Some(complete) = self.faults.iter().position(is_complete)
+            && let Some(last) =
+                self.faults.iter().rposition(|planned| planned.fault.family() == Family::Upgrade)
+        {
+            self.faults[complete].fault = self.faults[last].fault;
+            self.faults[last].fault = Fault::Upgrade(Switch::Rolling);
+        }
         for (number, planned) in (0..).zip(&mut self.faults) {
             planned.number = number;
         }
@@ -357,6 +364,16 @@ mod tests {
         assert_eq!(pace, Pace { fault_ms: 8_000..=8_000, gap_ms: 4_000..=8_000 });
         let pace = Pace::for_length(Duration::from_secs(40)).lasting(Duration::from_millis(100));
         assert_eq!(pace, Pace { fault_ms: 100..=100, gap_ms: 300..=700 });
+    }
+
+    #[test]
+    fn upgrade_of_all_members_comes_once_and_last() {
+        for seed in 0..50 {
+            let plan = Plan::draw(&options(seed, 60, "upgrade", 3));
+            let complete =
+                plan.faults.iter().position(|planned| planned.fault == Fault::Upgrade(Switch::Rolling));
+            assert_eq!(complete, Some(plan.faults.len() - 1), "seed {seed}");
+        }
     }
 
     #[test]

@@ -23,7 +23,7 @@ impl<'a> InForce<'a> {
             }
             Step::Break(fault) => {
                 self.0.retain(|earlier| !(is_isolation(fault) && is_isolation(earlier)));
-                self.0.extend(fault.lasts.is_none().then_some(fault));
+                self.0.extend((fault.lasts.is_none() && !fault.damage.ends_with_step()).then_some(fault));
                 true
             }
             _ => true,

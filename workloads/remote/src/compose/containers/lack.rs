@@ -42,7 +42,13 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         Need::Messages => never("only a --program has single messages"),
         Need::Pods => never("only the pods of a --statefulset can be deleted"),
         // These are up to the store.
-        Need::Leader | Need::LogFiles | Need::Members | Need::Admin | Need::Upgrade | Need::Custom(_) => None,
+        Need::Leader
+        | Need::LogFiles
+        | Need::Members
+        | Need::Admin
+        | Need::Upgrade
+        | Need::Rollback
+        | Need::Custom(_) => None,
     }
 }
 

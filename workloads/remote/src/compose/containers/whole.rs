@@ -226,8 +226,9 @@ impl Containers {
         }
         let mut files = self.setup.files.clone();
         let mut switched = self.switched.lock().get(&node).cloned().unwrap_or_default();
-        switched.extend(variables.clone());
+        files.variables.extend(switched.clone());
         let before = Config::read(self.compose, &files, &self.setup.services).await?;
+        switched.extend(variables.clone());
         files.variables.extend(switched.clone());
         let after = Config::read(self.compose, &files, &self.setup.services).await?;
         let Replica { name, service, .. } = &self.replicas()[node.0];

@@ -1,0 +1,200 @@
+//! The cells whose episode is the work of an operator: the cluster runs two versions, and other faults meet it in that state.
+
+use super::edge::{SUCCESSOR, VICTIM, patience, takeover};
+use crate::acts::Stage;
+use crate::episodes::Episode;
+use cluster::faults::{Fault, Switch, Target};
+use harness::scenario::{Await, Break, Request, Step};
+use std::fmt;
+
+const UPGRADE: Fault = Fault::Upgrade(Switch::One);
+const ROLLBACK: Fault = Fault::Upgrade(Switch::Rollback);
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Operation {
+    /// The leadership moves to the new version, and back.
+    MixedFailovers,
+    /// A node of each version misses enough writes for a snapshot, and then all restart.
+    MixedCatchUp,
+    /// The new version leads and writes, and then the old one must serve its data.
+    Rollback,
+}
+
+impl Operation {
+    /// Those within the store's promise.
+    pub(super) fn all(stage: &Stage<'_>) -> impl Iterator<Item = Operation> {
+        let all = [Operation::MixedFailovers, Operation::MixedCatchUp, Operation::Rollback];
+        all.into_iter().filter(|operation| operation.fits(stage))
+    }
+
+    fn fits(self, stage: &Stage<'_>) -> bool {
+        let is_replicated = stage.members.len() >= 3 && stage.has_failover;
+        let is_allowed = |fault| stage.space.faults.contains(fault);
+        is_allowed(self.fault())
+            && match self {
+                Operation::MixedFailovers => is_replicated && can_depose(stage),
+                Operation::MixedCatchUp => is_replicated && stage.allows("kill-one"),
+                Operation::Rollback => is_replicated && is_allowed(UPGRADE),
+            }
+    }
+
+    /// The fault to which it gives a turn.
+    pub(super) fn fault(self) -> Fault {
+        match self {
+            Operation::MixedFailovers | Operation::MixedCatchUp => UPGRADE,
+            Operation::Rollback => ROLLBACK,
+        }
+    }
+
+    /// `key` is a new name for its key. The faults of the steps are still in force at their end.
+    pub(super) fn steps(self, stage: &Stage<'_>, key: &str) -> Episode {
+        let mut writer = Writer::begin(stage, key);
+        match self {
+            Operation::MixedFailovers => writer.mixed_failovers(),
+            Operation::MixedCatchUp => writer.mixed_catch_up(),
+            Operation::Rollback => writer.rollback(),
+        }
+        writer.steps
+    }
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Operation::MixedFailovers => "failovers between two versions",
+            Operation::MixedCatchUp => "catch-ups and restarts between two versions",
+            Operation::Rollback => "a rollback after the new version has led",
+        })
+    }
+}
+
+fn can_depose(stage: &Stage<'_>) -> bool {
+    stage.allows("kill-one") || stage.allows("partition-one")
+}
+
+struct Writer<'a> {
+    stage: &'a Stage<'a>,
+    key: &'a str,
+    /// The words for three members. The first one leads at the beginning, if the store tells its leader.
+    cast: [&'a str; 3],
+    steps: Episode,
+}
+
+impl<'a> Writer<'a> {
+    fn begin(stage: &'a Stage<'a>, key: &'a str) -> Writer<'a> {
+        let mut steps = Episode::default();
+        let cast = if stage.has_leader() {
+            steps.step(Await::leader().named("a").other("b").other("c").within(patience(stage)));
+            ["a", "b", "c"]
+        } else {
+            [0, 1, 2].map(|at| stage.members[at].as_str())
+        };
+        steps.step(stage.write(key, "all"));
+        Writer { stage, key, cast, steps }
+    }
+
+    fn step(&mut self, step: impl Into<Step>) {
+        self.steps.step(step);
+    }
+
+    fn recover(&mut self) {
+        self.step(Step::Recovery(self.stage.recovery()));
+    }
+
+    fn operate(&mut self, fault: Fault, node: &str) {
+        self.step(Break::fault(fault, Some(node.into()), None));
+        self.recover();
+    }
+
+    /// Writes enough for a snapshot through these nodes.
+    fn write_much(&mut self, to: &str) {
+        self.step(self.stage.write(&format!("{}-many", self.key), to).count(40..=60).burst());
+        self.step(Request::new("any", to).count(6).burst());
+    }
+
+    fn read(&mut self) {
+        self.step(self.stage.read(self.key, "all"));
+        self.step(self.stage.read(&format!("{}-many", self.key), "all"));
+    }
+
+    /// Lets the other nodes take over from the victim of a fault, and write without it.
+    fn fail_over(&mut self, fault: Break) {
+        self.step(fault.named(VICTIM));
+        self.step(takeover(self.stage));
+        if self.stage.has_leader() {
+            self.step(self.stage.write(self.key, SUCCESSOR).until_ok(patience(self.stage)));
+        }
+    }
+
+    fn heal_victim(&mut self) {
+        self.step(Step::heal(VICTIM));
+        self.recover();
+    }
+
+    /// Takes a node away until the others serve. The node `behind` misses a write first, if the promise allows that, and so
+    /// cannot be the successor.
+    fn depose(&mut self, node: &str, behind: &str) {
+        let stage = self.stage;
+        if stage.has_witnesses() {
+            self.step(Break::isolate(behind));
+            self.step(Request::write(node).count(2).burst());
+            self.fail_over(Break::isolate(node));
+        } else if stage.allows("kill-one") {
+            self.fail_over(Break::kill(node));
+        } else {
+            self.fail_over(Break::isolate(node));
+        }
+        self.step(self.stage.read(self.key, "!victim"));
+        self.heal_victim();
+    }
+
+    fn mixed_failovers(&mut self) {
+        let [a, b, c] = self.cast;
+        self.operate(UPGRADE, b);
+        self.depose(a, c);
+        self.write_much("all");
+        self.depose(b, c);
+        self.operate(UPGRADE, c);
+        self.depose(a, b);
+        self.read();
+    }
+
+    fn mixed_catch_up(&mut self) {
+        let [a, b, c] = self.cast;
+        self.operate(UPGRADE, b);
+        self.catch_up(b);
+        self.operate(UPGRADE, c);
+        self.catch_up(a);
+        if self.stage.allows("kill-all") {
+            self.step(Break::fault(Fault::Kill(Target::All), None, None).named(VICTIM));
+            self.heal_victim();
+        }
+        self.read();
+    }
+
+    fn catch_up(&mut self, node: &str) {
+        self.fail_over(Break::kill(node));
+        self.write_much("!victim");
+        self.heal_victim();
+        self.read();
+    }
+
+    /// The first node never gets the new version, so every promise of a rollback covers it.
+    fn rollback(&mut self) {
+        let [a, b, c] = self.cast;
+        self.operate(UPGRADE, b);
+        self.operate(UPGRADE, c);
+        if can_depose(self.stage) {
+            self.depose(a, c);
+        }
+        self.write_much("all");
+        self.operate(ROLLBACK, c);
+        self.operate(ROLLBACK, b);
+        self.read();
+        // A follower's wrong state may show only when it leads.
+        if can_depose(self.stage) {
+            self.depose(a, c);
+            self.read();
+        }
+    }
+}
