@@ -120,6 +120,8 @@ pub struct Spec {
     pub system: System,
     /// Number of nodes: 1 to [`Spec::NODES_MAX`].
     pub nodes: usize,
+    /// Number of further nodes, which start only when a fault adds them.
+    pub spares: usize,
     /// Folder for logs (`n1.log`) and data (`n1.data`). Existing data is removed at the start; existing logs are
     /// continued.
     pub dir: PathBuf,
@@ -141,12 +143,18 @@ impl Spec {
     /// Maximum number of nodes, limited by the addresses of `netns`.
     pub const NODES_MAX: usize = 99;
 
+    /// Number of all nodes, spare ones included.
+    pub fn hosts(&self) -> usize {
+        self.nodes + self.spares
+    }
+
     /// A configuration with default settings for `nodes` nodes, with files in `dir`.
     pub fn new(kind: Kind, system: System, nodes: usize, dir: PathBuf) -> Spec {
         Spec {
             kind,
             system,
             nodes,
+            spares: 0,
             dir,
             token: "assay".to_owned(),
             tuning: Tuning::default(),

@@ -46,7 +46,7 @@ impl Store {
         }
         let Some(scripts) = &self.scripts else { return };
         let Some(text) = &scripts.file.version else { return };
-        let nodes = (0..if self.subject.is_remote() { scripts.members } else { 1 }).map(NodeIndex);
+        let nodes = (0..if self.subject.is_remote() { self.subject.members } else { 1 }).map(NodeIndex);
         let ask = |node| async move { scripts.run(node, "version", &scripts.script(node, text)).await };
         for (node, output) in self.subject.ids.iter().zip(join_all(nodes.map(ask)).await) {
             match output.as_ref().map(|output| output.lines().map(str::trim).find(|line| !line.is_empty())) {

@@ -1,6 +1,6 @@
 //! Starts a store: `prepare`, the servers, `setup`, and then the adapters.
 
-use crate::nodes::adapter::Adapter;
+use crate::nodes::adapter::{Adapter, AdapterStart};
 use crate::store::crash_text;
 use crate::{ComplaintKind, RunError, Store};
 use checker::sort::SharedSort;
@@ -9,7 +9,9 @@ use cluster::starting::{self, Excerpt};
 use cluster::testbed::Port;
 use cluster::{ClusterError, Crash, Kind, Node, NodeIndex, ProcessState};
 use futures_util::future::join_all;
+use std::collections::BTreeMap;
 use std::fs;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -110,8 +112,13 @@ impl Store {
     async fn start_adapters(&self) -> Result<(), RunError> {
         let (hosts, mut scripts) = (self.testbed.hosts(), self.scripts.as_ref());
         if let Some(all) = scripts {
-            let trials =
-                join_all(self.adapters.iter().map(|adapter| all.try_adapter(adapter.node.index))).await;
+            let trials = join_all(
+                self.adapters
+                    .iter()
+                    .take(self.subject.members)
+                    .map(|adapter| all.try_adapter(adapter.node.index)),
+            )
+            .await;
             if let Some(why) = trials.into_iter().flatten().next() {
                 let note = format!(
                     "the adapters run on this machine, and reach each node's `port` through a tunnel: {why}"
@@ -120,20 +127,27 @@ impl Store {
                 scripts = None;
             }
         }
-        for (at, Adapter { node, command, process }) in self.adapters.iter().enumerate() {
-            let mut process = process.lock().await;
+        let mut of_spares = BTreeMap::new();
+        for adapter in &self.adapters {
+            let Adapter { node, process, .. } = &**adapter;
             let on_host = scripts.and_then(|scripts| scripts.adapter_on_host(node.index));
             match on_host.as_ref().and_then(|_| hosts.adapter(node.index, &node.log)) {
-                Some(remote) => *process = remote?,
+                Some(remote) => *process.lock().await = remote?,
                 None => fs::create_dir_all(&node.data)?,
             }
-            let launch = || match &on_host {
-                Some(script) => {
-                    Ok(self.connections.launch(at, script.command(), &self.testbed.node(node.index).data))
-                }
-                None => Ok(self.connections.launch(at, command(), &node.data)),
+            let start = AdapterStart {
+                adapter: Arc::downgrade(adapter),
+                connections: Arc::clone(&self.connections),
+                on_host: on_host.map(|script| (script, self.testbed.node(node.index).data.clone())),
             };
-            process.start(node, &launch, hosts).await.map_err(cannot_run)?;
+            if self.testbed.roster().is_spare(node.index) {
+                of_spares.insert(node.index, start);
+            } else {
+                start.start(hosts).await.map_err(cannot_run)?;
+            }
+        }
+        if let Some(scripts) = &self.scripts {
+            scripts.spare_adapters.get_or_init(|| of_spares);
         }
         Ok(())
     }
@@ -162,7 +176,7 @@ impl Store {
         if !self.subject.is_remote() && self.subject.placement().is_none_or(|hosts| !hosts.is(Kind::Local)) {
             return Ok(());
         }
-        for node in self.testbed.nodes() {
+        for node in self.testbed.all_nodes() {
             if self.testbed.hosts().knock(node).await == Port::Accepts {
                 return Err(RunError::Setting(format!(
                     "{}'s address {} is in use by another program; end that program, or change `port` in the system file",
@@ -300,7 +314,7 @@ impl Store {
             scripts.run(first, "setup", &scripts.logged(first, text)).await?;
         }
         if let Some(text) = &scripts.file.after_setup {
-            for node in (0..scripts.members).map(NodeIndex) {
+            for node in self.testbed.current_members() {
                 starting::report(format!("waiting for `after-setup` on {}", self.testbed.node(node).name));
                 scripts.run(node, "after-setup", &scripts.logged(node, text)).await?;
             }
@@ -326,7 +340,7 @@ impl Store {
         loop {
             let mut waiting = Vec::new();
             let mut has_failed = false;
-            for (at, id) in self.connections.ids.iter().enumerate() {
+            for (at, id) in self.connections.ids[..self.subject.members].iter().enumerate() {
                 let state = match self.adapters.get(at) {
                     Some(adapter) => adapter.process.lock().await.state().await,
                     None => self.testbed.state(NodeIndex(at)).await,
@@ -366,7 +380,7 @@ impl Store {
     /// Names each program or adapter that has not answered its first requests, and each server that is not ready.
     async fn complain_of_silence(&self) {
         let complaints = &self.connections.network.complaints;
-        for (at, id) in self.connections.ids.iter().enumerate() {
+        for (at, id) in self.connections.ids[..self.subject.members].iter().enumerate() {
             let waiting = || Err(format!("{id} had not finished its start either"));
             if let Err(why) = self.connections.greeting(at).unwrap_or_else(waiting) {
                 complaints.add(id, ComplaintKind::Silent, None, &why);

@@ -20,7 +20,7 @@ use checker::isolation::levels::STRONGEST;
 use cluster::faults::{Fault, Target};
 use cluster::starting::Excerpt;
 use cluster::task::erased;
-use cluster::testbed::Testbed;
+use cluster::testbed::{Need, SPARES, Testbed};
 use cluster::{Crash, Node, NodeIndex};
 use harness::{Clients, Driver, Job, Settings};
 use std::path::{Path, PathBuf};
@@ -49,7 +49,7 @@ pub struct Store {
     pub(crate) scripts: Option<Arc<Scripts>>,
     pub(crate) containers: Option<Arc<remote::compose::Containers>>,
     /// Empty for a program.
-    pub(crate) adapters: Vec<Adapter>,
+    pub(crate) adapters: Vec<Arc<Adapter>>,
     /// Why they do not run beside their nodes.
     pub(crate) adapters_note: OnceLock<String>,
     /// The version of a cluster that was already up.
@@ -116,14 +116,19 @@ impl Store {
         if let Some(form) = subject.form.for_run(folder)? {
             subject.form = form;
         }
-        let Subject { form, members, .. } = &subject;
-        let ids = subject.ids[..*members].to_vec();
+        let form = &subject.form;
+        let spares =
+            if faults.iter().any(|fault| fault.needs().contains(&Need::Spares)) { SPARES } else { 0 };
+        let members = subject.members + spares;
+        let mut all_ids = subject.ids.clone();
+        all_ids.extend((subject.members..members).map(|at| NodeIndex(at).to_string()));
+        let ids = all_ids[..members].to_vec();
         let network = Arc::new(Network::new(&ids, form.routed().unwrap_or(&Program::default()), seed));
         let setup = workloads
             .iter()
             .filter(|one| one.built_in().is_some())
             .find_map(|one| one.create(seed, &ids).setup(&ids));
-        let sdk_files = Arc::new(SdkFiles::new(folder, &subject.ids));
+        let sdk_files = Arc::new(SdkFiles::new(folder, &all_ids));
         let connections = Connections::new(Arc::clone(&network), ids, setup, form.start_limit());
         let connections = Arc::new(connections.with_sdk_files(form.routed().map(|_| Arc::clone(&sdk_files))));
         let mut workloads = workloads.to_vec();
@@ -135,8 +140,9 @@ impl Store {
             mix.first_key += at * KEYS_EACH;
         }
         let ground = Ground {
-            ids: &subject.ids,
-            members: *members,
+            ids: &all_ids,
+            members,
+            spares,
             faults,
             folder,
             connections: &connections,
@@ -161,7 +167,7 @@ impl Store {
             connections,
             scripts,
             containers,
-            adapters,
+            adapters: adapters.into_iter().map(Arc::new).collect(),
             adapters_note: OnceLock::new(),
             endpoint_version: OnceLock::new(),
             workloads,
@@ -240,7 +246,7 @@ impl Store {
             chosen.built_in().is_none() || !has_own_limit && !chosen.levels.contains(&STRONGEST);
         settings.waits.for_service &= !has_own_limit;
         let write = self.new_workload(at).last_write();
-        let support = Support::new(write, self.connections.ids.len(), settings.stop.clone());
+        let support = Support::new(write, self.subject.members, settings.stop.clone());
         // With the final reads of a lagging node, the checks may report that lag in place of an earlier anomaly.
         if guarantee.decides && !guarantee.may_lag() {
             settings.waits.watch(&settings.recorder);
@@ -289,7 +295,7 @@ impl Store {
     pub async fn finish(&self, is_complete: bool, keeps_servers: bool) -> Remarks {
         let network = &self.connections.network;
         let mut remarks = Remarks { crashes: self.testbed.crashes().await, ..Remarks::default() };
-        for Adapter { node, process, .. } in &self.adapters {
+        for Adapter { node, process, .. } in self.adapters.iter().map(Arc::as_ref) {
             let mut process = process.lock().await;
             for crash in process.crashes(node).await {
                 network.complaints.add(&node.name, ComplaintKind::Ended, None, &crash_text(&crash));
@@ -299,7 +305,7 @@ impl Store {
         }
         if let Some((file, _)) = self.subject.system_file() {
             for crash in &mut remarks.crashes {
-                let node = self.testbed.nodes().iter().find(|node| node.name == crash.node);
+                let node = self.testbed.all_nodes().iter().find(|node| node.name == crash.node);
                 crash.cause = node
                     .and_then(|node| crash_patterns::cause(&file.crash_patterns, &node.log, &crash.log_tail));
             }
@@ -307,7 +313,8 @@ impl Store {
             let find = |node: &Node| {
                 crash_patterns::find(&file.crash_patterns, node, &self.testbed.excused(node.index))
             };
-            let logged: Vec<Crash> = self.testbed.nodes().iter().filter(uncrashed).filter_map(find).collect();
+            let logged: Vec<Crash> =
+                self.testbed.all_nodes().iter().filter(uncrashed).filter_map(find).collect();
             remarks.crashes.extend(logged);
         }
         remarks.troubles.extend(self.remove_namespace().await);
@@ -318,9 +325,11 @@ impl Store {
         if let Some(Err(error)) = network.replace_journal(None).map(|journal| journal.write(&self.folder)) {
             remarks.troubles.push(format!("the journal of messages is incomplete: {error}"));
         }
-        for id in &self.connections.ids {
+        for (at, id) in self.connections.ids.iter().enumerate() {
             let served = network.calls.served(id);
+            // A spare node owes no answer at the end.
             if is_complete
+                && at < self.subject.members
                 && (served.open >= OPEN_MAX || (served.asked > 0 && served.answered + served.late == 0))
             {
                 let text = format!(
@@ -347,7 +356,12 @@ impl Store {
         let of_node = |node: &Node| AssertionFile::log(node, node.name.clone());
         let of_adapter =
             |Adapter { node, .. }: &Adapter| AssertionFile::log(node, format!("{}'s adapter", node.name));
-        let logs = self.testbed.nodes().iter().map(of_node).chain(self.adapters.iter().map(of_adapter));
+        let logs = self
+            .testbed
+            .all_nodes()
+            .iter()
+            .map(of_node)
+            .chain(self.adapters.iter().map(Arc::as_ref).map(of_adapter));
         logs.chain(self.sdk_files.finish()).collect()
     }
 
@@ -380,7 +394,7 @@ impl Driver for Store {
     async fn recovered(&self) -> Result<(), String> {
         let Some(scripts) = &self.scripts else { return Ok(()) };
         let Some(text) = &scripts.file.recovered else { return Ok(()) };
-        for node in (0..scripts.members).map(NodeIndex) {
+        for node in self.testbed.current_members() {
             scripts.look(node, "recovered", text).await?;
         }
         Ok(())

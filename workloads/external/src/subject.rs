@@ -270,7 +270,13 @@ impl Subject {
 
     /// Why the store cannot meet a need on this machine. On [`Kind::Netns`], the process must have entered its namespaces.
     pub fn lack(&self, need: Need) -> Option<Lack> {
-        self.form.lack(need)
+        self.form.lack(need).or_else(|| match need {
+            Need::Spares => {
+                let hosts = self.placement().and_then(Placement::site).and_then(|site| site.size());
+                Need::lack_of_spares(self.members, hosts)
+            }
+            _ => None,
+        })
     }
 
     /// Why there are too few nodes for a fault.

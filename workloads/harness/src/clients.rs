@@ -5,6 +5,8 @@ use crate::coverage::{Coverage, Function};
 use crate::{Completion, Flag, Gap, Invocation, Load, Waits};
 use checker::history::event::{OpError, ProcessId, What};
 use checker::history::recorder::Recorder;
+use cluster::NodeIndex;
+use cluster::testbed::Roster;
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -23,6 +25,8 @@ pub type Show = Arc<dyn Fn(&What) + Send + Sync>;
 pub struct Settings {
     /// Names of the nodes that serve clients.
     pub nodes: Vec<String>,
+    /// Its spare nodes follow `nodes`. They get requests while they take part, but no audit and no final read.
+    pub roster: Arc<Roster>,
     pub recorder: Arc<Recorder>,
     pub show: Show,
     /// Ends the load and the final reads early.
@@ -52,6 +56,7 @@ impl Settings {
         let (deadline, has_bursts) = (Duration::from_secs(1), false);
         Settings {
             nodes,
+            roster: Arc::default(),
             recorder,
             show,
             stop,
@@ -130,7 +135,8 @@ impl<L: Load> Clients<L> {
 
     pub(crate) fn invoke(&self, process: &Process<L>, op: &L::Op) -> io::Result<Invoked> {
         let Invocation { f, key, value } = L::invocation(op);
-        let node = Some(self.settings.nodes[process.node].clone());
+        let name = self.settings.nodes.get(process.node).cloned();
+        let node = Some(name.unwrap_or_else(|| NodeIndex(process.node).to_string()));
         let what =
             What::Invoke { p: process.id, node, f: f.to_owned(), key: key.clone(), value: value.into() };
         Ok(Invoked {
@@ -148,9 +154,12 @@ impl<L: Load> Clients<L> {
         Invoked { position, function, key, sent }: Invoked,
         completion: Completion,
     ) -> io::Result<()> {
-        self.coverage.lock().observe(process.node, function, &completion);
-        if function.is_write && matches!(completion, Completion::Ok(..)) {
-            self.coverage.lock().note_write(process.node, sent);
+        if process.node < self.settings.nodes.len() {
+            let mut coverage = self.coverage.lock();
+            coverage.observe(process.node, function, &completion);
+            if function.is_write && matches!(completion, Completion::Ok(..)) {
+                coverage.note_write(process.node, sent);
+            }
         }
         self.record(completion.into_event(process.id, function.name, key))?;
         self.load.on_recorded(op, &mut process.client, position);

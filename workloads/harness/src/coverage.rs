@@ -153,7 +153,9 @@ impl Coverage {
     /// A function that the first audit still has to send through this node. The load may have shown that all nodes serve it.
     pub(crate) fn untried(&self, node: usize) -> Option<Function> {
         let is_due = |tally: &Tally| {
-            tally.is_drawn && tally.succeeding < self.nodes.len() && tally.best[node] == Best::Untried
+            tally.is_drawn
+                && tally.succeeding < self.nodes.len()
+                && tally.best.get(node) == Some(&Best::Untried)
         };
         if self.stage != Stage::FirstAudit {
             return None;

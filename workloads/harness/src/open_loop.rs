@@ -8,6 +8,8 @@ use crate::clients::Invoked;
 use crate::wait::REFUSED_PAUSE;
 use crate::{Clients, Completion, Flag, Load, Process};
 use checker::history::event::ProcessId;
+use cluster::NodeIndex;
+use cluster::testbed::Standing;
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -24,6 +26,9 @@ const ROTATE_AFTER: Duration = Duration::from_millis(300);
 const IMPATIENT_ONE_IN: usize = 3;
 /// By how many places operations are early, in turn, if the load has bursts: of one, two and four operations.
 const BURSTS: [u64; 7] = [0, 0, 1, 0, 1, 2, 3];
+
+/// Number of further processes for each spare node. With two, a write without an answer does not keep all reads from it.
+const PROCESSES_OF_SPARE: usize = 2;
 
 /// Counters of the load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -62,6 +67,16 @@ impl<L: Load> Clients<L> {
             Slot { process, home, since: start, is_reader, reads_since: None }
         };
         let mut free: VecDeque<Slot<L>> = (0..settings.processes).map(slot).collect();
+        let homes = settings.roster.spares().flat_map(|spare| [spare.0; PROCESSES_OF_SPARE]);
+        for (number, home) in (settings.processes..).zip(homes) {
+            let process = self.process(settings.first_process + number as ProcessId, home, settings.deadline);
+            free.push_back(Slot { process, home, since: start, is_reader: false, reads_since: None });
+        }
+        let is_open = |slot: &Slot<L>| {
+            let home = NodeIndex(slot.home);
+            !settings.roster.is_spare(home)
+                || matches!(settings.roster.standing(home), Standing::Member | Standing::Removed)
+        };
         let mut running = Running::<L>::new();
         let mut over = std::pin::pin!(settings.stop.run_until_cancelled(async {
             settings.waits.wind_up.run_until_cancelled(sleep_until(start + duration)).await;
@@ -79,11 +94,12 @@ impl<L: Load> Clients<L> {
             let mut due = std::pin::pin!(sleep_until(start + Duration::from_nanos(ns)));
             // The process that has been free for the longest time takes the operation.
             let slot = loop {
+                let next = free.iter().position(is_open);
                 tokio::select! {
                     biased;
                     _ = &mut over => break 'load,
                     Some(done) = running.join_next() => free.push_back(finished(done)?),
-                    () = &mut due, if !free.is_empty() => break free.pop_front().expect("one is free"),
+                    () = &mut due, if next.is_some() => break next.and_then(|at| free.remove(at)).expect("one is free"),
                 }
             };
             let node = slot.process.node;
@@ -125,7 +141,8 @@ impl<L: Load> Clients<L> {
         if let Some(node) = self.moves_to(&mut slot, is_certain) {
             // A process whose last operation has an unknown outcome never acts again, and each process uses one node.
             let Process { id, deadline, .. } = slot.process;
-            slot.process = self.process(id + self.settings.processes as ProcessId, node, deadline);
+            let slots = self.settings.processes + self.settings.roster.spares().len() * PROCESSES_OF_SPARE;
+            slot.process = self.process(id + slots as ProcessId, node, deadline);
         }
         Ok(slot)
     }
@@ -135,6 +152,9 @@ impl<L: Load> Clients<L> {
         let nodes = self.settings.nodes.len();
         let processes = self.settings.processes;
         let node = slot.process.node;
+        if slot.home >= nodes {
+            return (!is_certain).then_some(node);
+        }
         if processes < nodes && slot.since.elapsed() >= ROTATE_AFTER {
             (slot.home, slot.since) = ((slot.home + processes) % nodes, Instant::now());
             return Some(slot.home);

@@ -45,7 +45,7 @@ async fn on_site(site: &dyn Site, spec: &Spec, first: &System) -> Result<(Layout
     let mut programs = Vec::from([first, &spec.system].map(|system| (system.program(), name(system))));
     programs.dedup();
     programs.retain(|(program, _)| Some(program) != own.as_ref());
-    let nodes = (0..spec.nodes).map(|node| (NodeIndex(node).to_string(), vec![CLIENT_PORT])).collect();
+    let nodes = (0..spec.hosts()).map(|node| (NodeIndex(node).to_string(), vec![CLIENT_PORT])).collect();
     let order = Order {
         nodes,
         disks: spec.disks,

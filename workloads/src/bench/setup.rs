@@ -216,7 +216,7 @@ impl BenchArgs {
     }
 
     fn deploy(&self, deployment: Deployment, notes: Vec<String>) -> Result<Setup, Failure> {
-        let tested = Arc::new(EtcdApi { deployment, upgrade_from: None });
+        let tested = Arc::new(EtcdApi { deployment, upgrade_from: None, auth: false });
         self.setup(tested, ONE_PHASE, self.request(), notes)
     }
 

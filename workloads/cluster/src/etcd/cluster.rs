@@ -68,12 +68,13 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::start`].
     pub async fn start_on(
-        layout: Layout,
+        mut layout: Layout,
         spec: Spec,
         first: System,
         version: String,
     ) -> Result<Cluster, ClusterError> {
         let upgraded = if first == spec.system { version.clone() } else { version_of(&spec.system).await? };
+        layout.reserve_spares(spec.spares);
         let etcd = Arc::new(Etcd::new(spec, first, [version.clone(), upgraded], &layout)?);
         let cluster = Cluster { testbed: Arc::new(Testbed::new(layout, etcd.clone())), etcd, version };
         match cluster.bring_up().await {
@@ -196,7 +197,8 @@ impl Cluster {
 
     /// The nodes that answer no linearizable read now, with their errors.
     async fn silent(&self) -> Vec<(&Node, String)> {
-        let answers = join_all(self.etcd.clients.iter().map(|client| client.linearizable_read())).await;
+        let answers =
+            join_all(self.testbed.indexes().map(|node| self.etcd.clients[node.0].linearizable_read())).await;
         let nodes = self.testbed.nodes().iter().zip(answers);
         nodes.filter_map(|(node, answer)| Some((node, answer.err()?.message().to_owned()))).collect()
     }
@@ -229,7 +231,7 @@ impl Cluster {
 
     /// The URL at which other hosts reach each member. That in [`Testbed::nodes`] may be a tunnel from this machine.
     pub fn listen_urls(&self) -> &[String] {
-        &self.etcd.listen_urls
+        &self.etcd.listen_urls[..self.spec().nodes]
     }
 
     /// Ends every process and removes the network between them.

@@ -3,13 +3,16 @@
 use super::layout::listen_urls;
 use super::status::{MemberClient, MemberStatus};
 use crate::task::erased;
-use crate::testbed::{Admin, Database, Launch, Layout, Members, Rollback, SnapshotParts, Version, View};
+use crate::testbed::{
+    Admin, Database, Launch, Layout, Members, Rollback, Roster, SnapshotParts, Version, View,
+};
 use crate::{ClusterError, Node, NodeIndex, Spec, System};
 use async_trait::async_trait;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -35,6 +38,7 @@ pub(super) struct Etcd {
     /// The versions of `first` and of the program of `spec`.
     versions: [String; 2],
     nodes: Vec<Node>,
+    roster: Arc<Roster>,
     pub(super) listen_urls: Vec<String>,
     pub(super) clients: Vec<MemberClient>,
     known: Mutex<Known>,
@@ -65,6 +69,7 @@ impl Etcd {
             versions,
             clients: clients.collect::<Result<_, _>>()?,
             nodes,
+            roster: Arc::clone(&layout.roster),
             listen_urls: listen_urls(layout),
             known: Mutex::default(),
         })
@@ -77,6 +82,9 @@ impl Etcd {
     pub(super) async fn statuses(&self) -> BTreeMap<NodeIndex, MemberStatus> {
         let mut answers = JoinSet::new();
         for (index, client) in self.clients.iter().cloned().enumerate() {
+            if self.roster.is_outside(NodeIndex(index)) {
+                continue;
+            }
             answers.spawn(erased(async move {
                 Some((NodeIndex(index), timeout(LEADER_TIMEOUT, client.status()).await.ok()?.ok()?))
             }));
@@ -111,8 +119,10 @@ impl Database for Etcd {
             (&self.first, &self.versions[0])
         };
         let node = &Node { client_url: self.listen_urls[node.index.0].clone(), ..node.clone() };
+        let is_listed = |other: &&Node| other.index == node.index || self.roster.is_member(other.index);
+        let members: Vec<Node> = self.nodes.iter().filter(is_listed).cloned().collect();
         Ok(system
-            .node_command_for(version, node, &self.nodes, token, tuning, known.joined.contains(&node.index))
+            .node_command_for(version, node, &members, token, tuning, known.joined.contains(&node.index))
             .into())
     }
 

@@ -20,18 +20,18 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
     let mut layout = match spec.kind {
         Kind::Netns => {
             let lab =
-                make_network(vec![CLIENT_PORT; spec.nodes], Clients::InHub, &spec.dir, spec.disks).await?;
+                make_network(vec![CLIENT_PORT; spec.hosts()], Clients::InHub, &spec.dir, spec.disks).await?;
             let address = |index| {
                 let url = |port| url(lab.address(index), port);
                 let client_url = url(CLIENT_PORT);
                 let data = data_on_disk(&*lab, &spec.dir, index);
                 Address { index, client_url, peer_url: url(PEER_PORT), peer_listen_url: url(PEER_PORT), data }
             };
-            let nodes = nodes((0..spec.nodes).map(NodeIndex).map(address).collect());
+            let nodes = nodes((0..spec.hosts()).map(NodeIndex).map(address).collect());
             Layout::of_processes(lab, nodes)
         }
         Kind::Local => {
-            let (loopback, addresses) = Loopback::build(spec.nodes, spec.direct).await?;
+            let (loopback, addresses) = Loopback::build(spec.hosts(), spec.direct).await?;
             Layout::of_processes(Arc::new(loopback), nodes(addresses))
         }
         Kind::Compose => return Err(ClusterError::Spec("containers are no hosts for processes".to_owned())),

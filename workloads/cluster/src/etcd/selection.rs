@@ -2,7 +2,7 @@
 
 use crate::faults::{Call, CrashPoint, Family, Fault, Switch};
 use crate::linux::clocks;
-use crate::testbed::Need;
+use crate::testbed::{Need, SPARES};
 use crate::{Kind, Lack, Spec, System, virtual_time};
 
 /// Number of log entries between two images, whose files get their names by a rename.
@@ -43,6 +43,9 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
             Lack::always("the data of containers is out of reach; use --cluster netns or local")
         }
         Need::Upgrade if !upgrades => Lack::always("name the older version with --upgrade-from"),
+        Need::Spares if kind == Kind::Compose => Lack::always(
+            "these containers are a fixed number; use --cluster netns or local, or a system file with `image`",
+        ),
         Need::Custom(_) => Lack::always("faults of your own need a system file"),
         Need::Messages => {
             Lack::always("only a --program has single messages; servers get the faults `packet`")
@@ -62,6 +65,7 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         | Need::Leader
         | Need::LogFiles
         | Need::Members
+        | Need::Spares
         | Need::Admin
         | Need::Upgrade
         | Need::Rollback => None,
@@ -92,6 +96,9 @@ pub fn prepare(spec: &mut Spec, faults: impl IntoIterator<Item = Fault>) {
         // etcd renames a file when it is told to defragment.
         if needs_images && matches!(spec.system, System::Assay { .. }) {
             spec.tuning.snapshot_count.get_or_insert(SNAPSHOT_COUNT);
+        }
+        if fault.needs().contains(&Need::Spares) {
+            spec.spares = SPARES;
         }
         spec.disks |= fault.needs_disks();
         spec.clocks |= fault.needs().contains(&Need::TimeOfDay);

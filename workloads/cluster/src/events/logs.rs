@@ -24,7 +24,13 @@ pub struct Logs(Vec<(NodeIndex, Log)>);
 impl Logs {
     /// Begins at the start of each log.
     pub fn open(testbed: &Testbed) -> Logs {
-        Logs(testbed.nodes().iter().filter_map(|node| Some((node.index, Log::open(&node.log)?))).collect())
+        for spare in testbed.roster().spares() {
+            // Without the file, its lines would not be followed after it has joined.
+            let _ = std::fs::File::options().append(true).create(true).open(&testbed.node(spare).log);
+        }
+        Logs(
+            testbed.all_nodes().iter().filter_map(|node| Some((node.index, Log::open(&node.log)?))).collect(),
+        )
     }
 
     /// Passes over all that the logs have now.

@@ -211,12 +211,6 @@ impl Scene {
         members.ok_or_else(|| FaultError::NotProved("the store cannot change its members".to_owned()))
     }
 
-    /// A node that is not in `nodes`, preferably the leader, to which requests can be sent.
-    pub(super) fn other_than(&self, nodes: &[NodeIndex]) -> Option<NodeIndex> {
-        let leader = self.view.leader.into_iter();
-        leader.chain(self.testbed.indexes()).find(|node| !nodes.contains(node))
-    }
-
     pub(super) fn release(&mut self) {
         self.held.lock().nodes.retain(|node| !self.taken.contains(node));
         self.taken.clear();

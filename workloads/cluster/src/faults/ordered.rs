@@ -8,7 +8,8 @@ use super::kinds::partition::Partition;
 use super::ledger::{Entry, Ledger};
 use super::shape::Cut;
 use super::{
-    Family, Fault, FaultRecord, FaultSet, Planned, Result as FaultResult, Sink, Summary, begin, rename, run,
+    Change, Family, Fault, FaultRecord, FaultSet, Planned, Result as FaultResult, Sink, Summary, begin,
+    rename, run,
 };
 use crate::testbed::gate::{Handling, Interception};
 use crate::testbed::{Need, Testbed};
@@ -160,7 +161,11 @@ impl Nemesis {
             planned.nodes.clone_from(nodes);
             if nodes.is_empty() || matches!(fault.family(), Family::Member | Family::Upgrade) {
                 view = begin::view(testbed, &planned, false).await;
-                held = Held::of(stopped);
+                // An operator also removes a member that is down, and adds one whose server has ended.
+                let is_of_operator = matches!(fault, Fault::Member(Change::Shrink | Change::Grow));
+                if nodes.is_empty() || !is_of_operator {
+                    held = Held::of(stopped);
+                }
             }
         }
         let active = Arc::clone(&self.active);

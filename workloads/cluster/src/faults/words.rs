@@ -106,7 +106,9 @@ impl Family {
             Family::Clock => {
                 "the time of day jumps (libfaketime); a restart with another uptime (time namespace)"
             }
-            Family::Member => "members are removed, replaced, added as learners; the leader hands over",
+            Family::Member => {
+                "members join, leave, are replaced, or added as learners; the leader hands over"
+            }
             Family::Admin => "defragmentation, snapshots, compaction under load",
             Family::Upgrade => {
                 "nodes restart with a new version, one after the other, or go back to the old one"

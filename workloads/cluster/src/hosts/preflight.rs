@@ -71,6 +71,7 @@ impl Need {
                 | Need::Leader
                 | Need::LogFiles
                 | Need::Members
+                | Need::Spares
                 | Need::Admin
                 | Need::Upgrade
                 | Need::Rollback

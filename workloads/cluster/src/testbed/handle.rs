@@ -1,7 +1,7 @@
 //! The nodes of a run: their servers and links.
 
 use super::tracer::TracerSlot;
-use super::{Database, Hosts, Launch, Port, Process, Server, Versions};
+use super::{Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Versions};
 use crate::linux::clocks;
 use crate::linux::disk::work::Storage;
 use crate::linux::process::log_tail;
@@ -28,11 +28,18 @@ pub struct Layout {
     pub members: usize,
     /// Whether each server reads its time of day from a file, so that a fault can change it.
     pub clocks: bool,
+    /// `nodes` and `members` include its spare nodes.
+    pub roster: Arc<Roster>,
 }
 
 impl Layout {
     pub fn new(hosts: Arc<dyn Hosts>, nodes: Vec<Node>, servers: Vec<Box<dyn Server>>) -> Layout {
-        Layout { hosts, members: nodes.len(), nodes, servers, clocks: false }
+        Layout { hosts, members: nodes.len(), nodes, servers, clocks: false, roster: Arc::default() }
+    }
+
+    /// Keeps this number of the last nodes for a growth of the cluster. All nodes must hold data then.
+    pub fn reserve_spares(&mut self, spares: usize) {
+        self.roster = Arc::new(Roster::with_spares(self.nodes.len() - spares..self.nodes.len()));
     }
 
     /// Nodes whose servers are children of the harness.
@@ -49,6 +56,9 @@ impl Layout {
 pub struct Testbed {
     nodes: Vec<Node>,
     members: usize,
+    roster: Arc<Roster>,
+    /// Held during each change of the members.
+    pub(crate) member_change: Mutex<()>,
     /// Before `hosts`, so that the servers end before their disks are removed.
     pub(super) servers: Vec<Mutex<Box<dyn Server>>>,
     database: Arc<dyn Database>,
@@ -73,7 +83,7 @@ pub struct Testbed {
 impl Testbed {
     /// Starts nothing yet.
     pub fn new(layout: Layout, database: Arc<dyn Database>) -> Testbed {
-        let Layout { hosts, nodes, servers, members, clocks } = layout;
+        let Layout { hosts, nodes, servers, members, clocks, roster } = layout;
         let servers = servers.into_iter().map(Mutex::new).collect();
         let (uptimes, cuts, excused, unheard, hits) = Default::default();
         let storages = nodes.iter().map(Storage::of).collect();
@@ -82,6 +92,8 @@ impl Testbed {
             last_leader: SyncMutex::default(),
             nodes,
             members,
+            roster,
+            member_change: Mutex::default(),
             servers,
             database,
             hosts,
@@ -97,17 +109,34 @@ impl Testbed {
         }
     }
 
+    /// The nodes up to the last one that takes part in the run now.
     pub fn nodes(&self) -> &[Node] {
+        &self.nodes[..self.nodes.len() - self.roster.idle_at_end()]
+    }
+
+    /// The same with all spare nodes.
+    pub fn all_nodes(&self) -> &[Node] {
         &self.nodes
     }
 
-    /// See [`Layout::members`].
+    /// The number of those [`Testbed::nodes`] that hold data; see [`Layout::members`].
     pub fn members(&self) -> usize {
-        self.members
+        self.members - self.roster.idle_at_end()
     }
 
+    /// Those among them that belong to the cluster now.
+    pub fn current_members(&self) -> Vec<NodeIndex> {
+        (0..self.members).map(NodeIndex).filter(|node| self.roster.is_member(*node)).collect()
+    }
+
+    pub fn roster(&self) -> &Arc<Roster> {
+        &self.roster
+    }
+
+    /// The nodes that take part in the run now.
     pub fn indexes(&self) -> impl Iterator<Item = NodeIndex> + use<> {
-        (0..self.nodes.len()).map(NodeIndex)
+        let roster = Arc::clone(&self.roster);
+        (0..self.nodes.len()).map(NodeIndex).filter(move |node| roster.standing(*node) != Standing::Idle)
     }
 
     pub fn node(&self, index: NodeIndex) -> &Node {
@@ -150,7 +179,13 @@ impl Testbed {
         for (_, bytes) in self.excused.lock().iter_mut().filter(|(of, _)| *of == index) {
             bytes.end = bytes.end.min(written);
         }
-        server.start(node, &|| self.launch(node), self.hosts()).await
+        let pid = server.start(node, &|| self.launch(node), self.hosts()).await?;
+        // It may learn of its removal, and end.
+        if self.roster.is_outside(index) {
+            self.excused.lock().push((index, written..u64::MAX));
+            server.expect_end();
+        }
+        Ok(pid)
     }
 
     /// Starts a server that may refuse to run: its end is no crash, however early it comes.
@@ -404,10 +439,11 @@ impl Testbed {
     pub async fn cut_off(&self) -> Vec<NodeIndex> {
         let blocked = self.blocked().await;
         let is_cut = |from, to| blocked.get(&Link::new(from, to)) == Some(&Block::Packets);
-        let members = || self.indexes().take(self.members());
+        let current = self.current_members();
+        let members = || current.iter().copied();
         let (minority, majority): (Vec<_>, Vec<_>) = members().partition(|&node| {
             let lost = members().filter(|&other| other != node && is_cut(node, other) && is_cut(other, node));
-            lost.count() * 2 >= self.members()
+            lost.count() * 2 >= current.len()
         });
         if majority.is_empty() { Vec::new() } else { minority }
     }

@@ -1,6 +1,7 @@
 //! What a fault needs of the hosts and the store.
 
-use crate::{Kind, Lack, virtual_time};
+use super::SPARES;
+use crate::{Kind, Lack, Spec, virtual_time};
 
 pub(super) const NO_CLIENT_PACKETS: &str =
     "slow and cut requests need real time, and servers in network namespaces";
@@ -34,6 +35,8 @@ pub enum Need {
     LogFiles,
     /// Nodes can leave and join.
     Members,
+    /// There is room for nodes beyond the first ones.
+    Spares,
     /// The store has an operator's API like etcd's.
     Admin,
     /// There is a second version of the store.
@@ -68,12 +71,27 @@ impl Need {
             Need::Leader
             | Need::LogFiles
             | Need::Members
+            | Need::Spares
             | Need::Admin
             | Need::Upgrade
             | Need::Rollback
             | Need::Custom(_)
             | Need::Pods
             | Need::Messages => false,
+        }
+    }
+
+    /// Why this number of members cannot grow. `hosts` is `None` if a run makes as many as it needs.
+    pub fn lack_of_spares(members: usize, hosts: Option<usize>) -> Option<Lack> {
+        let needed = members + SPARES;
+        match hosts {
+            Some(hosts) if hosts < needed => Lack::always(format!(
+                "{SPARES} nodes join the first {members}; name {needed} --hosts, and add --nodes {members}"
+            )),
+            _ if needed > Spec::NODES_MAX => {
+                Lack::always(format!("a cluster has at most {} nodes", Spec::NODES_MAX))
+            }
+            Some(_) | None => None,
         }
     }
 

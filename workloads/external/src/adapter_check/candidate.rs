@@ -33,7 +33,7 @@ impl Candidate {
         setup: Option<Body>,
         deadline: Duration,
     ) -> Result<Candidate, CheckError> {
-        let Adapter { node, command, .. } = &store.adapters[0];
+        let Adapter { node, command, .. } = &*store.adapters[0];
         let node = Node { log: node.log.with_file_name("checked.adapter.log"), ..node.clone() };
         let ids = store.connections.ids.clone();
         let network = Arc::new(Network::new(&ids, &Program::default(), 0));

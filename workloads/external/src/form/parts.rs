@@ -87,6 +87,8 @@ pub(crate) struct Ground<'a> {
     /// The names of all nodes. The first `members` serve clients.
     pub(crate) ids: &'a [String],
     pub(crate) members: usize,
+    /// Number of the last members that start only when a fault adds them.
+    pub(crate) spares: usize,
     pub(crate) faults: &'a [Fault],
     pub(crate) folder: &'a Path,
     pub(crate) connections: &'a Arc<Connections>,
@@ -124,6 +126,7 @@ impl Ground<'_> {
     /// Gives the nodes their names, and also their logs unless these have begun.
     pub(super) fn name_nodes(&self, mut layout: Layout, has_begun_logs: bool) -> Layout {
         layout.members = self.members;
+        layout.reserve_spares(self.spares);
         layout.clocks = self.needs(Need::TimeOfDay);
         for (node, id) in layout.nodes.iter_mut().zip(self.ids) {
             if !has_begun_logs {

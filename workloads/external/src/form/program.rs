@@ -52,7 +52,12 @@ impl Form for Program {
                 netns::available().err().map(|why| Lack { text: why.to_string(), of_machine: true })
             }),
             Need::Syscalls | Need::Uptime => need.lack_of_hosts(Kind::Local),
-            Need::TimeOfDay | Need::Members | Need::Upgrade | Need::Rollback | Need::Custom(_) => {
+            Need::TimeOfDay
+            | Need::Members
+            | Need::Spares
+            | Need::Upgrade
+            | Need::Rollback
+            | Need::Custom(_) => {
                 Lack::always("the protocol has no request for that; describe the store in a system file")
             }
         }

@@ -98,8 +98,11 @@ impl Form for System {
     }
 
     async fn create(&self, ground: &Ground<'_>, _: &mut JoinSet<()>) -> Result<Parts, RunError> {
-        let System { file, placement } = self;
-        let Ground { ids, members, folder, .. } = *ground;
+        let Ground { ids, members, spares, folder, .. } = *ground;
+        let placement = &self.placement;
+        let mut file = SystemFile::clone(&self.file);
+        file.spares = spares;
+        let file = &Arc::new(file);
         let mut containers = None;
         let mut sdk_files = None;
         let layout = match placement {

@@ -27,7 +27,9 @@ impl Support {
         }
         match completion {
             Completion::Ok(..) => self.has_succeeded = true,
-            Completion::Fail(error) if error.kind == name(NOT_SUPPORTED) => self.refusals[node] = true,
+            Completion::Fail(error) if error.kind == name(NOT_SUPPORTED) && node < self.refusals.len() => {
+                self.refusals[node] = true
+            }
             Completion::Fail(_) | Completion::Info(_) => {}
         }
         if !self.refusals.contains(&false) {

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use cluster::faults::CustomName;
 use cluster::linux::proc;
 use cluster::testbed::{
-    Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Version, View, last_lines,
+    Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Standing, Version, View, last_lines,
 };
 use cluster::{ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;
@@ -118,15 +118,16 @@ impl Database for Scripted {
     }
 
     async fn view(&self) -> Option<View> {
-        let text = self.file().leader.as_deref()?;
-        let members = (0..self.scripts.members).map(NodeIndex);
-        let leads = join_all(members.map(|node| self.scripts.look(node, "leader", text))).await;
-        Some(View { leader: leads.iter().position(Result::is_ok).map(NodeIndex), lagging: None })
+        self.file().leader.as_ref()?;
+        let leads = join_all((0..self.scripts.members).map(|node| self.leads(NodeIndex(node)))).await;
+        Some(View { leader: leads.iter().position(|leads| *leads).map(NodeIndex), lagging: None })
     }
 
     async fn leads(&self, node: NodeIndex) -> bool {
         let Some(text) = &self.file().leader else { return false };
-        node.0 < self.scripts.members && self.scripts.look(node, "leader", text).await.is_ok()
+        node.0 < self.scripts.members
+            && self.scripts.roster.is_member(node)
+            && self.scripts.look(node, "leader", text).await.is_ok()
     }
 
     fn asks_by_script(&self) -> bool {
@@ -230,21 +231,22 @@ impl Database for Scripted {
 #[async_trait]
 impl Members for Scripted {
     async fn is_member(&self, _by: NodeIndex, node: NodeIndex) -> Result<bool, String> {
-        Ok(!self.scripts.state().outside.contains(&node))
+        Ok(self.scripts.roster.is_member(node))
     }
 
     async fn remove(&self, by: NodeIndex, node: NodeIndex) -> Result<Value, String> {
         let output = self.change("leave", self.file().leave.as_deref(), by, node).await?;
-        let mut state = self.scripts.state();
-        state.outside.insert(node);
-        state.joining.insert(node);
+        self.scripts.roster.set(node, Standing::Removed);
+        self.scripts.state().joining.insert(node);
         Ok(json!(format!("`leave` succeeded: {}", last_lines(&output))))
     }
 
     async fn admit(&self, by: NodeIndex, node: NodeIndex) -> Result<(), String> {
         self.change("join", self.file().join.as_deref(), by, node).await?;
-        self.scripts.state().outside.remove(&node);
-        Ok(())
+        match self.scripts.spare_adapters.get().and_then(|all| all.get(&node)) {
+            Some(adapter) => adapter.start_and_greet(&*self.scripts.hosts).await,
+            None => Ok(()),
+        }
     }
 }
 

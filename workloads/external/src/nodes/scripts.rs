@@ -1,11 +1,12 @@
 //! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
 
+use super::adapter::AdapterStart;
 use super::exports::Exports;
 use crate::system_file::compose_file;
 use crate::system_file::requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts};
 use crate::system_file::server_choice::PROGRAMS;
 use crate::{Placement, RunError, SystemFile};
-use cluster::testbed::{Hosts, Layout, RunAs, Script};
+use cluster::testbed::{Hosts, Layout, Roster, RunAs, Script};
 use cluster::{Kind, Node, NodeIndex, find_user};
 use nix::unistd::{User, chown, geteuid};
 use parking_lot::{Mutex, MutexGuard};
@@ -14,7 +15,7 @@ use std::fs;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 const MAKE_DATA_FOLDER: &str =
@@ -24,7 +25,10 @@ const MAKE_DATA_FOLDER: &str =
 pub(crate) struct Scripts {
     pub(crate) file: Arc<SystemFile>,
     pub(crate) hosts: Arc<dyn Hosts>,
-    /// Number of nodes of the store itself. The nodes of its groups follow.
+    pub(crate) roster: Arc<Roster>,
+    /// Set when the adapters of the first nodes have started.
+    pub(crate) spare_adapters: OnceLock<BTreeMap<NodeIndex, AdapterStart>>,
+    /// Number of nodes of the store itself, spare ones included. The nodes of its groups follow.
     pub(crate) members: usize,
     nodes: Vec<Node>,
     placement: Placement,
@@ -42,8 +46,6 @@ pub(crate) struct State {
     pub(crate) upgraded: BTreeSet<NodeIndex>,
     /// The image of each container before its upgrade.
     pub(crate) old_images: BTreeMap<NodeIndex, String>,
-    /// Nodes that have left, and have not joined again.
-    pub(crate) outside: BTreeSet<NodeIndex>,
     /// Nodes that have ever left.
     pub(crate) joining: BTreeSet<NodeIndex>,
 }
@@ -72,6 +74,8 @@ impl Scripts {
         Ok(Scripts {
             file,
             hosts,
+            roster: Arc::clone(&layout.roster),
+            spare_adapters: OnceLock::new(),
             members: layout.members,
             nodes,
             placement,

@@ -68,6 +68,11 @@ impl SystemFile {
         match need {
             Need::Leader => add(self.leader.is_some(), "`leader`"),
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
+            Need::Spares if self.compose.is_some() => Lack::always(
+                "[compose] has a fixed number of containers; for a cluster that grows, name an `image` instead",
+            ),
+            Need::Spares if !self.groups.is_empty() => Lack::always("a store with [groups] cannot grow"),
+            Need::Spares => self.lack(Need::Members),
             Need::Upgrade => self.lack_of_upgrade(),
             Need::Rollback if self.promised_rollback().is_none() => {
                 Lack::always("the store promises no rollback; if it does, add `rollback = true` to [upgrade]")

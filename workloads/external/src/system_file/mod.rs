@@ -126,6 +126,9 @@ pub struct SystemFile {
     /// Set if the cluster is already up.
     #[serde(skip)]
     pub(crate) running: Option<Endpoints>,
+    /// Number of the run's last nodes that join later.
+    #[serde(skip)]
+    pub(crate) spares: usize,
 }
 
 /// The verdict after a crash of a server.

@@ -83,14 +83,17 @@ impl SystemFile {
         addresses: &[String],
     ) -> BTreeMap<String, String> {
         let Role { name, number, .. } = self.role(node, members);
+        let first = members - self.spares;
+        let is_spare = (first..members).contains(&node.0);
         let own = [
             ("NODE", name),
             ("NUMBER", number.to_string()),
             ("IP", addresses[node.0].clone()),
-            ("IPS", addresses[..members].join(" ")),
+            ("IPS", addresses[..if is_spare { node.number() } else { first }].join(" ")),
             ("PORT", self.port.to_string()),
         ];
-        let mut variables = BTreeMap::from([("JOINS".to_owned(), "no".to_owned())]);
+        let mut variables =
+            BTreeMap::from([("JOINS".to_owned(), if is_spare { "yes" } else { "no" }.to_owned())]);
         if self.endpoint_scripts.is_some() {
             let ports = vec![self.port.to_string(); members].join(" ");
             let defaults = [("PORTS", &*ports), ("NAMESPACE", "assay"), ("LOGIN", ""), ("PASSWORD", "")];

@@ -3,8 +3,9 @@
 use super::fields::Mistake;
 use super::nodes::{ALL, Binding, KEYWORDS, LEADER, Nodes};
 use super::step::{Await, Break, Damage, Ending, Step};
-use cluster::faults::{Fault, FaultSet, Switch};
-use cluster::testbed::Need;
+use cluster::NodeIndex;
+use cluster::faults::{Change, Fault, FaultSet, Switch};
+use cluster::testbed::{Need, SPARES};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -31,6 +32,8 @@ impl fmt::Debug for Vocabulary {
 #[derive(Clone)]
 pub struct Check<'a> {
     vocabulary: &'a Vocabulary,
+    /// The names of the nodes that may join.
+    spares: Vec<String>,
     roles: BTreeSet<String>,
     /// The names of the steps `hold`, `drop` and `copy`. The name of another fault is also a role, for its nodes.
     labels: BTreeSet<String>,
@@ -40,7 +43,15 @@ pub struct Check<'a> {
 
 impl<'a> Check<'a> {
     pub fn new(vocabulary: &'a Vocabulary) -> Check<'a> {
-        Check { vocabulary, roles: BTreeSet::new(), labels: BTreeSet::new(), faults: FaultSet::default() }
+        let count = if (vocabulary.lack)(Need::Spares).is_none() { SPARES } else { 0 };
+        let spares = (vocabulary.members..).take(count).map(|at| NodeIndex(at).to_string()).collect();
+        Check {
+            vocabulary,
+            spares,
+            roles: BTreeSet::new(),
+            labels: BTreeSet::new(),
+            faults: FaultSet::default(),
+        }
     }
 
     /// # Errors
@@ -89,6 +100,10 @@ impl<'a> Check<'a> {
     }
 
     fn damage(&mut self, Break { damage, label, .. }: &Break) -> Result<(), Mistake> {
+        if let Damage::Fault { fault: fault @ Fault::Member(Change::Grow), .. } = damage {
+            // The lack explains more than the unknown name of a new node.
+            self.need(Need::Spares, &format!("{fault} is not possible"))?;
+        }
         match damage {
             Damage::Fault {
                 fault: fault @ (Fault::Rolling | Fault::Upgrade(Switch::Rolling)),
@@ -139,7 +154,8 @@ impl<'a> Check<'a> {
     }
 
     fn nodes(&self, nodes: &Nodes) -> Result<(), Mistake> {
-        let known = || self.roles.iter().chain(&self.vocabulary.nodes).map(String::as_str).chain(KEYWORDS);
+        let names = || self.roles.iter().chain(&self.vocabulary.nodes).chain(&self.spares);
+        let known = || names().map(String::as_str).chain(KEYWORDS);
         if let Some(name) = nodes.names().find(|name| known().all(|known| known != *name)) {
             return Err(Mistake::unknown("node or role", name, known()));
         }
@@ -151,7 +167,8 @@ impl<'a> Check<'a> {
     }
 
     fn bind(&mut self, Binding { name, others }: &Binding) -> Result<(), Mistake> {
-        let members = self.vocabulary.members;
+        let has_grown = self.faults.contains(Fault::Member(Change::Grow));
+        let members = self.vocabulary.members + if has_grown { SPARES } else { 0 };
         if others.len() >= members.max(2) {
             return Err(Mistake(format!(
                 "`others` has {} names, and the store has {members} nodes in all",
@@ -168,6 +185,7 @@ impl<'a> Check<'a> {
     fn new_name(&self, name: &String, of_other_kind: &BTreeSet<String>) -> Result<(), Mistake> {
         let is_taken = KEYWORDS.contains(&name.as_str())
             || self.vocabulary.nodes.contains(name)
+            || self.spares.contains(name)
             || of_other_kind.contains(name);
         if is_taken || name.is_empty() || name.starts_with('!') {
             return Err(Mistake(format!(

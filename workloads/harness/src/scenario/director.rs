@@ -141,16 +141,16 @@ impl Director<'_> {
 
     /// A member that is stopped, or isolated in a minority, may still take itself for the leader.
     pub(super) async fn possible_leaders(&self) -> Vec<NodeIndex> {
-        let members = self.testbed.members();
+        let members = self.testbed.current_members();
         let mut excluded = self.nemesis.stopped().await;
         excluded.retain(|node| !self.launching.contains(node));
         if let Some(isolation) = self.faults.iter().find(|applied| applied.is_isolation) {
             let side = &isolation.in_force.nodes;
-            let is_minority = side.iter().filter(|node| node.0 < members).count() * 2 <= members;
+            let is_minority = side.iter().filter(|node| members.contains(node)).count() * 2 <= members.len();
             excluded.extend(self.testbed.indexes().filter(|node| side.contains(node) == is_minority));
         }
         excluded.extend(self.testbed.cut_off().await);
-        (0..members).map(NodeIndex).filter(|node| !excluded.contains(node)).collect()
+        members.into_iter().filter(|node| !excluded.contains(node)).collect()
     }
 }
 

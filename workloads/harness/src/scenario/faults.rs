@@ -6,8 +6,9 @@ use super::outcome::Miss;
 use super::step::{Break, Damage, Ending};
 use cluster::events::Sighting;
 use cluster::faults::ordered::{Aim, Order};
-use cluster::faults::{Family, Fault, Shape};
+use cluster::faults::{Change, Family, Fault, Shape};
 use cluster::task::erased;
+use cluster::testbed::Roster;
 use cluster::testbed::gate::{Filter, Handling, Interception};
 use cluster::{Block, Link, NodeIndex, ProcessState};
 use futures_util::future::join_all;
@@ -83,6 +84,9 @@ impl Director<'_> {
         };
         Ok(match damage {
             Damage::Fault { on: None, .. } => vec![Aim::Nodes(Vec::new())],
+            Damage::Fault { fault: Fault::Member(Change::Grow), on: Some(nodes), .. } => {
+                vec![Aim::Nodes(self.select(nodes, self.testbed.all_nodes().len()).await?)]
+            }
             Damage::Fault { on: Some(nodes), .. } => {
                 let nodes = self.any_nodes(nodes).await?;
                 if matches!(fault.family(), Family::Partition | Family::Packet)
@@ -177,7 +181,7 @@ impl Director<'_> {
             let is_on_links =
                 matches!(family, Family::Partition | Family::Packet | Family::Message | Family::Client);
             !is_on_links
-                && family != Family::Pause
+                && !matches!(family, Family::Pause | Family::Member)
                 && applied.in_force.nodes.iter().any(|node| ended.contains(node))
         };
         let is_chosen = |applied: &Applied| {
@@ -240,11 +244,10 @@ impl Director<'_> {
             sighting.release_call().await;
         }
         let mut outcome = Ok(());
-        // A server that was killed in a pause must run again before the pause can end.
-        for is_second_pass in [false, true] {
-            let is_due = |applied: &mut Applied| {
-                is_chosen(applied) && is_killed_pause(applied, &ended) == is_second_pass
-            };
+        let roster = self.testbed.roster();
+        for pass in Pass::ALL {
+            let is_due =
+                |applied: &mut Applied| is_chosen(applied) && Pass::of(applied, &ended, roster) == pass;
             let ends = self.faults.extract_if(.., is_due).map(|applied| self.nemesis.end(applied.in_force));
             outcome = join_all(ends.collect::<Vec<_>>()).await.into_iter().fold(outcome, Result::and);
         }
@@ -274,6 +277,34 @@ impl Director<'_> {
         }
         self.launching.clear();
         Ok(outcome?)
+    }
+}
+
+/// The order in which faults end together.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    First,
+    /// A server that was killed in a pause must run again before the pause can end.
+    KilledPause,
+    /// A change of the members needs a cluster that works.
+    FirstMembers,
+    /// They leave last, so that the cluster does not become smaller than it was.
+    Spares,
+}
+
+impl Pass {
+    const ALL: [Pass; 4] = [Pass::First, Pass::KilledPause, Pass::FirstMembers, Pass::Spares];
+
+    fn of(applied: &Applied, ended: &[NodeIndex], roster: &Roster) -> Pass {
+        if is_killed_pause(applied, ended) {
+            Pass::KilledPause
+        } else if applied.in_force.fault().family() != Family::Member {
+            Pass::First
+        } else if applied.in_force.nodes.iter().any(|node| roster.is_spare(*node)) {
+            Pass::Spares
+        } else {
+            Pass::FirstMembers
+        }
     }
 }
 

@@ -1,9 +1,11 @@
 //! The words for nodes in a step, and the roles that earlier steps have given them.
 
 use cluster::NodeIndex;
+use cluster::testbed::{Roster, Standing};
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 pub(super) const ALL: &str = "all";
 /// One of the nodes that the other words choose, drawn from the seed.
@@ -34,13 +36,15 @@ pub struct Binding {
 /// The nodes of each name.
 pub(super) struct Roles {
     own_names: Vec<String>,
+    /// With the spare nodes.
     members: usize,
+    roster: Arc<Roster>,
     given: BTreeMap<String, Vec<NodeIndex>>,
 }
 
 impl Roles {
-    pub(super) fn new(own_names: Vec<String>, members: usize) -> Roles {
-        Roles { own_names, members, given: BTreeMap::new() }
+    pub(super) fn new(own_names: Vec<String>, members: usize, roster: Arc<Roster>) -> Roles {
+        Roles { own_names, members, roster, given: BTreeMap::new() }
     }
 
     pub(super) fn name(&self, node: NodeIndex) -> &str {
@@ -75,7 +79,8 @@ impl Roles {
     ) {
         self.given.retain(|role, _| !others.contains(role));
         name.iter().for_each(|name| self.give(name, vec![node]));
-        let rest = (0..self.members).map(NodeIndex).filter(|other| *other != node && Some(*other) != peer);
+        let members = (0..self.members).map(NodeIndex).filter(|other| self.roster.is_member(*other));
+        let rest = members.filter(|other| *other != node && Some(*other) != peer);
         let has_role = |other: &NodeIndex| self.given.values().any(|nodes| nodes.contains(other));
         let rest: BTreeSet<_> =
             rest.map(|other| ((has_role(&other), !awaited.contains(&other)), other)).collect();
@@ -102,16 +107,20 @@ impl Roles {
         };
         let wanted: Vec<&String> =
             nodes.0.iter().filter(|word| !word.starts_with('!') && *word != ANY).collect();
+        let is_any = nodes.0.iter().any(|word| word == ANY);
         let is_chosen = |&node: &NodeIndex| {
-            (wanted.is_empty() || wanted.iter().any(|name| has_name(node, name)))
+            let is_named = wanted.iter().any(|name| *name != ALL && has_name(node, name));
+            // Clients ask a node that has left, but a step does not pick it by chance.
+            let is_among_all = if is_any {
+                self.roster.is_member(node)
+            } else {
+                self.roster.standing(node) != Standing::Idle
+            };
+            (is_named || is_among_all && (wanted.is_empty() || wanted.iter().any(|name| *name == ALL)))
                 && !nodes.0.iter().filter_map(|word| word.strip_prefix('!')).any(|name| has_name(node, name))
         };
         let chosen: Vec<NodeIndex> = (0..among).map(NodeIndex).filter(is_chosen).collect();
-        if nodes.0.iter().any(|word| word == ANY) {
-            chosen.choose(rng).copied().into_iter().collect()
-        } else {
-            chosen
-        }
+        if is_any { chosen.choose(rng).copied().into_iter().collect() } else { chosen }
     }
 }
 
@@ -122,7 +131,7 @@ mod tests {
 
     #[test]
     fn node_that_the_step_leaves_out_is_the_last_to_get_a_role() {
-        let mut roles = Roles::new(["n1", "n2", "n3"].map(String::from).to_vec(), 3);
+        let mut roles = Roles::new(["n1", "n2", "n3"].map(String::from).to_vec(), 3, Arc::default());
         roles.give("isolated", vec![NodeIndex(0)]);
         roles.give("restarted", vec![NodeIndex(2)]);
         let awaited = [NodeIndex(1), NodeIndex(2)];
@@ -132,7 +141,8 @@ mod tests {
 
     #[test]
     fn words_choose_nodes_by_name_role_and_exclusion() {
-        let mut roles = Roles::new(["n1", "n2", "n3", "filer1"].map(String::from).to_vec(), 3);
+        let mut roles =
+            Roles::new(["n1", "n2", "n3", "filer1"].map(String::from).to_vec(), 3, Arc::default());
         roles.bind(&Binding { name: Some("a".into()), others: vec!["b".into()] }, NodeIndex(1), None, &[]);
         roles.bind(&Binding { name: None, others: vec!["c".into()] }, NodeIndex(1), None, &[]);
         let mut rng = ChaCha8Rng::seed_from_u64(1);

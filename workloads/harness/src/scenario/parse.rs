@@ -20,10 +20,10 @@ const BURST_MAX: u64 = 1000;
 /// The type that stands for every message.
 pub(super) const EVERY: &str = "*";
 /// The field that makes a step. `wait` is also a setting of `request`, so it comes later.
-const VERBS: [&str; 25] = [
+const VERBS: [&str; 27] = [
     "images", "request", "wait", "before", "after", "sleep", "watch", "fault", "kill", "pause", "isolate",
     "cut", "hold", "drop", "copy", "start", "resume", "release", "heal", "abort", "run", "invoke",
-    "complete", "upgrade", "rollback",
+    "complete", "upgrade", "rollback", "join", "leave",
 ];
 
 impl Step {

@@ -129,8 +129,9 @@ impl Scenario {
             stop,
             rng,
             roles: Roles::new(
-                testbed.nodes().iter().map(|node| node.name.clone()).collect(),
-                testbed.members(),
+                testbed.all_nodes().iter().map(|node| node.name.clone()).collect(),
+                testbed.members() + testbed.roster().spares().len(),
+                Arc::clone(testbed.roster()),
             ),
             logs: Logs::open(testbed),
             sighting: None,
@@ -151,7 +152,7 @@ impl Scenario {
             deadline: self.deadline,
             open: JoinSet::new(),
             answers: Vec::new(),
-            aborts: (0..testbed.members()).map(|_| stop.child_token()).collect(),
+            aborts: testbed.all_nodes().iter().map(|_| stop.child_token()).collect(),
         };
         let mut play = Play {
             scenario: self,

@@ -115,7 +115,7 @@ impl Director<'_> {
             }
             Ok::<_, Miss>(())
         };
-        try_join_all((0..self.testbed.members()).map(NodeIndex).map(serve)).await?;
+        try_join_all(self.testbed.current_members().into_iter().map(serve)).await?;
         Ok(has_served.load(Relaxed))
     }
 

@@ -5,7 +5,7 @@ use super::fields::Span;
 use super::nodes::{Binding, Nodes};
 use crate::{Completion, Wanted};
 use cluster::events::Event;
-use cluster::faults::{Fault, Shape, Switch, Target};
+use cluster::faults::{Change, Fault, Shape, Switch, Target};
 use cluster::testbed::gate::{Handling, Pattern};
 use serde_json::Value;
 use std::time::Duration;
@@ -104,11 +104,13 @@ pub(super) enum Damage {
 }
 
 /// The steps that stand for a fault on the nodes that they name.
-pub(super) const SHORT_FORMS: [(&str, Fault); 4] = [
+pub(super) const SHORT_FORMS: [(&str, Fault); 6] = [
     ("kill", Fault::Kill(Target::One)),
     ("pause", Fault::Pause(Target::One)),
     ("upgrade", Fault::Upgrade(Switch::One)),
     ("rollback", Fault::Upgrade(Switch::Rollback)),
+    ("join", Fault::Member(Change::Grow)),
+    ("leave", Fault::Member(Change::Shrink)),
 ];
 
 impl Damage {

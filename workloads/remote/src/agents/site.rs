@@ -65,6 +65,7 @@ pub trait Site: Send + Sync + Debug {
             | Need::Leader
             | Need::LogFiles
             | Need::Members
+            | Need::Spares
             | Need::Admin
             | Need::Upgrade
             | Need::Rollback

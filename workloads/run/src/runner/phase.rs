@@ -94,6 +94,7 @@ impl Phases<'_> {
             // A search gains more from another round.
             settings.late_limit = if spec.is_rough() { Duration::ZERO } else { LATE_LIMIT };
             settings.waits = waits.clone();
+            settings.roster = store.testbed().map(|testbed| Arc::clone(testbed.roster())).unwrap_or_default();
             jobs.push(store.job(workload, &base, settings));
             tallies.push(tally);
             parts.push(Part {

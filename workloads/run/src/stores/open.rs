@@ -74,7 +74,7 @@ fn with_etcd_api(request: &Request, notes: &mut Vec<String>) -> Result<EtcdApi, 
             quota: request.running.access.quota,
         }
     };
-    Ok(EtcdApi { deployment, upgrade_from: system_before_upgrade(request)? })
+    Ok(EtcdApi { deployment, upgrade_from: system_before_upgrade(request)?, auth: request.server.auth })
 }
 
 /// Selects the kind of cluster. If it needs namespaces, this process moves into them.

@@ -1,14 +1,21 @@
-//! The cells whose episode is the work of an operator: the cluster runs two versions, and other faults meet it in that state.
+//! The cells whose episode is the work of an operator: the cluster runs two versions or has other members, and other faults meet it in that state.
 
 use super::edge::{SUCCESSOR, VICTIM, patience, takeover};
 use crate::acts::Stage;
 use crate::episodes::Episode;
-use cluster::faults::{Fault, Switch, Target};
+use cluster::faults::{Change, Fault, Switch, Target};
+use cluster::testbed::SPARES;
 use harness::scenario::{Await, Break, Request, Step};
 use std::fmt;
 
 const UPGRADE: Fault = Fault::Upgrade(Switch::One);
 const ROLLBACK: Fault = Fault::Upgrade(Switch::Rollback);
+const JOIN: Fault = Fault::Member(Change::Grow);
+const LEAVE: Fault = Fault::Member(Change::Shrink);
+
+const REMOVED: &str = "removed";
+/// The time for which a client waits for a node that should have no majority, in moments.
+const OUTSIDER_MOMENTS: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Operation {
@@ -18,12 +25,23 @@ pub(super) enum Operation {
     MixedCatchUp,
     /// The new version leads and writes, and then the old one must serve its data.
     Rollback,
+    /// The cluster grows, loses a majority of its first members, and shrinks again, beginning with the leader.
+    Growth,
+    /// A node is removed while it is cut off, so it may never learn of that.
+    UnnoticedRemoval { is_leader: bool },
 }
 
 impl Operation {
     /// Those within the store's promise.
     pub(super) fn all(stage: &Stage<'_>) -> impl Iterator<Item = Operation> {
-        let all = [Operation::MixedFailovers, Operation::MixedCatchUp, Operation::Rollback];
+        let all = [
+            Operation::MixedFailovers,
+            Operation::MixedCatchUp,
+            Operation::Rollback,
+            Operation::Growth,
+            Operation::UnnoticedRemoval { is_leader: true },
+            Operation::UnnoticedRemoval { is_leader: false },
+        ];
         all.into_iter().filter(|operation| operation.fits(stage))
     }
 
@@ -35,6 +53,8 @@ impl Operation {
                 Operation::MixedFailovers => is_replicated && can_depose(stage),
                 Operation::MixedCatchUp => is_replicated && stage.allows("kill-one"),
                 Operation::Rollback => is_replicated && is_allowed(UPGRADE),
+                Operation::Growth => is_replicated && is_allowed(LEAVE),
+                Operation::UnnoticedRemoval { .. } => stage.has_witnesses(),
             }
     }
 
@@ -43,6 +63,8 @@ impl Operation {
         match self {
             Operation::MixedFailovers | Operation::MixedCatchUp => UPGRADE,
             Operation::Rollback => ROLLBACK,
+            Operation::Growth => JOIN,
+            Operation::UnnoticedRemoval { .. } => LEAVE,
         }
     }
 
@@ -53,6 +75,8 @@ impl Operation {
             Operation::MixedFailovers => writer.mixed_failovers(),
             Operation::MixedCatchUp => writer.mixed_catch_up(),
             Operation::Rollback => writer.rollback(),
+            Operation::Growth => writer.growth(),
+            Operation::UnnoticedRemoval { is_leader } => writer.unnoticed_removal(is_leader),
         }
         writer.steps
     }
@@ -64,6 +88,9 @@ impl fmt::Display for Operation {
             Operation::MixedFailovers => "failovers between two versions",
             Operation::MixedCatchUp => "catch-ups and restarts between two versions",
             Operation::Rollback => "a rollback after the new version has led",
+            Operation::Growth => "a split of the larger cluster, and the removal of the leader",
+            Operation::UnnoticedRemoval { is_leader: true } => "a leader that is cut off",
+            Operation::UnnoticedRemoval { is_leader: false } => "a follower that is cut off",
         })
     }
 }
@@ -177,6 +204,52 @@ impl<'a> Writer<'a> {
         self.write_much("!victim");
         self.heal_victim();
         self.read();
+    }
+
+    /// Asks a node that must not answer from its own state.
+    fn ask_outsider(&mut self, node: &str) {
+        let deadline_ms = self.stage.moment_ms() * OUTSIDER_MOMENTS;
+        self.step(self.stage.read(self.key, node).deadline_ms(deadline_ms));
+        self.step(self.stage.write(self.key, node).deadline_ms(deadline_ms));
+    }
+
+    fn growth(&mut self) {
+        let stage = self.stage;
+        let [a, b, _] = self.cast;
+        for number in (stage.members.len() + 1..).take(SPARES) {
+            self.operate(JOIN, &format!("n{number}"));
+        }
+        self.step(stage.write(self.key, "all"));
+        // Of three first members these are a majority, and of five a minority.
+        let old_majority = if stage.allows("partition-minority") {
+            Some(Break::isolate([a, b]))
+        } else {
+            stage.allows("kill-one").then(|| Break::kill(a))
+        };
+        if let Some(fault) = old_majority {
+            self.fail_over(fault);
+            self.ask_outsider(a);
+            self.step(stage.read(self.key, "!victim"));
+            self.heal_victim();
+        }
+        let first = if stage.has_leader() { "leader" } else { a };
+        self.step(Break::fault(LEAVE, Some(first.into()), None).named(REMOVED));
+        self.recover();
+        self.ask_outsider(REMOVED);
+        self.step(Break::fault(LEAVE, Some(["any", "!removed"].into()), None));
+        self.recover();
+        self.step(stage.read(self.key, "all").burst().deadline_ms(stage.moment_ms() * OUTSIDER_MOMENTS));
+    }
+
+    fn unnoticed_removal(&mut self, is_leader: bool) {
+        let node = self.cast[usize::from(!is_leader)];
+        self.fail_over(Break::isolate(node));
+        self.step(Break::fault(LEAVE, Some(node.into()), None));
+        self.step(self.stage.write(self.key, "!victim"));
+        self.ask_outsider(node);
+        self.heal_victim();
+        self.ask_outsider(node);
+        self.step(self.stage.read(self.key, "!victim"));
     }
 
     /// The first node never gets the new version, so every promise of a rollback covers it.

@@ -201,6 +201,9 @@ async fn await_answer(
     start: Instant,
     others_active: &(dyn Fn() -> bool + Send + Sync),
 ) -> Result<Value, FaultError> {
+    if testbed.roster().is_outside(node) {
+        return Ok(json!({"pid": pid, "serves": "it need not, since it has left the cluster"}));
+    }
     testbed.expect_answer(node);
     let beside = BESIDE_TIMEOUTS[usize::from(testbed.database().admin().is_none())];
     let backoff = Backoff::new(ANSWER_POLL);

@@ -22,24 +22,21 @@ const REFUSED_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 struct Lost {
     node: NodeIndex,
-    /// The member that receives the requests for membership changes.
-    by: NodeIndex,
 }
 
 impl Active for Lost {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
-        Box::pin(member::replace(scene, self.by, self.node))
+        Box::pin(member::replace(scene, self.node))
     }
 }
 
 /// Replaces the disk of one member: the leader's in half of the cases.
 pub(crate) async fn inject(scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
     let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
-    let Some(by) = scene.other_than(&[node]) else { return Ok(None) };
     let act_at = Instant::now();
     let proof = lose(scene, node).await;
     let detail = json!({"nodes": [node.to_string()]});
-    Ok(Some(Injection { active: Box::new(Lost { node, by }), detail, act_at, proof }))
+    Ok(Some(Injection { active: Box::new(Lost { node }), detail, act_at, proof }))
 }
 
 async fn lose(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {

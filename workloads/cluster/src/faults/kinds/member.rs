@@ -1,103 +1,191 @@
 //! Changes the members or the leader.
 //!
-//! `move-leader`: the leader transfers its leadership. `shrink`: a member is removed, and a new one without data
-//! replaces it when the fault ends. `replace`: the same, but at once. `learner`: the new member is first added as a
-//! learner, and promoted when the fault ends. At the end, there are as many voters as before.
+//! `move-leader`: the leader transfers its leadership. `shrink`: a member is removed. Its server is left running, so that
+//! clients go on asking it, and a new one without data replaces it when the fault ends. `replace`: the same, but at once.
+//! `learner`: the new member is first added as a learner, and promoted when the fault ends. `grow`: the spare nodes join, and
+//! leave when the fault ends. At the end, the cluster has its first members again.
 //!
-//! Proof: the store's answer to the removal, its list of members if it has one, and the end of the process; or the new
+//! Proof: the store's answer to the change, its list of members if it has one, and the answer of a new member; or the new
 //! leader.
 
 use super::kill;
-use crate::NodeIndex;
-use crate::faults::injection::{Active, Definition, Done, FaultError, Injection, Scene, Undoing};
+use crate::faults::injection::{
+    Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
+};
 use crate::faults::words::words;
 use crate::faults::{Family, Target};
-use crate::testbed::Need;
-use serde_json::{Value, json};
+use crate::testbed::{Members, Need, Standing, Version};
+use crate::{NodeIndex, ProcessState};
+use checker::sort::SharedSort;
+use serde_json::{Map, Value, json};
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
+use tokio::sync::MutexGuard;
 use tokio::time::sleep;
 
 /// Time limit for a request that fails, because there is no leader, a learner has not caught up, or another fault has hit
 /// the member that gets it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// A node that is not a member, or is about to return.
+/// Nodes that have joined or left. Other steps of a scenario may have changed that since.
 #[derive(Debug)]
-struct Outsider {
-    node: NodeIndex,
-    /// The member that receives the requests.
-    by: NodeIndex,
-    /// Whether it returns as a learner.
-    learner: bool,
-    is_added: bool,
+struct Changed {
+    nodes: Vec<NodeIndex>,
+    is_learner: bool,
 }
 
-impl Active for Outsider {
+impl Active for Changed {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
         Box::pin(async move {
-            let members = scene.members()?;
-            let node = self.node;
-            let by = self.by;
-            if !self.is_added {
-                self.learner = false;
-                self.come_back(scene).await?;
-            }
-            let revived = kill::revive(&scene.testbed, node, &*scene.others_active).await?;
-            if self.learner {
-                persist(scene, || members.promote(by, node)).await.map_err(not_undone("promoting", node))?;
-            }
-            let voters = persist(scene, || members.voters(by)).await;
-            match voters.map_err(not_undone("listing members beside", node))? {
-                Some(voters) if voters != scene.testbed.members() => {
-                    Err(FaultError::NotUndone(format!("there are {voters} voters")))
+            let mut proof = json!({});
+            for &node in &self.nodes {
+                let mut operator = Operator::new(scene, node, FaultError::NotUndone).await?;
+                proof[node.to_string()] = if scene.testbed.roster().is_spare(node) {
+                    operator.dismiss().await?
+                } else {
+                    operator.reinstate(self.is_learner).await?
+                };
+                if let Some(voters) = operator.count_voters().await? {
+                    proof["voters"] = voters.into();
                 }
-                Some(voters) => Ok(json!({node.to_string(): revived, "voters": voters})),
-                None => Ok(json!({node.to_string(): revived})),
             }
+            Ok(proof)
         })
     }
 }
 
-impl Outsider {
-    /// Adds the node again as a new member without data.
-    async fn come_back(&mut self, scene: &Scene) -> Result<(), FaultError> {
-        let (testbed, members, Outsider { node, by, learner, .. }) =
-            (&scene.testbed, scene.members()?, &*self);
-        let node = *node;
-        let by = *by;
-        let learner = *learner;
-        // If the removal failed, it may still be a member, and must keep its data. Another fault may hold up the answer.
-        let is_member = persist(scene, || members.is_member(by, node)).await;
-        if is_member.map_err(not_undone("looking for", node))? {
-            self.is_added = true;
-            testbed.start_node(node).await?;
-            return Ok(());
+/// Adds or removes one node, by requests to the other members.
+struct Operator<'a> {
+    scene: &'a Scene,
+    members: &'a dyn Members,
+    node: NodeIndex,
+    /// The first one gets the requests, until one fails.
+    peers: VecDeque<NodeIndex>,
+    failure: fn(String) -> FaultError,
+    /// Stores take one change at a time.
+    _turn: MutexGuard<'a, ()>,
+}
+
+impl<'a> Operator<'a> {
+    async fn new(
+        scene: &'a Scene,
+        node: NodeIndex,
+        failure: fn(String) -> FaultError,
+    ) -> Result<Operator<'a>, FaultError> {
+        let testbed = &scene.testbed;
+        let turn = testbed.member_change.lock().await;
+        let cut_off = testbed.cut_off().await;
+        let mut peers = Vec::new();
+        for peer in testbed.current_members().into_iter().filter(|peer| *peer != node) {
+            let is_down = !matches!(testbed.state(peer).await, ProcessState::Running { .. });
+            peers.push((is_down || cut_off.contains(&peer), Some(peer) != scene.view.leader, peer));
         }
-        testbed.kill(node).await?;
-        testbed.wipe(node).await?;
-        persist(scene, || members.announce(by, node, learner)).await.map_err(not_undone("adding", node))?;
-        self.is_added = true;
-        testbed.start_node(node).await?;
-        persist(scene, || members.admit(by, node)).await.map_err(not_undone("adding", node))
+        peers.shared_sort();
+        if peers.is_empty() {
+            return Err(failure(format!("{node} is the last member")));
+        }
+        let peers = peers.into_iter().map(|(.., peer)| peer).collect();
+        Ok(Operator { scene, members: scene.members()?, node, peers, failure, _turn: turn })
     }
-}
 
-fn not_undone(doing: &'static str, node: NodeIndex) -> impl FnOnce(String) -> FaultError {
-    move |error| FaultError::NotUndone(format!("{doing} {node}: {error}"))
-}
-
-/// Repeats a request until it succeeds, for [`CHANGE_TIMEOUT`] or as long as a start may take.
-async fn persist<T, F: Future<Output = Result<T, String>>>(
-    scene: &Scene,
-    ask: impl Fn() -> F,
-) -> Result<T, String> {
-    let start = Instant::now();
-    let limit = CHANGE_TIMEOUT.max(scene.testbed.database().limits().start);
-    loop {
-        match ask().await {
-            Err(_) if start.elapsed() < limit => sleep(Duration::from_millis(200)).await,
-            outcome => return outcome,
+    /// Repeats a request until it succeeds, for [`CHANGE_TIMEOUT`] or as long as a start may take.
+    async fn persist<T, F: Future<Output = Result<T, String>>>(
+        &mut self,
+        doing: &str,
+        ask: impl Fn(NodeIndex) -> F,
+    ) -> Result<T, FaultError> {
+        let start = Instant::now();
+        let limit = CHANGE_TIMEOUT.max(self.scene.testbed.database().limits().start);
+        loop {
+            match ask(self.peers[0]).await {
+                Ok(answer) => return Ok(answer),
+                Err(_) if start.elapsed() < limit => self.peers.rotate_left(1),
+                Err(error) => return Err((self.failure)(format!("{doing} {}: {error}", self.node))),
+            }
+            sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Removes the node from the cluster, and leaves its server alone.
+    async fn remove(&mut self) -> Result<Value, FaultError> {
+        let Operator { scene, members, node, .. } = *self;
+        // A removed member may end by itself.
+        scene.testbed.expect_end(node).await;
+        let removed = self.persist("removing", |by| members.remove(by, node)).await?;
+        let is_gone = |by| async move {
+            if members.is_member(by, node).await? { Err("it is still a member".to_owned()) } else { Ok(()) }
+        };
+        self.persist("looking for", is_gone).await?;
+        scene.testbed.roster().set(node, Standing::Removed);
+        Ok(json!({"removed": removed}))
+    }
+
+    /// Adds the node as a new member without data.
+    async fn add(&mut self, is_learner: bool) -> Result<(), FaultError> {
+        let Operator { scene, members, node, .. } = *self;
+        let testbed = &scene.testbed;
+        testbed.kill(node).await?;
+        testbed.roster().set(node, Standing::Joining);
+        // A cluster whose members are all upgraded may refuse the old version.
+        if self.peers.iter().all(|peer| testbed.version_of(*peer) == Version::New)
+            && testbed.version_of(node) == Version::Old
+        {
+            testbed.set_version(node, Version::New).await.map_err(self.failure)?;
+        }
+        testbed.wipe(node).await?;
+        self.persist("adding", |by| members.announce(by, node, is_learner)).await?;
+        testbed.start_node(node).await?;
+        self.persist("adding", |by| members.admit(by, node)).await?;
+        testbed.roster().set(node, Standing::Member);
+        Ok(())
+    }
+
+    async fn await_answer(&self) -> Result<Value, FaultError> {
+        kill::revive(&self.scene.testbed, self.node, &*self.scene.others_active).await
+    }
+
+    /// Makes one of the first nodes a voter again.
+    async fn reinstate(&mut self, is_learner: bool) -> Result<Value, FaultError> {
+        let Operator { scene, members, node, .. } = *self;
+        // After a removal without an answer, it may still be a member, and must then keep its data.
+        let is_member = scene.testbed.roster().is_member(node)
+            && self.persist("looking for", |by| members.is_member(by, node)).await?;
+        if !is_member {
+            self.add(is_learner).await?;
+        }
+        let answered = self.await_answer().await?;
+        if is_learner {
+            self.persist("promoting", |by| members.promote(by, node)).await?;
+        }
+        Ok(answered)
+    }
+
+    /// Makes a spare node idle again.
+    async fn dismiss(&mut self) -> Result<Value, FaultError> {
+        let testbed = &self.scene.testbed;
+        let proof = if testbed.roster().is_outside(self.node) { json!({}) } else { self.remove().await? };
+        let ended = match testbed.kill(self.node).await? {
+            Some(end) => Some(end),
+            None => testbed.expected_end(self.node).await,
+        };
+        testbed.roster().set(self.node, Standing::Idle);
+        Ok(merged(proof, json!({"ended": ended.map(|end| end.status)})))
+    }
+
+    /// Proves that the store has as many voters as it should have members; `None` if it does not tell.
+    async fn count_voters(&mut self) -> Result<Option<usize>, FaultError> {
+        let members = self.members;
+        let expected = self.scene.testbed.current_members().len();
+        let count = |by| async move {
+            match members.voters(by).await? {
+                Some(voters) if voters != expected => {
+                    Err(format!("there are {voters} voters, and not {expected}"))
+                }
+                voters => Ok(voters),
+            }
+        };
+        self.persist("listing members beside", count).await
     }
 }
 
@@ -112,6 +200,8 @@ words! {
         Replace = "replace",
         /// A member is replaced by a learner without data, which is promoted at the end of the fault.
         Learner = "learner",
+        /// The spare nodes join, or the named ones. Spare nodes leave at the end of the fault.
+        Grow = "grow",
     }
 }
 
@@ -130,58 +220,70 @@ impl Definition for Member {
         match change {
             Change::Leader | Change::Learner => vec![Need::Admin],
             Change::Shrink | Change::Replace => vec![Need::Members],
+            Change::Grow => vec![Need::Members, Need::Spares],
         }
     }
 
     async fn inject(scene: &mut Scene, change: Change) -> Result<Option<Injection>, FaultError> {
-        if change == Change::Leader {
-            return hand_over(scene).await;
+        match change {
+            Change::Leader => hand_over(scene).await,
+            Change::Grow => grow(scene).await,
+            Change::Shrink | Change::Replace | Change::Learner => shrink(scene, change).await,
         }
-        let Some(&node) = scene.take_members(Target::One).first() else { return Ok(None) };
-        let Some(by) = scene.other_than(&[node]) else { return Ok(None) };
-        let act_at = Instant::now();
-        let mut outsider = Outsider { node, by, learner: change == Change::Learner, is_added: false };
-        let proof = async {
-            let proof = remove(scene, by, node).await?;
-            if change != Change::Shrink {
-                outsider.come_back(scene).await?;
-            }
-            Ok(proof)
-        };
-        let proof = proof.await;
-        let detail = json!({"nodes": [node.to_string()], "asked": by.to_string()});
-        Ok(Some(Injection { active: Box::new(outsider), detail, act_at, proof }))
     }
 }
 
-/// Replaces a node by a new member without data, with requests to node `by`.
-pub(crate) async fn replace(scene: &Scene, by: NodeIndex, node: NodeIndex) -> Result<Value, FaultError> {
-    scene.testbed.kill(node).await?;
-    let removed =
-        remove(scene, by, node).await.map_err(|error| not_undone("replacing", node)(error.to_string()))?;
-    let back = Outsider { node, by, learner: false, is_added: false }.undo(scene).await?;
-    Ok(json!({"replaced": removed, "back": back}))
-}
-
-/// Removes a node from the cluster, with a request to node `by`.
-async fn remove(scene: &Scene, by: NodeIndex, node: NodeIndex) -> Result<Value, FaultError> {
-    let (testbed, members) = (&scene.testbed, scene.members()?);
-    let failed =
-        |doing: &'static str| move |error: String| FaultError::NotProved(format!("{doing} {node}: {error}"));
-    if !persist(scene, || members.is_member(by, node)).await.map_err(failed("looking for"))? {
+async fn shrink(scene: &mut Scene, change: Change) -> Result<Option<Injection>, FaultError> {
+    let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+    if node.0 >= scene.testbed.members() || !scene.testbed.roster().is_member(node) {
+        scene.release();
         return Err(FaultError::NotProved(format!("{node} is no member")));
     }
-    // A removed member may end by itself.
-    testbed.expect_end(node).await;
-    let removed = persist(scene, || members.remove(by, node)).await.map_err(failed("removing"))?;
-    if persist(scene, || members.is_member(by, node)).await.map_err(failed("looking for"))? {
-        return Err(FaultError::NotProved(format!("{node} is still a member")));
+    let act_at = Instant::now();
+    let is_learner = change == Change::Learner;
+    let mut operator = Operator::new(scene, node, FaultError::NotProved).await?;
+    let mut proof = operator.remove().await;
+    if proof.is_ok() && change != Change::Shrink {
+        proof = operator.add(is_learner).await.and(proof);
     }
-    let ended = match testbed.kill(node).await? {
-        Some(end) => Some(end.status),
-        None => testbed.expected_end(node).await.map(|end| end.status),
-    };
-    Ok(json!({node.to_string(): {"removed": removed, "ended": ended}}))
+    let detail = json!({"nodes": [node.to_string()], "asked": operator.peers[0].to_string()});
+    // A member whose removal has failed is a voter already.
+    let is_learner = is_learner && (proof.is_ok() || !scene.testbed.roster().is_member(node));
+    let proof = proof.map(|proof| json!({node.to_string(): proof}));
+    Ok(Some(Injection { active: Box::new(Changed { nodes: vec![node], is_learner }), detail, act_at, proof }))
+}
+
+async fn grow(scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
+    let roster = std::sync::Arc::clone(scene.testbed.roster());
+    let mut nodes = if scene.named.is_empty() { roster.spares().collect() } else { scene.named.clone() };
+    nodes.retain(|node| roster.is_outside(*node) && scene.take_node(*node));
+    if nodes.is_empty() {
+        let why = "only a spare node, or one that has left, can join; a test with steps of its own needs --faults member-grow";
+        return Err(FaultError::NotProved(why.to_owned()));
+    }
+    let act_at = Instant::now();
+    let proof = join(scene, &nodes).await;
+    let detail = json!({"nodes": names(&nodes)});
+    Ok(Some(Injection { active: Box::new(Changed { nodes, is_learner: false }), detail, act_at, proof }))
+}
+
+async fn join(scene: &Scene, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
+    let mut proof = Map::new();
+    for &node in nodes {
+        let mut operator = Operator::new(scene, node, FaultError::NotProved).await?;
+        operator.add(false).await?;
+        proof.insert(node.to_string(), operator.await_answer().await?);
+        proof.extend(operator.count_voters().await?.map(|voters| ("voters".to_owned(), voters.into())));
+    }
+    Ok(proof.into())
+}
+
+/// Replaces a node by a new member without data.
+pub(crate) async fn replace(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {
+    scene.testbed.kill(node).await?;
+    let removed = Operator::new(scene, node, FaultError::NotUndone).await?.remove().await?;
+    let back = Changed { nodes: vec![node], is_learner: false }.undo(scene).await?;
+    Ok(json!({"replaced": {node.to_string(): removed}, "back": back}))
 }
 
 async fn hand_over(scene: &mut Scene) -> Result<Option<Injection>, FaultError> {

@@ -217,12 +217,11 @@ impl Damaged {
             }
             testbed.kill(node).await?;
         }
-        match scene.other_than(&[node]).filter(|_| has_members) {
-            Some(by) => proof["member"] = member::replace(scene, by, node).await?,
-            None => {
-                testbed.wipe(node).await?;
-                proof["folder"] = "emptied".into();
-            }
+        if has_members && testbed.current_members().len() > 1 {
+            proof["member"] = member::replace(scene, node).await?;
+        } else {
+            testbed.wipe(node).await?;
+            proof["folder"] = "emptied".into();
         }
         Ok(proof)
     }

@@ -42,7 +42,7 @@ impl Active for Restarting {
                 Some(rest) => rest.end().await??,
                 None => Map::new(),
             };
-            for &node in &scene.taken {
+            for &node in scene.taken.iter().filter(|node| scene.testbed.roster().is_member(**node)) {
                 scene.testbed.start_node(node).await?;
             }
             Ok(json!({"restarted": restarted}))
@@ -106,7 +106,7 @@ impl Definition for Upgrade {
     async fn inject(scene: &mut Scene, switch: Switch) -> Result<Option<Injection>, FaultError> {
         let testbed = Arc::clone(&scene.testbed);
         let is_old = |node: &NodeIndex| testbed.version_of(*node) == Version::Old;
-        let mut old: Vec<NodeIndex> = testbed.indexes().take(testbed.members()).filter(is_old).collect();
+        let mut old: Vec<NodeIndex> = testbed.current_members().into_iter().filter(is_old).collect();
         old.shuffle(&mut scene.rng);
         let must_stay_mixed = testbed.database().rollback() == Rollback::WhileMixed;
         if !scene.named.is_empty() {
@@ -146,8 +146,10 @@ impl Definition for Upgrade {
 /// All members in a random order; `None` if another fault has reserved one.
 fn take_all(scene: &mut Scene) -> Option<Vec<NodeIndex>> {
     let mut nodes = scene.take_members(Target::All);
+    let members = scene.testbed.current_members();
+    nodes.retain(|node| members.contains(node));
     nodes.shuffle(&mut scene.rng);
-    (nodes.len() >= scene.testbed.members()).then_some(nodes)
+    (nodes.len() == members.len()).then_some(nodes)
 }
 
 /// Stops the first node, and does the rest in the background.

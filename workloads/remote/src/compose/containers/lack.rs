@@ -45,6 +45,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         Need::Leader
         | Need::LogFiles
         | Need::Members
+        | Need::Spares
         | Need::Admin
         | Need::Upgrade
         | Need::Rollback

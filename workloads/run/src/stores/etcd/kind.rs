@@ -24,13 +24,19 @@ const BCRYPT_COST: u32 = 4;
 pub struct EtcdApi {
     pub deployment: Deployment,
     pub upgrade_from: Option<System>,
+    /// Whether the clients log in.
+    pub auth: bool,
 }
 
 impl EtcdApi {
     #[cfg(test)]
     pub fn local(system: System, nodes: usize) -> EtcdApi {
         let placement = external::Placement::ThisMachine(Kind::Local);
-        EtcdApi { deployment: Deployment::Start { placement, system, nodes }, upgrade_from: None }
+        EtcdApi {
+            deployment: Deployment::Start { placement, system, nodes },
+            upgrade_from: None,
+            auth: false,
+        }
     }
 
     pub fn configure(&self, draft: &mut Draft, seed: u64) -> Result<EtcdStore, Failure> {
@@ -121,7 +127,13 @@ impl StoreKind for EtcdApi {
         let Deployment::Start { placement, system, .. } = &self.deployment else {
             return Lack::always("a store that was not started here gets no faults");
         };
+        if need == Need::Spares && self.auth {
+            return Lack::always("with --auth, the clients log in only at the first members");
+        }
         match placement.site() {
+            site if need == Need::Spares && !placement.is(Kind::Compose) => {
+                Need::lack_of_spares(self.members(), site.and_then(|site| site.size()))
+            }
             Some(site) if need.is_of_hosts() => site.lack(need),
             _ => cluster::etcd::lack(need, placement.kind_on_host(), system, self.upgrade_from.is_some()),
         }

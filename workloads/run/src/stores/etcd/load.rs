@@ -60,7 +60,7 @@ impl Load for EtcdLoad {
     /// The members share the operations that resolve uncertainties of the load. These may fail.
     async fn conclude(clients: &Clients<EtcdLoad>, limit: Duration) -> io::Result<Option<String>> {
         let looks = &clients.load.operations().last_looks();
-        let members = clients.load.members.len();
+        let members = clients.settings.nodes.len();
         let begun = Instant::now();
         let look = |member: usize| async move {
             let mut process = clients.late_process(member);

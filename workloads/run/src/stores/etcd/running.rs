@@ -180,11 +180,15 @@ impl RunningStore for RunningEtcd {
             Deployment::Start { .. } => ("", true, true),
             Deployment::Running { prefix, may_compact, .. } => (prefix.as_str(), false, *may_compact),
         };
-        let members = match &self.users {
+        let mut members = match &self.users {
             // Only the role `root` may change roles.
             Some(users) if workload != WorkloadName::Roles => users.clients.clone(),
             Some(_) | None => self.members.clone(),
         };
+        if let Some(testbed) = self.testbed() {
+            let spares = testbed.roster().spares().map(|spare| testbed.node(spare));
+            members.extend(spares.map(|node| Member::new(&node.name, &node.client_url)));
+        }
         let scope = self.scope();
         let setup = Setup {
             space: workload.space(prefix),

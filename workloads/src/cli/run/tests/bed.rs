@@ -177,7 +177,7 @@ impl Bed {
                 may_compact: request.running.allow_compaction,
                 quota: request.running.access.quota,
             };
-            return Ok(Arc::new(EtcdApi { deployment, upgrade_from: None }));
+            return Ok(Arc::new(EtcdApi { deployment, upgrade_from: None, auth: false }));
         } else {
             return open_started(request, outcome);
         }
@@ -207,7 +207,11 @@ fn open_started(request: &Request, outcome: &mut Outcome) -> Result<Arc<dyn Stor
         system: system_of(request)?,
         nodes: request.nodes(),
     };
-    Ok(Arc::new(EtcdApi { deployment, upgrade_from: system_before_upgrade(request)? }))
+    Ok(Arc::new(EtcdApi {
+        deployment,
+        upgrade_from: system_before_upgrade(request)?,
+        auth: request.server.auth,
+    }))
 }
 
 impl Outcome {
