@@ -98,6 +98,39 @@ fn every_key_gives_its_faults() {
 }
 
 #[test]
+fn clients_ask_new_and_removed_nodes_while_versions_change() {
+    let steps = tempfile::NamedTempFile::new().unwrap();
+    let text = r#"
+        rate = 100
+        steps = [
+          { upgrade = "n3" }, { upgrade = "n1" }, { rollback = "n3" },
+          { join = ["n4", "n5"] }, { leave = "n2" },
+          { request = "any", to = "n2", expect = "ok" },
+          { sleep = "500ms" },
+        ]"#;
+    fs::write(&steps, text).unwrap();
+    let file = format!(
+        r#"{SERVER}
+        leave = 'echo "leaves"'
+        join = 'echo "joins $(echo $IPS | wc -w)"'
+        upgrade = {{ environment.VERSION = "two", rollback = "while-mixed" }}
+        "#
+    );
+    let Some((dir, output)) = run(&file, &format!("--scenario {}", steps.path().display())) else { return };
+    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    assert!(
+        text(&output).contains("from VERSION=one to VERSION=two; 2 upgrades and 1 rollback"),
+        "{}",
+        text(&output)
+    );
+    let [n2, n5] = ["n2", "n5"].map(|node| log(dir.path(), node));
+    assert!(n2.contains("leaves") && n2.contains("joins 3"), "{n2}");
+    assert!(n5.contains("one yes") && n5.contains("joins 5") && n5.contains("leaves"), "{n5}");
+    let history = fs::read_to_string(dir.path().join("out/echo/history.jsonl")).unwrap();
+    assert!(history.contains(r#""node":"n4""#) && history.contains(r#""node":"n5""#));
+}
+
+#[test]
 fn exported_values_reach_all_nodes_and_adapters() {
     let file = r#"
         port = 7001

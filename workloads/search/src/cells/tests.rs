@@ -29,6 +29,7 @@ const TYPES: [&str; 9] = [
     "query",
 ];
 const EVERYTHING: &str = "kill-*,pause-*,partition-*,message,disk-power-loss,disk-power-loss-all,file-*";
+const OPERATIONS: &str = "kill-*,partition-*,upgrade-*,member-grow,member-shrink";
 
 #[derive(Clone, Copy, Debug)]
 struct Kind {
@@ -173,6 +174,22 @@ fn server_without_overlap_recovers_between_two_faults() {
                 let faults = steps.iter().filter(|step| matches!(step, Step::Break(_)));
                 assert!(faults.count() <= 1, "{kind:?}, {name}: {steps:?}");
             }
+        }
+    }
+}
+
+#[test]
+fn each_operation_gets_a_turn_and_a_round_changes_versions_once() {
+    for (has_leader, overlap_max) in [(true, 3), (false, 3), (true, 1)] {
+        let mut store = Store::new(Kind { has_leader, ..SERVER }, OPERATIONS, overlap_max);
+        let mut names = Vec::new();
+        for seed in 0..3 {
+            let round = store.round(seed, Pace::Short, Vec::new());
+            assert_eq!(round.iter().filter(|(name, _)| name.starts_with("upgrade")).count(), 1);
+            names.extend(round.into_iter().map(|(name, _)| name));
+        }
+        for part in ["with failovers", "with catch-ups", "with a rollback", "with a split"] {
+            assert!(names.iter().any(|name| name.contains(part)), "{part}: {names:?}");
         }
     }
 }
