@@ -1,7 +1,7 @@
 //! The cells whose episode is the work of an operator: the cluster runs two versions or has other members, and other faults meet it in that state.
 
 use super::edge::{SUCCESSOR, VICTIM, patience, takeover};
-use crate::acts::Stage;
+use crate::acts::{OPEN_MS, Stage};
 use crate::episodes::Episode;
 use cluster::faults::{Change, Fault, Switch, Target};
 use cluster::testbed::SPARES;
@@ -27,7 +27,7 @@ pub(super) enum Operation {
     Rollback,
     /// The cluster grows, loses a majority of its first members, and shrinks again, beginning with the leader.
     Growth,
-    /// A node is removed while it is cut off, so it may never learn of that.
+    /// A node is removed while it is down, and comes back without knowing that.
     UnnoticedRemoval { is_leader: bool },
 }
 
@@ -54,7 +54,9 @@ impl Operation {
                 Operation::MixedCatchUp => is_replicated && stage.allows("kill-one"),
                 Operation::Rollback => is_replicated && is_allowed(UPGRADE),
                 Operation::Growth => is_replicated && is_allowed(LEAVE),
-                Operation::UnnoticedRemoval { .. } => stage.has_witnesses(),
+                Operation::UnnoticedRemoval { is_leader } => {
+                    stage.has_witnesses() && stage.allows(if is_leader { "pause-one" } else { "kill-one" })
+                }
             }
     }
 
@@ -89,8 +91,8 @@ impl fmt::Display for Operation {
             Operation::MixedCatchUp => "catch-ups and restarts between two versions",
             Operation::Rollback => "a rollback after the new version has led",
             Operation::Growth => "a split of the larger cluster, and the removal of the leader",
-            Operation::UnnoticedRemoval { is_leader: true } => "a leader that is cut off",
-            Operation::UnnoticedRemoval { is_leader: false } => "a follower that is cut off",
+            Operation::UnnoticedRemoval { is_leader: true } => "a leader that is paused meanwhile",
+            Operation::UnnoticedRemoval { is_leader: false } => "a follower that is down meanwhile",
         })
     }
 }
@@ -241,13 +243,17 @@ impl<'a> Writer<'a> {
         self.step(stage.read(self.key, "all").burst().deadline_ms(stage.moment_ms() * OUTSIDER_MOMENTS));
     }
 
+    /// A cut would keep the script `leave` from the peers, since it runs on the node's host.
     fn unnoticed_removal(&mut self, is_leader: bool) {
         let node = self.cast[usize::from(!is_leader)];
-        self.fail_over(Break::isolate(node));
+        self.fail_over(if is_leader { Break::pause(node) } else { Break::kill(node) });
         self.step(Break::fault(LEAVE, Some(node.into()), None));
         self.step(self.stage.write(self.key, "!victim"));
-        self.ask_outsider(node);
+        // A leader that wakes finds this read before the news of its removal.
+        self.step(self.stage.read(self.key, node).left_open().deadline_ms(OPEN_MS));
+        self.step(Step::sleep_ms(self.stage.moment_ms()));
         self.heal_victim();
+        self.step(Step::sleep_ms(self.stage.catch_up_ms()));
         self.ask_outsider(node);
         self.step(self.stage.read(self.key, "!victim"));
     }
