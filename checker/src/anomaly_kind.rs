@@ -184,6 +184,12 @@ pub enum AnomalyKind {
     LeaseWrongKeys,
     /// The store did not recover after the faults were over.
     NoRecovery,
+    /// A restored store lacks a write that was acknowledged before its backup began.
+    StaleBackup,
+    /// A restored store has a state that it had at no instant during its backup.
+    TornBackup,
+    /// A restored store has a write that began after its backup had ended.
+    IncompleteRestore,
 }
 
 impl fmt::Display for AnomalyKind {

@@ -8,6 +8,7 @@ use crate::checks::Context;
 use crate::history::History;
 use crate::history::file::Torn;
 use crate::history::lint::{self, Problem, ProblemKind};
+use crate::history::restores::Restores;
 use crate::history::text::cut_middle;
 use crate::imported;
 use crate::isolation::levels;
@@ -72,6 +73,12 @@ pub fn check(history: &History, options: &Options) -> CheckReport {
 fn explain(Context { history, options, budget }: Context<'_>, results: &mut [CheckResult]) {
     for anomalies in results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()) {
         fold_repeats(history, anomalies);
+    }
+    // The rest would take the writes that a restore has undone for missed ones.
+    if !Restores::of(history).is_empty() {
+        return;
+    }
+    for anomalies in results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()) {
         add_writes(history, anomalies, budget);
     }
     let options = &Options { threads: 1, ..options.clone() };

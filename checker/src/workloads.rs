@@ -79,6 +79,11 @@ impl Spec {
     }
 }
 
+/// Returns whether a history of this workload can be judged if the store is restored from a backup.
+pub fn can_be_restored(name: &str) -> bool {
+    matches!(Spec::named(name), Spec::Register | Spec::Set | Spec::GSet | Spec::Append | Spec::RwRegister)
+}
+
 /// A bank whose balances may fall below zero.
 pub const BANK_WITH_DEBT: &str = "bank-with-debt";
 

@@ -36,6 +36,7 @@ mod receipts;
 mod refusals;
 mod register;
 mod replayed;
+mod restores;
 mod selection;
 mod serializable;
 mod session;
@@ -58,6 +59,7 @@ use crate::beside::beside;
 use crate::decode::{self, Decoded};
 use crate::history::event::CLOCK_SESSIONS;
 use crate::history::lint::{Problem, ProblemKind};
+use crate::history::restores::Restores;
 use crate::history::{Json, OpId, Operation};
 use crate::isolation::levels;
 use crate::isolation::registers::Registers;
@@ -83,6 +85,18 @@ pub(crate) fn all(context: Context<'_>, odd: &OddReads) -> Result<Vec<CheckResul
             ResultBuilder::new("isolation").end("nothing", Verdict::unknown(Why::EngineCannot { what })),
         ]);
     }
+    let restores = Restores::of(context.history);
+    let mut results = if restores.is_empty() {
+        of_answers(context, odd)?
+    } else {
+        restores::check(context, &restores, &|timeline| of_answers(timeline, &OddReads::default()))?
+    };
+    results.extend(own_client::check(context));
+    results.extend(of_members(context));
+    Ok(results)
+}
+
+fn of_answers(context: Context<'_>, odd: &OddReads) -> Result<Vec<CheckResult>, Vec<Problem>> {
     let of_level = || match context.options.model.and_then(QuorumLevel::named) {
         Some(level) => of_quorum_level(context, level),
         None => of_spec(context),
@@ -93,8 +107,6 @@ pub(crate) fn all(context: Context<'_>, odd: &OddReads) -> Result<Vec<CheckResul
     later_writes::acquit(context, &mut results);
     receipts::judge(context, || receipts.unwrap_or_else(find_receipts), &mut results);
     uncompared::count(context, &mut results);
-    results.extend(own_client::check(context));
-    results.extend(of_members(context));
     Ok(results)
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod numbers;
 pub mod operation;
 mod origin;
 pub mod recorder;
+pub mod restores;
 pub(crate) mod text;
 
 pub use assemble::{ALL_DOWN, final_reads};
