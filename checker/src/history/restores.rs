@@ -97,7 +97,8 @@ impl Restores {
                 (None, _) => {}
                 (Some(Mark::BackupBegins), None) => begun = Some(seen.at),
                 (Some(Mark::BackupEnds), None) => {
-                    backup = begun.take().map(|begins| Backup { node: seen.node.clone(), begins, ends: seen.at });
+                    backup =
+                        begun.take().map(|begins| Backup { node: seen.node.clone(), begins, ends: seen.at });
                 }
                 (Some(Mark::RestoreBegins), None) => restores.incomplete = Some(seen.at),
                 (Some(Mark::RestoreEnds), Some(begins)) if let Some(backup) = backup.take() => {

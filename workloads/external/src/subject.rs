@@ -304,9 +304,9 @@ impl Subject {
             let custom = || {
                 own.iter().copied().find(|fault| fault.to_string() == format!("{}-{name}", Family::Custom))
             };
-            // System files could call a fault of their own `delete` or `message` before these were families.
+            // System files could call a fault of their own `delete`, `message` or `backup` before these were families.
             let is_known = || {
-                ![Family::Delete, Family::Message].map(Family::name).contains(&name)
+                ![Family::Delete, Family::Message, Family::Backup].map(Family::name).contains(&name)
                     && FaultSet::parse(name, &[], |_| None).is_ok()
             };
             custom().filter(|_| !is_known()).or(short).map(|fault| vec![fault])

@@ -9,7 +9,12 @@ use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{end, witness, wrong_answer};
 
 /// Turns an anomaly of a timeline into one of the recorded history. `cause` would explain all anomalies of that timeline.
-pub(super) fn retell(context: Context<'_>, restores: &Restores, anomaly: &mut Anomaly, cause: Option<AnomalyKind>) {
+pub(super) fn retell(
+    context: Context<'_>,
+    restores: &Restores,
+    anomaly: &mut Anomaly,
+    cause: Option<AnomalyKind>,
+) {
     for operation in &mut anomaly.witness.operations {
         operation.clone_from(context.operation(operation.id));
     }
@@ -17,7 +22,8 @@ pub(super) fn retell(context: Context<'_>, restores: &Restores, anomaly: &mut An
     let Some(answer) = wrong_answer(&anomaly.witness).or(shown.last()) else { return };
     let earlier = || restores.complete.iter().filter(|restore| restore.begins.i < end(answer));
     let Some(latest) = earlier().next_back() else { return };
-    let acknowledged = || shown.iter().rev().filter(|operation| operation.is_ok() && !writes(operation).is_empty());
+    let acknowledged =
+        || shown.iter().rev().filter(|operation| operation.is_ok() && !writes(operation).is_empty());
     let finding = match cause {
         Some(kind @ AnomalyKind::StaleBackup) => acknowledged().find_map(|write| {
             let returned = write.returned()?;
@@ -69,17 +75,26 @@ pub(super) fn torn(context: Context<'_>, restore: &Restore, pair: [(OpId, &Anoma
     let because = vec![
         course(restore),
         format!("{} shows that the backup holds a state from before the end of {}", answers[0], lacked.id),
-        format!("{} shows that it holds a state from after the start of {}; no instant is both", answers[1], held.id),
+        format!(
+            "{} shows that it holds a state from after the start of {}; no instant is both",
+            answers[1], held.id
+        ),
     ];
-    let shown = pair.iter().flat_map(|(_, anomaly)| &anomaly.witness.operations).map(|operation| operation.id);
+    let shown =
+        pair.iter().flat_map(|(_, anomaly)| &anomaly.witness.operations).map(|operation| operation.id);
     let ids: Vec<OpId> = shown.chain([lacked.id, held.id]).collect();
-    Anomaly { kind: AnomalyKind::TornBackup, sentence, witness: witness(context.history, &ids, &answers, because) }
+    Anomaly {
+        kind: AnomalyKind::TornBackup,
+        sentence,
+        witness: witness(context.history, &ids, &answers, because),
+    }
 }
 
 /// For a backup whose cuts are ruled out one by one. `example` rules out the latest that was possible.
 pub(super) fn without_cut(context: Context<'_>, restore: &Restore, example: &Anomaly) -> Anomaly {
     let node = &restore.backup.node;
-    let sentence = format!("torn backup: no instant during the backup on {node} explains the answers after its restore");
+    let sentence =
+        format!("torn backup: no instant during the backup on {node} explains the answers after its restore");
     let ids: Vec<OpId> = example.witness.operations.iter().map(|operation| operation.id).collect();
     let because = vec![course(restore), "these operations rule out one of the instants".to_owned()];
     let witness = witness(context.history, &ids, &example.witness.culprits, because);
@@ -87,7 +102,12 @@ pub(super) fn without_cut(context: Context<'_>, restore: &Restore, example: &Ano
 }
 
 /// `halves` has a list that kept its element and one that lost it, each with its final read.
-pub(super) fn split(context: Context<'_>, restore: &Restore, transaction: &Operation, halves: [(&str, OpId); 2]) -> Anomaly {
+pub(super) fn split(
+    context: Context<'_>,
+    restore: &Restore,
+    transaction: &Operation,
+    halves: [(&str, OpId); 2],
+) -> Anomaly {
     let [(kept, shown_by), (lost, missed_by)] = halves;
     let sentence = format!(
         "torn backup: after the restore, the store has only a part of {}: its append to list {kept}, but not that to list {lost}",

@@ -110,7 +110,9 @@ impl Simulation {
                     self.delayed.extend(request.answer.is_none().then_some(request));
                 }
                 Some(request) if request.answer.is_some() => self.complete(&request, request.answer.clone()),
-                Some(request) => self.open[client] = Some(Request { answer: Some(self.execute(&request)), ..request }),
+                Some(request) => {
+                    self.open[client] = Some(Request { answer: Some(self.execute(&request)), ..request })
+                }
             }
             if self.rng.random_ratio(1, 100)
                 && let Some(request) = self.delayed.pop()
@@ -137,7 +139,9 @@ impl Simulation {
             self.run(25);
             match backup {
                 Backup::Sound if key == instant => saved = self.state.clone(),
-                Backup::KeyByKey => drop(saved.insert(key, self.state.get(&key).cloned().unwrap_or_default())),
+                Backup::KeyByKey => {
+                    drop(saved.insert(key, self.state.get(&key).cloned().unwrap_or_default()))
+                }
                 Backup::Sound | Backup::Stale | Backup::Ignored => {}
             }
         }
@@ -175,7 +179,10 @@ fn simulate(workload: &'static str, backup: Backup, seed: u64) -> Vec<What> {
 
 fn judge(workload: &str, level: Option<&'static str>, events: Vec<What>) -> CheckReport {
     let events = (0..).zip(events).map(|(i, what)| Event { i, t: i * 1_000_000, what });
-    check(&History::new(Header::new(workload, "any"), events), &Options { model: level, threads: 1, ..Options::default() })
+    check(
+        &History::new(Header::new(workload, "any"), events),
+        &Options { model: level, threads: 1, ..Options::default() },
+    )
 }
 
 const STRICT: [&str; 3] = ["register", "set", "append"];
@@ -208,7 +215,11 @@ fn broken_backup_is_named() {
             for seed in 0..3 {
                 let report = judge(workload, None, simulate(workload, backup, seed));
                 let first = report.verdict.anomalies().first();
-                assert_eq!(first.map(|anomaly| anomaly.kind), Some(kind), "{workload}, seed {seed}: {first:?}");
+                assert_eq!(
+                    first.map(|anomaly| anomaly.kind),
+                    Some(kind),
+                    "{workload}, seed {seed}: {first:?}"
+                );
                 assert!(first.is_some_and(|anomaly| !anomaly.witness.culprits.is_empty()));
             }
         }
@@ -226,8 +237,8 @@ fn old_backup_neither_accuses_nor_passes_a_weak_store_with_current_reads() {
 #[test]
 fn half_of_a_transaction_is_torn_at_a_weak_level() {
     let report = judge("append", Some("read-committed"), simulate("append", Backup::KeyByKey, 1));
-    let kinds: Vec<AnomalyKind> = report.verdict.anomalies().iter().map(|anomaly| anomaly.kind).collect();
-    assert_eq!(kinds, [AnomalyKind::TornBackup], "{:?}", report.verdict);
+    let first = report.verdict.anomalies().first().expect("an anomaly");
+    assert!(first.kind == AnomalyKind::TornBackup && first.sentence.contains("only a part"), "{first:?}");
 }
 
 #[test]

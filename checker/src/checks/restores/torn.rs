@@ -30,7 +30,8 @@ pub(super) fn check(timelines: &Timelines<'_>, all: &[Cuts], index: usize) -> Re
     let answers: Vec<(u64, OpId)> = answers.into_iter().collect();
     let held = count_while(&answers, |(at, _)| fits(*at..=end))?;
     let cuts_after = |count: usize| {
-        answers[..count].last().map_or(start, |(at, _)| *at)..=answers.get(count).map_or(end, |(at, _)| at - 1)
+        answers[..count].last().map_or(start, |(at, _)| *at)
+            ..=answers.get(count).map_or(end, |(at, _)| at - 1)
     };
     let mut refutation = None;
     for count in (0..=held).rev() {
@@ -61,7 +62,10 @@ pub(super) fn check(timelines: &Timelines<'_>, all: &[Cuts], index: usize) -> Re
 }
 
 /// The length of the prefix whose items hold. No item holds after one that does not.
-fn count_while<T>(items: &[T], holds: impl Fn(&T) -> Result<bool, Vec<Problem>>) -> Result<usize, Vec<Problem>> {
+fn count_while<T>(
+    items: &[T],
+    holds: impl Fn(&T) -> Result<bool, Vec<Problem>>,
+) -> Result<usize, Vec<Problem>> {
     let mut low = 0;
     let mut high = items.len();
     while low < high {

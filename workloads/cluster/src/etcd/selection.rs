@@ -59,6 +59,7 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         | Need::TimeOfDay
         | Need::Uptime
         | Need::ClientPackets => need.lack_of_hosts(kind),
+        Need::Backups => Lack::always("backups need a system file; `assay init --store NAME` writes one"),
         Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
         Need::Links
         | Need::DataFiles

@@ -2,13 +2,13 @@
 
 use super::injection::{Definition, FaultError, Injection, Scene};
 use super::kinds::{
-    admin, client, clock, cpu, crash_point, custom, delete, disk, file, kill, lag, member, memory, message,
-    moment, packet, partition, pause, power, rolling, rude_client, stop, syscall, vanish,
+    admin, backup, client, clock, cpu, crash_point, custom, delete, disk, file, kill, lag, member, memory,
+    message, moment, packet, partition, pause, power, rolling, rude_client, stop, syscall, vanish,
 };
 use super::words::Word;
 use super::{
     Call, Change, ClockTrouble, CrashPoint, CustomName, Damage, DiskTrouble, Effect, Family, Laggard,
-    MessageTrouble, Moment, PowerLoss, Rudeness, Shape, Switch, Target, Task,
+    MessageTrouble, Moment, PowerLoss, Rudeness, Shape, Switch, Target, Task, Use,
 };
 use crate::testbed::Need;
 use futures_util::future::BoxFuture;
@@ -143,9 +143,13 @@ faults! {
     PowerLossAt(point: CrashPoint) = crash_point::PowerLossAt,
     /// Delays the requests to a node, or cuts them.
     Rude(rudeness: Rudeness) = rude_client::RudeClient,
+    /// Takes a backup, and restores it at its end.
+    Backup(usage: Use) = backup::Backup,
 }
 
 impl Fault {
+    pub const BACKUP: Fault = Fault::Backup(Use::Restore);
+
     /// Whether the fault needs a disk for each node.
     pub fn needs_disks(self) -> bool {
         self.needs().iter().any(|need| matches!(need, Need::Disks | Need::SlowDisks))
@@ -153,7 +157,7 @@ impl Fault {
 
     /// Whether no other fault may be active at the same time.
     pub(super) fn runs_alone(self) -> bool {
-        matches!(self.family(), Family::File | Family::Delete)
+        matches!(self.family(), Family::File | Family::Delete | Family::Backup)
     }
 
     /// Whether the fault cannot end while others keep the store from serving.

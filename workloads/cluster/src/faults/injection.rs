@@ -1,7 +1,7 @@
 //! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
 
 use super::words::{SINGLE, Word};
-use super::{Family, Target, View, target};
+use super::{Family, Sink, Target, View, target};
 use crate::task::erased;
 use crate::testbed::{Admin, Members, Need, Testbed};
 use crate::{ClusterError, NodeIndex};
@@ -88,6 +88,8 @@ impl Held {
 /// The context of a fault.
 pub(super) struct Scene {
     pub(super) testbed: Arc<Testbed>,
+    /// Takes further events for the histories.
+    pub(super) sink: Sink,
     pub(super) fault: String,
     pub(super) family: Family,
     /// The nodes that the plan names. If it names none, those that were taken in turn, for a repetition.

@@ -20,7 +20,7 @@ pub(super) struct Ledger {
     pub(super) testbed: Arc<Testbed>,
     pub(super) data: DataFolders,
     pub(super) start: Instant,
-    sink: Sink,
+    pub(super) sink: Sink,
     reaches: Mutex<BTreeMap<u64, Reach>>,
     in_force: Mutex<BTreeMap<u64, Duration>>,
     ended_at_start: Mutex<BTreeMap<u64, Vec<NodeIndex>>>,

@@ -28,6 +28,7 @@ pub use crate::testbed::View;
 pub use catalog::{Fault, UnknownFault};
 pub use failover::{FailoverTest, Takeover, Written};
 pub use kinds::admin::Task;
+pub use kinds::backup::Use;
 pub(crate) use kinds::clock::ClockTrouble;
 pub(crate) use kinds::crash_point::CrashPoint;
 pub use kinds::custom::CustomName;

@@ -170,7 +170,7 @@ impl Nemesis {
         }
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || !active.is_empty());
-        let mut scene = Scene::new(testbed, &planned, view, Arc::new(held), others_active);
+        let mut scene = Scene::new(&self.ledger, &planned, view, Arc::new(held), others_active);
         let injection = match aim {
             Aim::Nodes(_) => fault.inject(&mut scene).await,
             Aim::Links(links, block) => Partition::cut(&scene, cut(&links, block), false).await,

@@ -78,6 +78,8 @@ words! {
         Delete = "delete",
         /// Single messages between nodes are held, repeated, reordered or dropped.
         Message = "message",
+        /// The store goes back to a backup that was taken under load.
+        Backup = "backup",
     }
 }
 
@@ -117,6 +119,7 @@ impl Family {
                 "a restart on a corrupted, truncated, missing or stale file; the node may refuse to start"
             }
             Family::Message => "single messages of a --program are held, repeated, reordered or dropped",
+            Family::Backup => "a node takes a backup under load, and the store is restored from it later",
             Family::Custom => "faults of your own, as scripts in a system file",
             Family::Delete => "a pod of a --statefulset is deleted, and comes back with another address",
         }

@@ -77,6 +77,7 @@ impl Need {
                 | Need::Rollback
                 | Need::Custom(_)
                 | Need::Pods
+                | Need::Backups
                 | Need::Messages,
                 _,
             ) => None,

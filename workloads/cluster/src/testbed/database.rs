@@ -1,6 +1,6 @@
 //! What the nemesis needs to know of a store.
 
-use super::{Launch, Rollback, Script, Version};
+use super::{Backups, Launch, Rollback, Script, Version};
 use crate::{ClusterError, Node, NodeIndex};
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,10 @@ pub trait Database: Send + Sync + Debug {
     }
 
     fn members(&self) -> Option<&dyn Members> {
+        None
+    }
+
+    fn backups(&self) -> Option<&dyn Backups> {
         None
     }
 

@@ -143,7 +143,7 @@ impl Testbed {
         &self.nodes[index.0]
     }
 
-    /// The times at which all nodes got the data of a crash image, and so forgot what came after it.
+    /// The times at which all nodes got the data of a crash image or a backup, and so forgot what came after it.
     pub fn restores(&self) -> Vec<SystemTime> {
         self.restores.lock().clone()
     }

@@ -3,6 +3,7 @@
 //! [`Hosts`] and [`Server`] know where nodes run, and a [`Database`] knows the store. A [`Testbed`] joins them, so that the
 //! nemesis and the run loop need to know neither.
 
+mod backups;
 mod child;
 mod clocks;
 mod database;
@@ -22,6 +23,7 @@ mod versions;
 pub use crate::linux::disk::Disk;
 pub use crate::linux::disk::work::Work;
 pub use crate::linux::process::{last_lines, log_arrivals};
+pub use backups::Backups;
 pub use child::Process;
 pub(crate) use database::SnapshotParts;
 pub use database::{Admin, Custom, Database, Limits, Members, View};

@@ -51,6 +51,8 @@ pub enum Need {
     Messages,
     /// The hosts can disturb the packets that clients send.
     ClientPackets,
+    /// The store can take a backup, and be restored from it.
+    Backups,
 }
 
 impl Need {
@@ -77,6 +79,7 @@ impl Need {
             | Need::Rollback
             | Need::Custom(_)
             | Need::Pods
+            | Need::Backups
             | Need::Messages => false,
         }
     }

@@ -4,7 +4,9 @@ use crate::linux::process::{Output, SIGNAL_TIMEOUT, TimedLog, Tree, last_lines};
 use nix::sys::signal::Signal;
 use nix::unistd::User;
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io;
+use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -28,6 +30,10 @@ pub struct Script {
     pub limit: Duration,
     /// File to which its output is appended.
     pub log: Option<PathBuf>,
+    /// File on this machine that it reads as its standard input.
+    pub stdin: Option<PathBuf>,
+    /// File on this machine that takes its standard output. Only the standard error then counts as its output.
+    pub stdout: Option<PathBuf>,
 }
 
 /// How root runs a script as another user.
@@ -77,6 +83,12 @@ impl Script {
         }
     }
 
+    /// Creates the file of [`Script::stdout`], which only its owner can read.
+    pub fn create_stdout(&self) -> io::Result<Option<File>> {
+        let create = |path| File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
+        self.stdout.as_ref().map(create).transpose()
+    }
+
     /// Runs the script, and returns the end of its output. Whatever it leaves running is killed.
     pub async fn run<F: Future<Output = io::Result<Child>>>(
         &self,
@@ -95,6 +107,12 @@ impl Script {
             let log = self.log.as_deref().map(TimedLog::open);
             let (output, pipe) = Output::begin(log.transpose()?)?;
             command.stdin(Stdio::null()).stdout(pipe.try_clone()?).stderr(pipe);
+            if let Some(path) = &self.stdin {
+                command.stdin(File::open(path)?);
+            }
+            if let Some(file) = self.create_stdout()? {
+                command.stdout(file);
+            }
             io::Result::Ok((Tree::spawn(command, spawn).await?, output))
         };
         let (mut tree, output) = start.await.map_err(|error| match &self.user {

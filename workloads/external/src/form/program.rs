@@ -53,6 +53,7 @@ impl Form for Program {
             }),
             Need::Syscalls | Need::Uptime => need.lack_of_hosts(Kind::Local),
             Need::TimeOfDay
+            | Need::Backups
             | Need::Members
             | Need::Spares
             | Need::Upgrade

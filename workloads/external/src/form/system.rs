@@ -1,6 +1,7 @@
 //! The servers of a system file.
 
 use super::parts::{Form, Ground, Inputs, Parts, foreign_lack, setting};
+use crate::nodes::backups::ScriptedBackups;
 use crate::nodes::containers;
 use crate::nodes::scripted::Scripted;
 use crate::nodes::scripts::Scripts;
@@ -125,7 +126,13 @@ impl Form for System {
         let mut scripts = Scripts::new(Arc::clone(file), placement.clone(), &layout).map_err(setting)?;
         scripts.limit_rights(folder).await;
         let scripts = Arc::new(scripts);
-        let database = Arc::new(Scripted::new(Arc::clone(&scripts), containers.clone(), sdk_files));
+        let backups = ScriptedBackups {
+            scripts: Arc::clone(&scripts),
+            has_containers: containers.is_some(),
+            file: folder.join("backup.tmp"),
+            admission: Arc::clone(&ground.connections.admission),
+        };
+        let database = Arc::new(Scripted::new(Arc::clone(&scripts), containers.clone(), sdk_files, backups));
         let of_adapters = Arc::clone(&scripts);
         let command = Arc::new(move |node| of_adapters.adapter(node).command());
         let adapters = ground.adapters(&layout, placement.site().is_some(), command);

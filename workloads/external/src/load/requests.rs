@@ -189,6 +189,7 @@ impl Load for Requests {
     }
 
     async fn execute(&self, request: &Request, client: &mut Client) -> Completion {
+        let _admitted = self.shared.connections.admission.read().await;
         let mut completion = self.ask(request, client).await;
         client.completion = Some(completion.clone());
         if let Completion::Ok(result, _) = &mut completion {

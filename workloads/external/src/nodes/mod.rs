@@ -1,6 +1,7 @@
 //! Starts and stops the nodes of a store: programs, containers, or the servers of a system file with their adapters.
 
 pub(crate) mod adapter;
+pub(crate) mod backups;
 pub(crate) mod containers;
 pub(crate) mod crash_patterns;
 pub(crate) mod exports;

@@ -1,5 +1,6 @@
 //! The servers of a system file as a store. Each call of the nemesis runs one of the file's scripts.
 
+use super::backups::ScriptedBackups;
 use super::scripts::Scripts;
 use crate::SystemFile;
 use crate::system_file::OwnScripts;
@@ -9,7 +10,7 @@ use async_trait::async_trait;
 use cluster::faults::CustomName;
 use cluster::linux::proc;
 use cluster::testbed::{
-    Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Standing, Version, View, last_lines,
+    Backups, Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Standing, Version, View, last_lines,
 };
 use cluster::{ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;
@@ -25,6 +26,7 @@ pub(crate) struct Scripted {
     /// Set if the nodes are containers. These run `prepare` and `start` themselves.
     containers: Option<Arc<Containers>>,
     own_faults: Vec<Own>,
+    backups: ScriptedBackups,
     /// Set if the servers are processes of this machine.
     sdk_files: Option<Arc<SdkFiles>>,
 }
@@ -34,6 +36,7 @@ impl Scripted {
         scripts: Arc<Scripts>,
         containers: Option<Arc<Containers>>,
         sdk_files: Option<Arc<SdkFiles>>,
+        backups: ScriptedBackups,
     ) -> Scripted {
         let own = |(name, texts): (&crate::system_file::system_keys::OwnFault, &OwnScripts)| Own {
             name: name.0,
@@ -45,6 +48,7 @@ impl Scripted {
             scripts,
             containers,
             sdk_files,
+            backups,
         }
     }
 
@@ -221,6 +225,10 @@ impl Database for Scripted {
             shown.extend(upgrade.environment.keys().filter_map(value));
         }
         shown.into()
+    }
+
+    fn backups(&self) -> Option<&dyn Backups> {
+        self.file().has_backups().then_some(&self.backups)
     }
 
     fn custom(&self, name: &str) -> Option<&dyn Custom> {

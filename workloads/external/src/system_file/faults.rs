@@ -56,6 +56,10 @@ impl SystemFile {
         self.overlap.map(|count| count.get().min(8).into())
     }
 
+    pub fn has_backups(&self) -> bool {
+        self.backup.is_some()
+    }
+
     pub(crate) fn own_faults(&self) -> Vec<Fault> {
         self.custom_faults.keys().map(|name| Fault::Custom(name.0)).collect()
     }
@@ -66,6 +70,7 @@ impl SystemFile {
             if has { None } else { Lack::always(format!("add {what} to the system file")) }
         };
         match need {
+            Need::Backups => add(self.has_backups(), "`backup` and `restore`"),
             Need::Leader => add(self.leader.is_some(), "`leader`"),
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
             Need::Spares if self.compose.is_some() => Lack::always(

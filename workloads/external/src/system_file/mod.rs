@@ -75,6 +75,9 @@ pub struct SystemFile {
     pub(crate) join: Option<String>,
     pub(crate) leave: Option<String>,
     pub(crate) repair: Option<String>,
+    pub(crate) backup: Option<String>,
+    pub(crate) restore: Option<String>,
+    pub(crate) restore_online: Option<String>,
     pub(crate) clock: Option<String>,
     #[serde(default, deserialize_with = "list")]
     pub(crate) log_files: Vec<Glob>,
@@ -225,6 +228,9 @@ impl SystemFile {
             &self.join,
             &self.leave,
             &self.repair,
+            &self.backup,
+            &self.restore,
+            &self.restore_online,
             &self.clock,
             &self.version,
         ];

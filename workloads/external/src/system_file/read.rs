@@ -78,6 +78,16 @@ impl SystemFile {
         if self.join.is_some() != self.leave.is_some() {
             return Some("`join` and `leave` belong together; add the other one".to_owned());
         }
+        if self.restore.is_some() && self.restore_online.is_some() {
+            return Some(
+                "`restore` and `restore-online` are two ways to restore; remove one of them".to_owned(),
+            );
+        }
+        if self.has_backups() != (self.restore.is_some() || self.restore_online.is_some()) {
+            return Some(
+                "`backup` and `restore` (or `restore-online`) belong together; add the other one".to_owned(),
+            );
+        }
         if let Some(name) = self.vary.keys().find(|name| !self.environment.contains_key(*name)) {
             let similar = suggestion(&unknown("variable", name, self.environment.keys().map(String::as_str)));
             return Some(format!(

@@ -110,7 +110,7 @@ from_string! {
     #derive(PartialEq, Eq, PartialOrd, Ord)
     Variable(String), |name| {
         const KEYS: &str = "nodes port ready user image prepare start adapter faults log-files data-files crash-patterns \
-                            start-in-turn after-setup fault-time recovered failover overlap";
+                            backup restore restore-online start-in-turn after-setup fault-time recovered failover overlap";
         if KEYS.split_whitespace().any(|key| key == name) { Err(format!("`{name}` is below [environment] or [vary], so it would be a variable; move it above the first table")) } else { Ok(name) }
     }
 }

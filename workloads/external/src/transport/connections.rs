@@ -30,6 +30,8 @@ const DATA_VARIABLE: &str = "ASSAY_DATA_DIR";
 pub(crate) struct Connections {
     pub(crate) network: Arc<Network>,
     pub(crate) ids: Vec<String>,
+    /// Each request of the load holds it for reading, so that a restore can keep the clients out.
+    pub(crate) admission: Arc<tokio::sync::RwLock<()>>,
     /// Sent to each process after `init`, with its type.
     setup: Option<Body>,
     /// Time limit for the answer to each of these.
@@ -66,7 +68,17 @@ impl Connections {
         let lines = ids.iter().map(|_| Arc::default()).collect();
         let greetings = Mutex::new(vec![None; ids.len()]);
         let pipes = Mutex::new(ids.iter().map(|_| Weak::new()).collect());
-        Connections { network, ids, setup, limit, lines, greetings, pipes, sdk_files: None }
+        Connections {
+            network,
+            ids,
+            admission: Arc::default(),
+            setup,
+            limit,
+            lines,
+            greetings,
+            pipes,
+            sdk_files: None,
+        }
     }
 
     pub(crate) fn with_sdk_files(self, sdk_files: Option<Arc<SdkFiles>>) -> Connections {

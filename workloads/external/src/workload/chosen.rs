@@ -91,6 +91,11 @@ impl Chosen {
         }
     }
 
+    /// Whether its checks can judge a store that is restored from a backup.
+    pub fn can_be_restored(&self) -> bool {
+        self.model.is_none() && self.built_in_checks().is_some_and(checker::workloads::can_be_restored)
+    }
+
     pub fn has_built_in_checks(&self) -> bool {
         self.model.as_ref().is_none_or(Model::keeps_built_in)
     }

@@ -2,7 +2,7 @@
 
 use super::demand::{Demand, Force};
 use super::fields::Span;
-use super::nodes::{Binding, Nodes};
+use super::nodes::{ALL, Binding, Nodes};
 use super::parse::WITHIN;
 use super::step::{Await, Break, Damage, Ending, Pace, Request, Step};
 use crate::Wanted;
@@ -76,6 +76,10 @@ impl Step {
 
     pub fn heal(name: &str) -> Step {
         Step::End(Ending::Heal, name.into())
+    }
+
+    pub fn restore() -> Step {
+        Step::End(Ending::Restore, ALL.into())
     }
 
     pub fn abort(nodes: &str) -> Step {
@@ -177,6 +181,11 @@ impl Break {
 
     pub fn pause(nodes: impl Into<Nodes>) -> Break {
         Break::fault(Fault::Pause(Target::One), Some(nodes.into()), None)
+    }
+
+    /// One of these nodes takes it.
+    pub fn backup(nodes: impl Into<Nodes>) -> Break {
+        Break::fault(Fault::BACKUP, Some(nodes.into()), None)
     }
 
     pub fn isolate(nodes: impl Into<Nodes>) -> Break {

@@ -27,6 +27,11 @@ impl Director<'_> {
         self.await_launches().await?;
         let lasts = lasts.map(|span| span.draw_time(&mut self.rng));
         let mut fault = damage.fault(self.testbed.hosts().traffic().is_some());
+        if fault == Fault::BACKUP && self.faults.iter().any(is_backup) {
+            return Err(Miss::Unreached(
+                "an earlier backup has not been restored; add a step `restore`".to_owned(),
+            ));
+        }
         let aims = self.aims(damage, &mut fault).await?;
         self.logs.skip();
         let at = self.sighting.as_ref().map(|sighting| sighting.text.clone());
@@ -89,7 +94,7 @@ impl Director<'_> {
             }
             Damage::Fault { on: Some(nodes), .. } => {
                 let nodes = self.any_nodes(nodes).await?;
-                if matches!(fault.family(), Family::Partition | Family::Packet)
+                if matches!(fault.family(), Family::Partition | Family::Packet | Family::Backup)
                     || matches!(fault, Fault::Power(_) | Fault::Upgrade(_))
                 {
                     vec![Aim::Nodes(nodes)]
@@ -181,7 +186,7 @@ impl Director<'_> {
             let is_on_links =
                 matches!(family, Family::Partition | Family::Packet | Family::Message | Family::Client);
             !is_on_links
-                && !matches!(family, Family::Pause | Family::Member)
+                && !matches!(family, Family::Pause | Family::Member | Family::Backup)
                 && applied.in_force.nodes.iter().any(|node| ended.contains(node))
         };
         let is_chosen = |applied: &Applied| {
@@ -190,6 +195,10 @@ impl Director<'_> {
                 Ending::Start => has_ended_server(applied),
                 Ending::Resume => is_pause(applied),
                 Ending::Release => applied.is_hold,
+                Ending::Restore => is_backup(applied),
+                Ending::Heal if is_backup(applied) => {
+                    applied.label.as_ref().is_some_and(|own| names.0.contains(own))
+                }
                 Ending::Heal => true,
             };
             is_kind && (has_label(applied) || hit.iter().any(|node| nodes.contains(node)))
@@ -232,8 +241,17 @@ impl Director<'_> {
         Ok(())
     }
 
-    /// Ends some faults at the same time, since a server may answer only when its peers run.
+    /// A restore comes after the end of all other faults, which could otherwise start a server in the middle of it.
     pub(super) async fn undo(&mut self, is_chosen: impl Fn(&Applied) -> bool) -> Result<(), Miss> {
+        if !self.faults.iter().any(|applied| is_backup(applied) && is_chosen(applied)) {
+            return self.undo_together(&is_chosen).await;
+        }
+        let others = self.undo_together(&|applied| !is_backup(applied)).await.and(self.await_starts().await);
+        others.and(self.undo_together(&is_backup).await)
+    }
+
+    /// Ends some faults at the same time, since a server may answer only when its peers run.
+    async fn undo_together(&mut self, is_chosen: &impl Fn(&Applied) -> bool) -> Result<(), Miss> {
         let ended = self.ended_nodes().await;
         let pauses = self.faults.iter().filter(|applied| is_chosen(applied) && is_pause(applied));
         let resumed: Vec<NodeIndex> = pauses.flat_map(|applied| applied.in_force.nodes.clone()).collect();
@@ -306,6 +324,10 @@ impl Pass {
             Pass::FirstMembers
         }
     }
+}
+
+fn is_backup(applied: &Applied) -> bool {
+    applied.in_force.fault() == Fault::BACKUP
 }
 
 fn is_pause(applied: &Applied) -> bool {

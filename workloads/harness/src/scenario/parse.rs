@@ -2,7 +2,7 @@
 
 use super::demand::{Demand, Force, OUTCOMES};
 use super::fields::{Fields, Mistake, Span};
-use super::nodes::{ANY, Binding, Nodes};
+use super::nodes::{ALL, ANY, Binding, Nodes};
 use super::own_client::keys_to_text;
 use super::step::{Await, Break, Damage, Ending, Images, Invocation, Pace, Request, SHORT_FORMS, Step};
 use crate::{Completion, Wanted};
@@ -20,10 +20,10 @@ const BURST_MAX: u64 = 1000;
 /// The type that stands for every message.
 pub(super) const EVERY: &str = "*";
 /// The field that makes a step. `wait` is also a setting of `request`, so it comes later.
-const VERBS: [&str; 27] = [
+const VERBS: [&str; 29] = [
     "images", "request", "wait", "before", "after", "sleep", "watch", "fault", "kill", "pause", "isolate",
     "cut", "hold", "drop", "copy", "start", "resume", "release", "heal", "abort", "run", "invoke",
-    "complete", "upgrade", "rollback", "join", "leave",
+    "complete", "upgrade", "rollback", "join", "leave", "backup", "restore",
 ];
 
 impl Step {
@@ -58,6 +58,14 @@ fn read(verb: &'static str, fields: &mut Fields) -> Result<Step, Mistake> {
         "resume" => Step::End(Ending::Resume, nodes(fields, verb)?),
         "release" => Step::End(Ending::Release, nodes(fields, verb)?),
         "heal" => Step::End(Ending::Heal, nodes(fields, verb)?),
+        "restore" => match nodes(fields, verb)? {
+            all if all.0 == [ALL] => Step::End(Ending::Restore, all),
+            _ => {
+                return Err(Mistake(
+                    r#"a restore replaces the data of all members; write restore = "all""#.to_owned(),
+                ));
+            }
+        },
         "abort" => Step::Abort(nodes(fields, verb)?),
         "run" => Step::Run {
             command: fields.required(verb)?,
@@ -321,6 +329,7 @@ mod tests {
             (json!({"request": "write", "wait": false, "expect": "ok"}), "open request"),
             (json!({"request": "write", "expect": "ok", "until": "ok"}), "only one of"),
             (json!({"request": "write", "expect": "fine"}), "no outcome"),
+            (json!({"restore": "n1"}), "all members"),
             (json!("kill"), "no step"),
         ] {
             let Mistake(text) = Step::parse(step.clone()).unwrap_err();

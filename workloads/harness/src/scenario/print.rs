@@ -64,6 +64,7 @@ impl Table {
             Step::End(Ending::Start, names) => self.nodes("start", names),
             Step::End(Ending::Resume, names) => self.nodes("resume", names),
             Step::End(Ending::Release, names) => self.nodes("release", names),
+            Step::End(Ending::Restore, names) => self.nodes("restore", names),
             Step::End(Ending::Heal, names) => self.nodes("heal", names),
             Step::Request(step) => self.request(step),
             Step::Images(step) => {
@@ -140,6 +141,7 @@ impl Table {
             {
                 self.nodes(verb, on)
             }
+            Damage::Fault { fault: Fault::Backup(_), on: Some(on), seed: None } => self.nodes("backup", on),
             Damage::Fault { fault, on, seed } => {
                 self.set("fault", fault.to_string());
                 on.iter().for_each(|nodes| self.nodes("on", nodes));

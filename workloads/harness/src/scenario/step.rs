@@ -144,6 +144,9 @@ pub enum Ending {
     Resume,
     /// Those of `hold` and `copy`.
     Release,
+    /// That of `backup`.
+    Restore,
+    /// A backup only if the step has its label.
     Heal,
 }
 

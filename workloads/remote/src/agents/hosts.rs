@@ -15,12 +15,14 @@ use cluster::{ClusterError, Disturbed, Hindrance, Link, Node, NodeIndex, Probe};
 use futures_util::future::{join_all, select_all, try_join_all};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::{fs, io};
+use tokio::io::AsyncReadExt;
 use tokio::process::Child;
 
 /// What a store needs on its hosts.
@@ -190,6 +192,8 @@ impl Hosts for RemoteHosts {
 
     async fn run(&self, node: NodeIndex, script: &Script) -> Result<String, String> {
         let (Script { text, variables, limit, .. }, is_logged) = (script.clone(), script.log.is_some());
+        let failed = |error: io::Error| format!("its input or output cannot be copied: {error}");
+        let stdin = script.stdin.as_ref().map(fs::read).transpose().map_err(failed)?;
         let request = Request::Script {
             text,
             variables,
@@ -197,8 +201,16 @@ impl Hosts for RemoteHosts {
             limit,
             is_logged,
             is_of_server: script.user.is_some(),
+            stdin_bytes: stdin.as_ref().map(|bytes| bytes.len() as u64),
+            returns_stdout: script.stdout.is_some(),
         };
-        self.agent(node).call(&request).await.map_err(|error| error.to_string())?
+        let opened = self.agent(node).open(&request, &stdin.unwrap_or_default()).await;
+        let (outcome, mut stream) = opened.map_err(|error| error.to_string())?;
+        if let Some(mut file) = script.create_stdout().map_err(failed)? {
+            let mut stdout = Vec::new();
+            stream.read_to_end(&mut stdout).await.and_then(|_| file.write_all(&stdout)).map_err(failed)?;
+        }
+        outcome
     }
 
     async fn apply(&self, all: &Hindrance) -> Result<(), ClusterError> {

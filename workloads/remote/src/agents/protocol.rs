@@ -67,6 +67,10 @@ pub(crate) enum Request {
         is_logged: bool,
         /// Whether it runs as the user of [`Request::Prepare`].
         is_of_server: bool,
+        /// The length of its standard input, which follows the request.
+        stdin_bytes: Option<u64>,
+        /// Whether its standard output follows the reply.
+        returns_stdout: bool,
     },
     /// [`ServerReply`]. `expects_end` applies before the action.
     Server {

@@ -71,6 +71,7 @@ pub trait Site: Send + Sync + Debug {
             | Need::Rollback
             | Need::Custom(_)
             | Need::Messages
+            | Need::Backups
             | Need::Pods => &None,
         };
         text.clone().map(|text| Lack { text, of_machine: true })

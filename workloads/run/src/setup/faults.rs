@@ -77,7 +77,16 @@ pub fn faults_of(
     let single: FaultSet =
         sets.iter().filter(|set| set.iter().count() == 1).flat_map(FaultSet::iter).collect();
     tested.check_faults(request, &asked)?;
-    let fitting = for_nodes(request, tested, &asked, &single, notes)?;
+    let mut fitting = for_nodes(request, tested, &asked, &single, notes)?;
+    if fitting.contains(Fault::BACKUP)
+        && let Some(why) = tested.lack_of_restores(request)
+    {
+        fitting = fitting.iter().filter(|fault| *fault != Fault::BACKUP).collect();
+        if fitting.is_empty() && request.faults.names.is_some() {
+            return Err(refuse(&why));
+        }
+        notes.push(Remark::Fact(Fact::Untested { what: format!("{} left out: {why}", Fault::BACKUP) }));
+    }
     let (possible, left_out) = tested.possible(fitting);
     // The hosts may lack a part of a file's promise. The other faults may still find an anomaly.
     let in_pods = request.hosts.cluster == Cluster::Kubernetes;

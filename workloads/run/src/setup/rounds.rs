@@ -89,11 +89,15 @@ pub struct Workload {
     pub open: Vec<&'static str>,
     /// Whether it accounts for every revision, so that no fault may compact the store.
     pub forbids_compaction: bool,
+    /// Whether its checks can judge a store that is restored from a backup.
+    pub can_be_restored: bool,
 }
 
 impl Workload {
     fn allows(&self, fault: Fault, size: Option<usize>) -> bool {
-        size.is_none_or(|size| fault.nodes_min() <= size) && !(self.forbids_compaction && fault.compacts())
+        size.is_none_or(|size| fault.nodes_min() <= size)
+            && !(self.forbids_compaction && fault.compacts())
+            && (self.can_be_restored || fault != Fault::BACKUP)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::folder::{RecordedPlan, RunFolder};
 use crate::request::{ClockStart, Request, model};
 use crate::runner;
 use crate::runner::{PreparedStore, RunSpec, Steps};
-use cluster::faults::{Family, FaultSet, PlanFile};
+use cluster::faults::{Family, Fault, FaultSet, PlanFile};
 use judge::{Fact, Results};
 use report::Tolerance;
 use std::collections::BTreeSet;
@@ -102,6 +102,8 @@ impl Setting {
         // On virtual time each system call is an input, so only the process above the supervisor reads the file.
         let own_findings = if supervisor::is_supervised() { None } else { runner::OwnFindings::of(request)? };
         let accepts_findings = own_findings.iter().any(|own| own.accepted().next().is_some());
+        // The checks during the load would take a restore for a loss.
+        let has_restores = faults.contains(Fault::BACKUP);
         let mut spec = RunSpec {
             faults,
             required,
@@ -142,6 +144,7 @@ impl Setting {
             may_be_brief: request.maelstrom.is_strict,
             online: !request.checks.no_online
                 && !accepts_findings
+                && !has_restores
                 && !request.clock.virtual_time
                 && !request.has_steps()
                 && model.as_ref().is_none_or(external::Model::keeps_built_in),

@@ -74,6 +74,10 @@ pub fn space(
         space.sizes.clear();
     }
     add_faults(request, tested, usual, &mut space)?;
+    if !space.workloads.iter().any(|workload| workload.can_be_restored) {
+        let reason = "only registers, sets and transactions can be judged across a restore";
+        space.remove_faults(|fault| fault == Fault::BACKUP, reason);
+    }
     if let Some(names) = without {
         remove_faults(names, tested, &mut space)?;
     }
@@ -152,6 +156,10 @@ fn add_faults(
     // The pods of a StatefulSet outlive the search, and get only what their owner expects.
     if !promised.is_empty() && request.pods.statefulset.is_none() {
         promised = promised.iter().chain(parse(promise::ALWAYS).iter()).collect();
+    }
+    // The scripts of a backup are a promise that it can be restored.
+    if request.faults.names.is_none() && file.is_some_and(SystemFile::has_backups) {
+        promised = promised.iter().chain([Fault::BACKUP]).collect();
     }
     let stated = if request.faults.names.is_none() { file.and_then(SystemFile::overlap) } else { None };
     space.overlap_max = request.faults.overlap.or(stated).unwrap_or(if is_named || !space.has_failover {

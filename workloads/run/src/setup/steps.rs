@@ -124,14 +124,16 @@ pub fn steps_of(
         return Ok(None);
     }
     let store = Arc::clone(tested);
-    let disks = Need::Disks;
     let power_loss = Fault::Disk(DiskTrouble::PowerLoss);
-    let lack_of_disks = tested.lack(disks).map(|lack| explain(request, &**tested, power_loss, &lack));
+    let lack_of_disks = tested.lack(Need::Disks).map(|lack| explain(request, &**tested, power_loss, &lack));
+    let lack_of_restores = tested.lack_of_restores(request);
     let vocabulary = Vocabulary {
         nodes: tested.node_names(),
         members: tested.members(),
-        lack: Arc::new(move |need| {
-            if need == disks { lack_of_disks.clone() } else { store.lack(need).map(|lack| lack.text) }
+        lack: Arc::new(move |need| match need {
+            Need::Disks => lack_of_disks.clone(),
+            Need::Backups if lack_of_restores.is_some() => lack_of_restores.clone(),
+            _ => store.lack(need).map(|lack| lack.text),
         }),
         has_own_client: request.store.own_client,
     };

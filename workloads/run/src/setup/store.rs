@@ -41,6 +41,11 @@ pub trait StoreKind: Any + Send + Sync {
     /// Splits faults into those that the store can have on this machine, and the others.
     fn possible(&self, faults: FaultSet) -> (FaultSet, Vec<(Fault, Lack)>);
 
+    /// Why no run of this request can be judged across a restore.
+    fn lack_of_restores(&self, _request: &Request) -> Option<String> {
+        None
+    }
+
     /// Refuses faults that contradict other flags.
     fn check_faults(&self, _request: &Request, _asked: &FaultSet) -> Result<(), Failure> {
         Ok(())

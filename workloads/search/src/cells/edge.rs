@@ -1,5 +1,6 @@
 //! The cells whose episode is a promised fault itself: requests meet its beginning, its course and its end.
 
+use super::backup::Rehearsal;
 use super::operation::Operation;
 use crate::acts::{OPEN_MS, Stage};
 use crate::episodes::Episode;
@@ -40,17 +41,24 @@ enum Course {
     /// The victim gets only reads, which would otherwise wait behind a write that lacks its majority.
     Reads,
     /// The cluster is quiet, and one role gets the first request after the fault.
-    First { is_conditional: bool, to: Asked },
+    First {
+        is_conditional: bool,
+        to: Asked,
+    },
     /// One link of the leader is cut meanwhile, and heals last.
     CutLink,
     /// The fault lasts longer than the store's timers.
     Outlast,
     /// A minute follows, without requests or under load.
-    Minute { has_load: bool },
+    Minute {
+        has_load: bool,
+    },
     /// The victim leads afterwards.
     Leads,
     /// The fault is a part of an operator's work.
     Operation(Operation),
+    /// The store is restored from a backup.
+    Backup(Rehearsal),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -69,6 +77,8 @@ pub(crate) enum Pace {
     Loaded,
     /// A node may stop while its disk is full.
     FullDisk,
+    /// A torn backup shows only if many writes follow one another while it is taken.
+    Backups,
 }
 
 impl Edge {
@@ -98,6 +108,10 @@ impl Edge {
             course: Course::Operation(operation),
         };
         all.extend(Operation::all(stage).map(of_operation));
+        if space.faults.contains(Fault::BACKUP) {
+            let edge = |rehearsal| Edge { fault: Fault::BACKUP, node: None, course: Course::Backup(rehearsal) };
+            all.extend(Rehearsal::all(stage).into_iter().map(edge));
+        }
         if space.may_fill_disk {
             all.push(Edge { fault: FULL_DISK, node: None, course: Course::Leads });
         }
@@ -147,7 +161,7 @@ impl Edge {
         match self.course {
             _ if stage.space.shows_messages => false,
             Course::Asked => is_aimed || is_custom || is_outage || self.fault.family() == Family::Upgrade,
-            Course::Reads | Course::Leads | Course::Operation(_) => true,
+            Course::Reads | Course::Leads | Course::Operation(_) | Course::Backup(_) => true,
             Course::First { is_conditional, .. } => {
                 is_conditional && self.fault.family() == Family::Partition
             }
@@ -165,6 +179,7 @@ impl Edge {
             Course::Outlast | Course::Minute { has_load: false } => Pace::Quiet,
             Course::Minute { has_load: true } => Pace::Loaded,
             Course::Leads => Pace::FullDisk,
+            Course::Backup(_) => Pace::Backups,
         }
     }
 
@@ -174,7 +189,7 @@ impl Edge {
             Course::Outlast => timers(stage),
             Course::Minute { .. } => MINUTE,
             Course::First { .. } | Course::CutLink => Duration::from_millis(QUIET_MS),
-            Course::Asked | Course::Reads | Course::Leads | Course::Operation(_) => Duration::ZERO,
+            Course::Asked | Course::Reads | Course::Leads | Course::Operation(_) | Course::Backup(_) => Duration::ZERO,
         }
     }
 
@@ -187,7 +202,7 @@ impl Edge {
     }
 
     pub(super) fn place(&self) -> [String; 2] {
-        let column = if self.pace() == Pace::Short { "fault" } else { "long fault" };
+        let column = if matches!(self.pace(), Pace::Short | Pace::Backups) { "fault" } else { "long fault" };
         [format!("the edges of {}", self.fault.family()), column.to_owned()]
     }
 
@@ -203,6 +218,7 @@ impl Edge {
             Course::Minute { .. } => writer.minute(),
             Course::Leads => writer.leads(),
             Course::Operation(operation) => writer.steps = operation.steps(stage, key),
+            Course::Backup(rehearsal) => return rehearsal.steps(stage),
         }
         writer.recover();
         writer.steps
@@ -219,7 +235,7 @@ fn has_edges(fault: Fault) -> bool {
             | Fault::Lag(_)
             | Fault::Power(PowerLoss::TornWrite)
     );
-    !needs_moment && !fault.compacts() && fault != FULL_DISK
+    !needs_moment && !fault.compacts() && fault != FULL_DISK && fault != Fault::BACKUP
 }
 
 fn is_on_one_node(fault: Fault) -> bool {
@@ -424,6 +440,7 @@ impl fmt::Display for Edge {
             Course::Minute { has_load: true } => f.write_str(", then a minute of load"),
             Course::Leads => f.write_str(", then its victim leads"),
             Course::Operation(operation) => write!(f, ", with {operation}"),
+            Course::Backup(rehearsal) => rehearsal.fmt(f),
         }
     }
 }

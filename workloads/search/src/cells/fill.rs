@@ -40,6 +40,7 @@ const DRAWS_MAX: usize = 8;
 /// Most workloads of servers need a light load beside the steps for their verdict.
 const LIGHT_RATE: u64 = 5;
 const RATE: u64 = 30;
+const BACKUP_RATE: u64 = 200;
 /// Some rounds have long values, so that a catch-up takes several messages.
 const LONG_VALUES: (f64, [u32; 2]) = (0.25, [2000, 5000]);
 
@@ -169,6 +170,7 @@ impl Cells {
     fn rate(&self, order: &Order<'_>, Setup { workload, .. }: &Setup) -> Option<u64> {
         let has_keys = workload == "lin-kv" || workload.starts_with("txn-");
         match order.pace {
+            Pace::Backups => Some(order.space.fitting(BACKUP_RATE)),
             _ if self.needs_load.contains(workload) => Some(order.space.fitting(RATE)),
             Pace::Loaded => Some(order.space.fitting(RATE)),
             Pace::Short if !has_keys && !order.space.shows_messages => Some(LIGHT_RATE),

@@ -4,6 +4,7 @@
 //! episode -> one of its events -> a disturbance there -> an exposure      under one group of settings and one workload
 //! ```
 
+mod backup;
 mod disturbance;
 mod edge;
 mod episode;

@@ -138,7 +138,7 @@ impl Cells {
 
     /// The setup whose turn it is; `None` if no settings get a verdict.
     pub(super) fn next_setup(&self, space: &Space, pace: Pace, rng: &mut ChaCha8Rng) -> Option<Setup> {
-        let workload = self.next_workload(space)?;
+        let workload = self.next_workload(space, pace)?;
         // A failure in the first round of a workload should not be that of some settings.
         let is_first = !self.rounds.contains_key(&workload);
         let (turn, settings) = if is_first || pace == Pace::FullDisk {
@@ -188,10 +188,13 @@ impl Cells {
         space.workload_names().any(|name| !self.rounds.contains_key(&name))
     }
 
-    fn next_workload(&self, space: &Space) -> Option<String> {
+    fn next_workload(&self, space: &Space, pace: Pace) -> Option<String> {
+        let fitting =
+            space.workloads.iter().filter(|workload| workload.can_be_restored || pace != Pace::Backups);
+        let names = fitting.flat_map(|workload| workload.name.split([',', '+'])).map(str::to_owned);
         let rank = |name: &String| PREFERRED.iter().position(|first| first == name).unwrap_or(usize::MAX);
-        let first = space.workload_names().min_by_key(rank)?;
-        space.workload_names().min_by_key(|name| {
+        let first = names.clone().min_by_key(rank)?;
+        names.min_by_key(|name| {
             let rounds = self.rounds.get(name).copied().unwrap_or(0);
             (if *name == first { rounds } else { rounds * 2 }, *name != first)
         })

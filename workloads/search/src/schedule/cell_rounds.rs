@@ -27,6 +27,8 @@ const STARTS: u32 = 6;
 /// The most situations in a round on virtual time, which cannot be wound up. The first of servers is only a trial.
 const VIRTUAL_SITUATIONS: u32 = 20;
 const TRIAL_SITUATIONS: u32 = 4;
+/// One of so many rounds of short cells has those of backups, if the store takes any.
+const BACKUPS_EVERY: u64 = 3;
 
 impl Schedule<'_> {
     /// Whether the first cluster is still starting. Its start tells how long the rounds should be.
@@ -55,7 +57,8 @@ impl Schedule<'_> {
             return None;
         }
         let paces: &[Pace] = match lane {
-            Lane::Cells => &[Pace::Short],
+            Lane::Cells if self.of_short_cells % BACKUPS_EVERY == 1 => &[Pace::Backups, Pace::Short],
+            Lane::Cells => &[Pace::Short, Pace::Backups],
             Lane::LongCells if self.of_long_cells % 3 == 1 => &[Pace::Loaded, Pace::Quiet],
             Lane::LongCells => &[Pace::Quiet],
             Lane::FullDisk => &[Pace::FullDisk],
@@ -64,6 +67,7 @@ impl Schedule<'_> {
         let order = paces.iter().find_map(|pace| self.round_of_pace(lane, *pace));
         self.exhausted.extend(order.is_none().then_some(lane));
         self.of_long_cells += u64::from(order.is_some() && lane == Lane::LongCells);
+        self.of_short_cells += u64::from(order.is_some() && lane == Lane::Cells);
         order
     }
 
@@ -83,6 +87,7 @@ impl Schedule<'_> {
             Pace::Short => LENGTH[usize::from(self.cells.knows_events() || !self.space.shows_calls)],
             Pace::Quiet | Pace::Loaded => LONG_LENGTH + each * 2,
             Pace::FullDisk => each,
+            Pace::Backups => LENGTH[0],
         };
         let round = self.new_round(SEEDS + self.of_cells);
         let named = &self.outcome.named;

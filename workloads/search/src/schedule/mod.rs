@@ -74,6 +74,7 @@ pub(super) struct Schedule<'a> {
     /// The numbers of rounds that have begun, without their retries.
     of_cells: u64,
     of_long_cells: u64,
+    of_short_cells: u64,
     of_images: u64,
     under_load: u64,
     rounds_for_named: usize,
@@ -175,6 +176,7 @@ impl<'a> Schedule<'a> {
             running: Vec::new(),
             of_cells: 0,
             of_long_cells: 0,
+            of_short_cells: 0,
             of_images: 0,
             under_load: 0,
             rounds_for_named: 0,

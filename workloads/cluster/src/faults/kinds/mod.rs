@@ -1,6 +1,7 @@
 //! The faults, each with its injection, its undoing and their proofs.
 
 pub(super) mod admin;
+pub(super) mod backup;
 pub(super) mod client;
 pub(super) mod clock;
 pub(super) mod cpu;

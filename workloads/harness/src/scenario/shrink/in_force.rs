@@ -19,7 +19,11 @@ impl<'a> InForce<'a> {
         let is_isolation = |fault: &Break| matches!(fault.damage, Damage::Isolate(_));
         match step {
             Step::End(ending, names) => {
-                self.0.extract_if(.., |fault| is_ended(fault, *ending, names)).count() > 0
+                let has_ended = self.0.extract_if(.., |fault| is_ended(fault, *ending, names)).count() > 0;
+                if has_ended && *ending == Ending::Restore {
+                    self.0.clear();
+                }
+                has_ended
             }
             Step::Break(fault) => {
                 self.0.retain(|earlier| !(is_isolation(fault) && is_isolation(earlier)));
@@ -41,6 +45,10 @@ pub(super) fn victims(fault: &Break) -> &[String] {
 fn is_ended(fault: &Break, ending: Ending, names: &Nodes) -> bool {
     let own_ending = match fault.damage {
         Damage::Fault { fault: Fault::Pause(_), .. } => Ending::Resume,
+        Damage::Fault { fault: Fault::Backup(_), .. } => {
+            let has_label = fault.label.as_ref().is_some_and(|label| names.0.contains(label));
+            return ending == Ending::Restore || ending == Ending::Heal && has_label;
+        }
         Damage::Fault { .. } => Ending::Start,
         Damage::Intercept { .. } => Ending::Release,
         Damage::Isolate(_) | Damage::Cut(..) => Ending::Heal,

@@ -90,6 +90,11 @@ impl Home {
         self.data.join("home")
     }
 
+    /// A file for a standard stream of a script.
+    pub(super) fn spool(&self, stream: &str) -> PathBuf {
+        self.data.join(stream)
+    }
+
     /// The server's `TMPDIR`.
     pub(super) fn temporary(&self) -> PathBuf {
         self.programs.join("tmp")

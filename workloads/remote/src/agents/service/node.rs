@@ -126,15 +126,13 @@ impl OwnNode {
 
     pub(super) async fn run(
         &self,
-        text: String,
-        variables: BTreeMap<String, String>,
+        script: Script,
         account: Option<Account>,
-        limit: Duration,
         is_logged: bool,
     ) -> Result<String, String> {
-        let variables = self.complete(variables, account.as_ref());
+        let variables = self.complete(script.variables, account.as_ref());
         let log = is_logged.then(|| self.node.log.clone());
-        let script = Script { text, variables, folder: self.home.files(), user: None, limit, log };
+        let script = Script { variables, folder: self.home.files(), log, ..script };
         let spawn = |mut command| {
             if let Some(account) = &account {
                 account.apply(&mut command);

@@ -13,13 +13,13 @@ use cluster::ClusterError;
 use cluster::hosts::preflight::no_loop_devices;
 use cluster::linux::disk::Throttle;
 use cluster::task::erased;
-use cluster::testbed::Port;
+use cluster::testbed::{Port, Script};
 use serde::Serialize;
 use serde_json::Value;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{ChildStdin, ChildStdout};
@@ -134,21 +134,37 @@ impl Service {
                 json(node.offer(&programs).await?)
             }
             Request::File { path, mode, bytes } => {
-                let mut content = Vec::new();
-                stream
-                    .take(bytes)
-                    .read_to_end(&mut content)
-                    .await
-                    .map_err(ClusterError::io("receiving a file"))?;
+                let content = receive(stream, bytes).await?;
                 node()?
                     .home
                     .store(&path, mode, &content)
                     .map(json)
                     .map_err(ClusterError::io(format!("writing {}", path.display())))?
             }
-            Request::Script { text, variables, user, limit, is_logged, is_of_server } => {
+            Request::Script {
+                text,
+                variables,
+                user,
+                limit,
+                is_logged,
+                is_of_server,
+                stdin_bytes,
+                returns_stdout,
+            } => {
                 let account = if is_of_server { node()?.account(user)? } else { Account::find(user)? };
-                json(node()?.run(text, variables, account, limit, is_logged).await)
+                let node = node()?;
+                let mut script = Script { text, variables, limit, ..Script::default() };
+                if let Some(bytes) = stdin_bytes {
+                    let path = script.stdin.insert(node.home.spool("stdin"));
+                    let content = receive(stream, bytes).await?;
+                    fs::write(path, content).map_err(ClusterError::io("storing the input of a script"))?;
+                }
+                script.stdout = returns_stdout.then(|| node.home.spool("stdout"));
+                let spooled = script.stdout.clone();
+                let outcome = node.run(script, account, is_logged).await;
+                let stdout = spooled.map(fs::read).transpose();
+                let stdout = stdout.map_err(ClusterError::io("reading the output of a script"))?;
+                return Ok((json(outcome), stdout.unwrap_or_default()));
             }
             Request::Server { role, expects_end, action } => {
                 json(node()?.act(role, expects_end, action).await?)
@@ -161,6 +177,12 @@ impl Service {
         };
         Ok((value, Vec::new()))
     }
+}
+
+async fn receive(stream: &mut Stream, bytes: u64) -> Result<Vec<u8>, ClusterError> {
+    let mut content = Vec::new();
+    stream.take(bytes).read_to_end(&mut content).await.map_err(ClusterError::io("receiving a file"))?;
+    Ok(content)
 }
 
 fn json(value: impl Serialize) -> Value {

@@ -47,6 +47,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         | Need::Members
         | Need::Spares
         | Need::Admin
+        | Need::Backups
         | Need::Upgrade
         | Need::Rollback
         | Need::Custom(_) => None,

@@ -48,6 +48,9 @@ fn docker(subcommand: &str, script: &Script, options: &[String]) -> Command {
     let mut command = Command::new("docker");
     command.arg(subcommand).args(options);
     command.args(script.variables.iter().map(|(name, value)| format!("--env={name}={value}")));
+    if script.stdin.is_some() {
+        command.arg("--interactive");
+    }
     if script.folder.is_absolute() {
         command.arg("--workdir").arg(&script.folder);
     }

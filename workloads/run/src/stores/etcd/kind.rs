@@ -221,6 +221,7 @@ impl StoreKind for EtcdApi {
         let of_phase = |names: Vec<&str>| Workload {
             name: names.join(","),
             open: Vec::new(),
+            can_be_restored: false,
             forbids_compaction: names.len() == 1 || names.contains(&"watch") || names.contains(&"api"),
         };
         space.workloads = phases(&workloads_of(request)?)

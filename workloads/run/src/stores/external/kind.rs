@@ -123,6 +123,17 @@ impl StoreKind for Subject {
         }
     }
 
+    fn lack_of_restores(&self, request: &Request) -> Option<String> {
+        let runs = protocol_workloads(request, self).ok()?;
+        let names: Vec<String> = runs.iter().map(|run| joined(run)).collect();
+        (self.lack(Need::Backups).is_none() && !runs.iter().any(|run| can_be_restored(run))).then(|| {
+            format!(
+                "only registers, sets and transactions can be judged across a restore, not {}",
+                names.join(", ")
+            )
+        })
+    }
+
     fn check_faults(&self, _: &Request, asked: &FaultSet) -> Result<(), Failure> {
         if self.endpoints().is_some() && !asked.is_empty() {
             return Err(Failure::Usage(format!(
@@ -147,7 +158,15 @@ impl StoreKind for Subject {
 
     /// The store is started anew for each workload, unless `+` joins them.
     fn runs(&self, request: &Request) -> Result<Vec<Request>, Failure> {
-        let workloads = protocol_workloads(request, self)?;
+        let mut workloads = protocol_workloads(request, self)?;
+        let named = fault_names(request).and_then(|names| self.faults(names).ok());
+        // The other workloads would run without any fault.
+        if request.workload() == "all"
+            && named.is_some_and(|faults| faults.iter().eq([Fault::BACKUP]))
+            && workloads.iter().any(|run| can_be_restored(run))
+        {
+            workloads.retain(|run| can_be_restored(run));
+        }
         let mut shared = request.clone();
         if request.series.profile == Some(Profile::Smoke) && request.load.time_limit.is_none() {
             shared.load.time_limit = Some(
@@ -228,7 +247,12 @@ impl StoreKind for Subject {
             };
             let mut open = settings(&run[0]);
             open.retain(|name| run.iter().all(|one| settings(one).contains(name)));
-            space.workloads.push(Workload { name: joined(&run), open, forbids_compaction: false });
+            space.workloads.push(Workload {
+                name: joined(&run),
+                open,
+                forbids_compaction: false,
+                can_be_restored: can_be_restored(&run),
+            });
         }
         if self.is_program() {
             space.gaps = GAPS_OF_PROGRAMS.map(Duration::from_millis).to_vec();
@@ -254,6 +278,10 @@ impl StoreKind for Subject {
         }
         Ok(promise::USUAL)
     }
+}
+
+fn can_be_restored(run: &[Chosen]) -> bool {
+    run.iter().all(Chosen::can_be_restored)
 }
 
 fn joined(run: &[Chosen]) -> String {
