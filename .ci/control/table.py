@@ -59,6 +59,7 @@ TABLE = [
     Row("clock-monotonic", 1, "program", "", "", "program"),
     Row("member-replace", 3, SERVERS, "inert", "`leave` failed"),
     Row("upgrade-rolling", 1, SERVERS, "inert", "the same version"),
+    Row("backup-restore", 1, SERVERS, "inert", "must write the backup"),
     Row("custom-switch", 1, SERVERS, "inert", "`prove` failed"),
     Row("delete-one", 2, "statefulset", "", "", "statefulset", "kill-one"),
 ]

@@ -4,6 +4,7 @@
 import base64
 import json
 import os
+import sys
 import time
 import urllib.request
 
@@ -116,4 +117,7 @@ def wait():
             time.sleep(0.1)
 
 
-node.run(wait, threads=20)
+if sys.argv[1:] == ["read"]:
+    get("x")
+else:
+    node.run(wait, threads=20)

@@ -3,6 +3,7 @@
 
 mod adapter_load;
 mod agent;
+mod backups;
 mod cli;
 mod dead_store;
 mod driver;

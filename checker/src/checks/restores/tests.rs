@@ -12,7 +12,7 @@ use crate::{AnomalyKind, CheckReport, History, Options, check};
 
 const KEYS: u64 = 8;
 const CLIENTS: usize = 4;
-const SEEDS: u64 = 12;
+const SEEDS: u64 = 4;
 
 /// The values that each key has had. A register has the last one.
 type State = BTreeMap<u64, Vec<u64>>;

@@ -61,6 +61,8 @@ impl Rehearsal {
             steps.step(Break::fault(fault, None, None).for_ms(stage.moment_ms()));
         }
         steps.step(Step::Recovery(stage.recovery()));
+        // Otherwise a mistake might show only in a later cell.
+        steps.step(Request::new("read", "any"));
         steps
     }
 }
