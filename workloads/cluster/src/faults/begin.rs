@@ -1,8 +1,8 @@
 //! Starts a planned fault, and ends it.
 
+use super::data::DataFolders;
 use super::failover::Watched;
-use super::injection::{Active, FaultError, Held, Injection, Scene, merged};
-use super::ledger::Ledger;
+use super::injection::{Active, FaultError, Held, Injection, Scene, Sink, merged};
 use super::shape::minority;
 use super::{Family, Fault, Planned, Trigger, View, target};
 use crate::NodeIndex;
@@ -57,15 +57,16 @@ impl InjectedFault {
 impl Scene {
     /// `view` is `None` if the store has no roles.
     pub(super) fn new(
-        ledger: &Ledger,
+        testbed: &Arc<Testbed>,
+        sink: &Sink,
         planned: &Planned,
         view: Option<View>,
         held: Arc<Held>,
         others_active: Arc<dyn Fn() -> bool + Send + Sync>,
     ) -> Scene {
         Scene {
-            testbed: Arc::clone(&ledger.testbed),
-            sink: Arc::clone(&ledger.sink),
+            testbed: Arc::clone(testbed),
+            sink: Arc::clone(sink),
             number: planned.number,
             lasts: Duration::from_millis(planned.duration_ms),
             is_last: false,
@@ -119,14 +120,14 @@ fn aim(scene: &Scene, planned: &Planned, at_event: Option<NodeIndex>) -> Option<
 
 /// Starts a fault. Returns `None` if no node is available, or if there was no suitable moment.
 pub(super) async fn begin(
-    ledger: &Ledger,
-    held: &Arc<Held>,
+    testbed: &Arc<Testbed>,
+    sink: &Sink,
+    (held, data): (&Arc<Held>, &DataFolders),
     planned: &Planned,
     is_last: bool,
     is_rough: bool,
     others_active: Arc<dyn Fn() -> bool + Send + Sync>,
 ) -> Result<Option<InjectedFault>, FaultError> {
-    let Ledger { testbed, data, .. } = ledger;
     let mut view = self::view(testbed, planned, is_rough).await;
     let mut event = None;
     if let Some(trigger) = &planned.trigger {
@@ -139,7 +140,7 @@ pub(super) async fn begin(
         }
     }
     data.observe(testbed, &held.reserved()).await;
-    let mut scene = Scene::new(ledger, planned, view, Arc::clone(held), others_active);
+    let mut scene = Scene::new(testbed, sink, planned, view, Arc::clone(held), others_active);
     scene.is_last = is_last;
     scene.is_rough = is_rough;
     let aimed = aim(&scene, planned, event.as_ref().map(|event| event.node));

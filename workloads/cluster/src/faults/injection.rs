@@ -1,10 +1,11 @@
 //! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
 
 use super::words::{SINGLE, Word};
-use super::{Family, Sink, Target, View, target};
+use super::{Family, Target, View, target};
 use crate::task::erased;
 use crate::testbed::{Admin, Members, Need, Testbed};
 use crate::{ClusterError, NodeIndex};
+use checker::history::event::What;
 use parking_lot::{Mutex, MutexGuard};
 use rand::RngExt;
 use rand::seq::SliceRandom;
@@ -15,6 +16,9 @@ use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+/// Receives the nemesis's events in the order in which they happen, like the recorder's `append`.
+pub type Sink = Arc<dyn Fn(What) + Send + Sync>;
 
 #[derive(Debug)]
 pub(super) enum FaultError {

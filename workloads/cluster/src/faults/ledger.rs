@@ -2,7 +2,7 @@
 
 use super::begin::{self, InjectedFault};
 use super::data::DataFolders;
-use super::injection::FaultError;
+use super::injection::{FaultError, Sink};
 use super::{Planned, Reach, Result as FaultResult, Summary, rename};
 use crate::NodeIndex;
 use crate::testbed::Testbed;
@@ -12,9 +12,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-
-/// Receives the nemesis's events in the order in which they happen, like the recorder's `append`.
-pub type Sink = Arc<dyn Fn(What) + Send + Sync>;
 
 pub(super) struct Ledger {
     pub(super) testbed: Arc<Testbed>,

@@ -149,7 +149,7 @@ impl Nemesis {
     /// # Errors
     /// If it has no proved effect. It is undone then.
     pub async fn start(&self, Order { fault, aim, lasts, choice, at }: Order) -> Result<InForce, NoEffect> {
-        let Ledger { testbed, data, .. } = &self.ledger;
+        let Ledger { testbed, data, sink, .. } = &self.ledger;
         let mut planned = Planned::new(fault, self.ledger.now_ms(), lasts.as_millis() as u64, choice);
         planned.number = self.next_number.fetch_add(1, SeqCst);
         planned.is_ordered = true;
@@ -170,7 +170,7 @@ impl Nemesis {
         }
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || !active.is_empty());
-        let mut scene = Scene::new(&self.ledger, &planned, view, Arc::new(held), others_active);
+        let mut scene = Scene::new(testbed, sink, &planned, view, Arc::new(held), others_active);
         let injection = match aim {
             Aim::Nodes(_) => fault.inject(&mut scene).await,
             Aim::Links(links, block) => Partition::cut(&scene, cut(&links, block), false).await,

@@ -2,8 +2,8 @@
 
 use super::data::DataFolders;
 use super::failover::{BESIDE_MIN, Failovers, Written};
-use super::injection::Held;
-use super::ledger::{Ledger, Sink};
+use super::injection::{Held, Sink};
+use super::ledger::Ledger;
 use super::plan::rough;
 use super::{Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Summary, begin, rename};
 use crate::task::erased;
@@ -321,41 +321,50 @@ impl Shared {
         let others_active = Arc::new(move || active.load(Ordering::SeqCst) > 1);
         let began_ms = ledger.now_ms();
         let is_last = self.last == Some(planned.number);
-        let result =
-            match begin::begin(ledger, &self.held, &planned, is_last, self.is_rough, others_active).await {
-                Err(error) => ledger.fail(&planned, &error),
-                Ok(None) => FaultResult::Skipped,
-                Ok(Some(injected)) => {
-                    injected.note(&mut planned);
-                    planned.start_ms = began_ms;
-                    self.failovers.iter().for_each(Failovers::begin);
-                    let has_successor = ledger.testbed.members() > 1;
-                    let failovers = if has_successor { self.failovers.as_ref() } else { None };
-                    let mut watched = failovers.zip(injected.watched(planned.fault));
-                    let entry = ledger.open(&planned, injected);
-                    let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(entry.start_ms));
-                    let failover = async {
-                        if let Some((failovers, watched)) = &mut watched {
-                            watched.outlast_failover(&ledger.testbed, &failovers.written).await;
-                        }
-                        if !ends_with_failover {
-                            std::future::pending::<()>().await;
-                        }
-                    };
-                    tokio::select! {
-                        () = sleep(Duration::from_millis(duration_ms)) => {}
-                        _ = stopped.wait_for(|&stopped| stopped) => {}
-                        () = failover => {}
+        let result = match begin::begin(
+            &ledger.testbed,
+            &ledger.sink,
+            (&self.held, &ledger.data),
+            &planned,
+            is_last,
+            self.is_rough,
+            others_active,
+        )
+        .await
+        {
+            Err(error) => ledger.fail(&planned, &error),
+            Ok(None) => FaultResult::Skipped,
+            Ok(Some(injected)) => {
+                injected.note(&mut planned);
+                planned.start_ms = began_ms;
+                self.failovers.iter().for_each(Failovers::begin);
+                let has_successor = ledger.testbed.members() > 1;
+                let failovers = if has_successor { self.failovers.as_ref() } else { None };
+                let mut watched = failovers.zip(injected.watched(planned.fault));
+                let entry = ledger.open(&planned, injected);
+                let duration_ms = planned.duration_ms.min(self.end_ms.saturating_sub(entry.start_ms));
+                let failover = async {
+                    if let Some((failovers, watched)) = &mut watched {
+                        watched.outlast_failover(&ledger.testbed, &failovers.written).await;
                     }
-                    if ends_with_failover {
-                        planned.duration_ms = duration_ms.min(ledger.now_ms() - entry.start_ms);
+                    if !ends_with_failover {
+                        std::future::pending::<()>().await;
                     }
-                    if let Some((failovers, watched)) = watched {
-                        failovers.end(planned.number, watched, &ledger.testbed);
-                    }
-                    ledger.close(&planned, entry).await
+                };
+                tokio::select! {
+                    () = sleep(Duration::from_millis(duration_ms)) => {}
+                    _ = stopped.wait_for(|&stopped| stopped) => {}
+                    () = failover => {}
                 }
-            };
+                if ends_with_failover {
+                    planned.duration_ms = duration_ms.min(ledger.now_ms() - entry.start_ms);
+                }
+                if let Some((failovers, watched)) = watched {
+                    failovers.end(planned.number, watched, &ledger.testbed);
+                }
+                ledger.close(&planned, entry).await
+            }
+        };
         self.begin_pause();
         self.active.fetch_sub(1, Ordering::SeqCst);
         FaultRecord { planned, result }

@@ -7,7 +7,6 @@ use crate::testbed::Testbed;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
-use std::time::SystemTime;
 use std::{fs, io};
 
 /// A larger file is no file of settings.
@@ -20,7 +19,7 @@ const SETTINGS_BYTES_MAX: u64 = 1 << 20;
 pub async fn restore(testbed: &Testbed, image: &Path) -> Result<(), ClusterError> {
     let manifest = Manifest::read(image, &Manifest::of(testbed))
         .map_err(ClusterError::io(format!("reading the image {}", image.display())))?;
-    testbed.restores.lock().push(SystemTime::now());
+    testbed.note_restore();
     for (node, origin) in testbed.nodes().iter().zip(manifest.nodes) {
         let saved = data_in(image, node);
         let data = node.data.clone();

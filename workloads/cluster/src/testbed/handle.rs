@@ -76,7 +76,7 @@ pub struct Testbed {
     pub(super) tracers: Vec<TracerSlot>,
     /// The node that was last seen to lead.
     pub(crate) last_leader: SyncMutex<Option<NodeIndex>>,
-    pub(crate) restores: SyncMutex<Vec<SystemTime>>,
+    restores: SyncMutex<Vec<SystemTime>>,
     pub(super) versions: SyncMutex<Versions>,
 }
 
@@ -146,6 +146,10 @@ impl Testbed {
     /// The times at which all nodes got the data of a crash image or a backup, and so forgot what came after it.
     pub fn restores(&self) -> Vec<SystemTime> {
         self.restores.lock().clone()
+    }
+
+    pub(crate) fn note_restore(&self) {
+        self.restores.lock().push(SystemTime::now());
     }
 
     pub fn database(&self) -> &dyn Database {

@@ -14,7 +14,7 @@ use checker::sort::SharedSort;
 use futures_util::future::join_all;
 use rand::seq::SliceRandom;
 use serde_json::{Map, Value, json};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// Time for which a restore through a running server is tried again, since the store may still be electing a leader.
@@ -151,7 +151,7 @@ impl Taken {
 
     fn begin_restore(&self, scene: &Scene) {
         mark(scene, Mark::RestoreBegins, self.node);
-        scene.testbed.restores.lock().push(SystemTime::now());
+        scene.testbed.note_restore();
     }
 }
 
