@@ -10,7 +10,8 @@ use async_trait::async_trait;
 use cluster::faults::CustomName;
 use cluster::linux::proc;
 use cluster::testbed::{
-    Backups, Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Standing, Version, View, last_lines,
+    Backups, Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Standing, Version, View,
+    last_lines,
 };
 use cluster::{ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;

@@ -141,7 +141,6 @@ impl Table {
             {
                 self.nodes(verb, on)
             }
-            Damage::Fault { fault: Fault::Backup(_), on: Some(on), seed: None } => self.nodes("backup", on),
             Damage::Fault { fault, on, seed } => {
                 self.set("fault", fault.to_string());
                 on.iter().for_each(|nodes| self.nodes("on", nodes));

@@ -104,13 +104,14 @@ pub(super) enum Damage {
 }
 
 /// The steps that stand for a fault on the nodes that they name.
-pub(super) const SHORT_FORMS: [(&str, Fault); 6] = [
+pub(super) const SHORT_FORMS: [(&str, Fault); 7] = [
     ("kill", Fault::Kill(Target::One)),
     ("pause", Fault::Pause(Target::One)),
     ("upgrade", Fault::Upgrade(Switch::One)),
     ("rollback", Fault::Upgrade(Switch::Rollback)),
     ("join", Fault::Member(Change::Grow)),
     ("leave", Fault::Member(Change::Shrink)),
+    ("backup", Fault::BACKUP),
 ];
 
 impl Damage {

@@ -41,18 +41,13 @@ enum Course {
     /// The victim gets only reads, which would otherwise wait behind a write that lacks its majority.
     Reads,
     /// The cluster is quiet, and one role gets the first request after the fault.
-    First {
-        is_conditional: bool,
-        to: Asked,
-    },
+    First { is_conditional: bool, to: Asked },
     /// One link of the leader is cut meanwhile, and heals last.
     CutLink,
     /// The fault lasts longer than the store's timers.
     Outlast,
     /// A minute follows, without requests or under load.
-    Minute {
-        has_load: bool,
-    },
+    Minute { has_load: bool },
     /// The victim leads afterwards.
     Leads,
     /// The fault is a part of an operator's work.
@@ -109,7 +104,8 @@ impl Edge {
         };
         all.extend(Operation::all(stage).map(of_operation));
         if space.faults.contains(Fault::BACKUP) {
-            let edge = |rehearsal| Edge { fault: Fault::BACKUP, node: None, course: Course::Backup(rehearsal) };
+            let edge =
+                |rehearsal| Edge { fault: Fault::BACKUP, node: None, course: Course::Backup(rehearsal) };
             all.extend(Rehearsal::all(stage).into_iter().map(edge));
         }
         if space.may_fill_disk {
@@ -189,7 +185,9 @@ impl Edge {
             Course::Outlast => timers(stage),
             Course::Minute { .. } => MINUTE,
             Course::First { .. } | Course::CutLink => Duration::from_millis(QUIET_MS),
-            Course::Asked | Course::Reads | Course::Leads | Course::Operation(_) | Course::Backup(_) => Duration::ZERO,
+            Course::Asked | Course::Reads | Course::Leads | Course::Operation(_) | Course::Backup(_) => {
+                Duration::ZERO
+            }
         }
     }
 

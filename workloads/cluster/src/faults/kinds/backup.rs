@@ -68,7 +68,7 @@ impl Definition for Backup {
 /// The running members that may take the backup. Those that are cut off come first, since their data may be old.
 async fn candidates(scene: &mut Scene) -> Vec<NodeIndex> {
     let mut nodes = Vec::new();
-    for node in members(scene) {
+    for node in scene.testbed.current_members() {
         let runs = matches!(scene.testbed.state(node).await, ProcessState::Running { .. });
         nodes.extend((runs && (scene.named.is_empty() || scene.named.contains(&node))).then_some(node));
     }
@@ -101,7 +101,7 @@ impl Active for Taken {
 impl Taken {
     async fn restore_offline(&self, scene: &Scene, backups: &dyn Backups) -> Result<Value, FaultError> {
         let testbed = &scene.testbed;
-        let members = members(scene);
+        let members = scene.testbed.current_members();
         let mut killed = Map::new();
         let ends = join_all(members.iter().map(|&node| testbed.kill(node))).await;
         for (&node, end) in members.iter().zip(ends) {
@@ -126,7 +126,7 @@ impl Taken {
 
     async fn restore_online(&self, scene: &Scene, backups: &dyn Backups) -> Result<Value, FaultError> {
         let first = scene.leader().await.unwrap_or(self.node);
-        let mut members = members(scene);
+        let mut members = scene.testbed.current_members();
         members.shared_sort_by_key(|node| *node != first);
         // Requests in the middle of a restore would change the data that it is loading.
         let _held = backups.hold_clients().await;
@@ -153,10 +153,6 @@ impl Taken {
         mark(scene, Mark::RestoreBegins, self.node);
         scene.testbed.note_restore();
     }
-}
-
-fn members(scene: &Scene) -> Vec<NodeIndex> {
-    scene.testbed.indexes().take(scene.testbed.members()).collect()
 }
 
 fn mark(scene: &Scene, mark: Mark, node: NodeIndex) {
