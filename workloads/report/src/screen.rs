@@ -114,7 +114,7 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     let mut reasons = reasons(results).into_iter().filter(is_new).map(indented);
     let story = super::story(results, dir);
     match results.verdict {
-        Conclusion::Valid => screen.add(Priority::High, untested(results).map(indented)),
+        Conclusion::Valid => screen.add(Priority::High, untested_by_run(results).map(indented)),
         Conclusion::Unknown => {
             screen.add(Priority::Always, reasons.next());
             screen.add(Priority::Low, reasons.take(2));
@@ -209,13 +209,8 @@ fn add_anomaly(screen: &mut Screen, results: &Results) {
     screen.add_witness(&anomaly.text);
 }
 
-/// The untested things that a reader could think `valid` covers.
-fn untested(results: &Results) -> impl Iterator<Item = String> {
-    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
-    untested_by_run(results).chain(checks.flat_map(figures::uncompared))
-}
-
-/// The same without those that the checks of its histories tell.
+/// The untested things that a reader could think `valid` covers. The answers that a check did not compare are left to the report,
+/// since no flag or key changes them.
 pub fn untested_by_run(results: &Results) -> impl Iterator<Item = String> {
     let has_steps = results.checks.iter().any(|check| check.counts.contains_key("steps"));
     let remedy = if has_steps { "add a step that injects one" } else { "name some with --faults" };
@@ -336,6 +331,16 @@ mod tests {
             lines,
             ["  not tested: faults; name some with --faults", "  not tested: a kill of all nodes"]
         );
+    }
+
+    #[test]
+    fn counts_of_uncompared_answers_stay_off_the_screen() {
+        let counts = [("versions of events not compared".to_owned(), 6)].into();
+        let mut results = crowded();
+        results.workloads[0].checks = vec![Check { counts, ..Check::default() }];
+        assert!(!shown(&results).contains("not compared"));
+        let verbose = crate::text(&results, Path::new("out"), false);
+        assert!(verbose.contains("versions of events not compared: 6"), "{verbose}");
     }
 
     #[test]
