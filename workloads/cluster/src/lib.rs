@@ -9,6 +9,7 @@
 //! A [`Cluster`] is a testbed whose store is a [`System`]: etcd or Assay's server. Only [`etcd`] knows their API.
 
 pub mod backoff;
+mod clock_bounds;
 mod error;
 pub mod etcd;
 pub mod events;
@@ -27,6 +28,7 @@ pub mod task;
 pub mod testbed;
 pub mod virtual_time;
 
+pub use clock_bounds::ClockBounds;
 pub use error::{ClusterError, Tool};
 pub use etcd::Cluster;
 pub use hosts::latency::Delays;

@@ -214,6 +214,9 @@ pub fn describe(f: &str, value: &Value) -> String {
     // The nemesis records the exact fault and its nodes or groups. The other fields are only in the report.
     let name = fields.get("fault").and_then(Value::as_str).unwrap_or(f);
     match fields.get("groups").or_else(|| fields.get("nodes")) {
+        Some(hit) if f == "clock" && value["seconds"].is_number() => {
+            format!("{name} {} by {} s", plain(hit), value["seconds"].as_f64().unwrap_or_default().abs())
+        }
         Some(hit) => format!("{name} {}", plain(hit)),
         None if value["type"].is_string() && value["from"].is_array() => {
             format!(

@@ -24,6 +24,7 @@ pub use job::Job;
 pub use job::Outcome;
 pub use job::Stopped;
 pub use request::Action;
+pub use request::ClockState;
 pub use request::Counts;
 pub use request::DiskState;
 pub use request::Effect;

@@ -20,6 +20,19 @@ pub const PROBE_PORT: u16 = 7;
 /// A host has its own ports, TCP loopback, clock and disk, and is known by its address.
 pub type Host = Ipv4Addr;
 
+/// How the clocks of a host differ from the harness's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockState {
+    /// Of the time of day.
+    pub offset_ns: i64,
+    /// The rate by which the monotonic clock runs fast, and all that it has gained.
+    pub fast_ppm: u32,
+    pub lead_ns: i64,
+    /// The turns in which a server has read the time of day while it had an offset, and the monotonic clock while it ran fast.
+    pub shifted_reads: u64,
+    pub fast_reads: u64,
+}
+
 /// A comment names the answer, if there is one.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Request {
@@ -36,10 +49,15 @@ pub enum Request {
     },
     SetClock {
         host: Host,
-        offset_s: i64,
+        offset_us: i64,
     },
-    /// The offset of the host's time of day, if a server has read it since it was set.
-    ClockReading(Host),
+    /// Makes the monotonic clock of a host run fast, by parts per million. It keeps the time that it has gained.
+    SetRate {
+        host: Host,
+        fast_ppm: u32,
+    },
+    /// The [`ClockState`] of a host.
+    ClockState(Host),
     /// Replaces the rules of a layer. The effects of all layers add up.
     SetRules {
         layer: u8,

@@ -3,6 +3,7 @@
 mod broken_nodes;
 mod browser;
 mod check_adapter;
+mod clocks;
 mod compose;
 mod guest;
 mod load;

@@ -6,7 +6,7 @@ use crate::task::erased;
 use crate::testbed::{
     Admin, Database, Launch, Layout, Members, Rollback, Roster, SnapshotParts, Version, View,
 };
-use crate::{ClusterError, Node, NodeIndex, Spec, System};
+use crate::{ClockBounds, ClusterError, Node, NodeIndex, Spec, System};
 use async_trait::async_trait;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
@@ -26,6 +26,10 @@ use tonic::{Code, Status};
 const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 /// The metric with which our own server reports the time of day.
 const TIME_METRIC: &str = "assay_time_seconds";
+/// etcd warns of a peer whose clock differs by more. Source: etcd, rafthttp/probing_status.go.
+const SKEW_OF_ETCD: Duration = Duration::from_secs(1);
+/// Our own server's guarantees do not depend on the time of day.
+const SKEW_OF_ASSAY: Duration = Duration::from_hours(24);
 /// Timeout and maximum size in bytes of the page of metrics.
 const METRICS_TIMEOUT: Duration = Duration::from_secs(2);
 const METRICS_BYTES_MAX: u64 = 1 << 20;
@@ -143,6 +147,14 @@ impl Database for Etcd {
     /// Temporary files and images that were set aside are never read.
     fn is_data(&self, file: &Path) -> bool {
         file.extension().is_none_or(|extension| extension != "tmp" && extension != "damaged")
+    }
+
+    fn clock_bounds(&self) -> ClockBounds {
+        let skew = match self.spec.system {
+            System::Etcd { .. } => SKEW_OF_ETCD,
+            System::Assay { .. } => SKEW_OF_ASSAY,
+        };
+        ClockBounds { skew: Some(skew), drift_ppm: None }
     }
 
     async fn time_of_day(&self, node: &Node) -> Result<f64, String> {

@@ -26,19 +26,27 @@ const PROMISED: [Family; 14] = [
     Family::Admin,
 ];
 
-/// For a store with etcd's API, `all` stands for all faults of its promise. A rollback is tried only if it is named.
+/// For a store with etcd's API, `all` and `clock` stand only for the faults of its promise, which has no drift. A rollback is tried only
+/// if it is named.
 pub fn fault_names(name: &str) -> Option<Vec<Fault>> {
-    match name {
-        "all" => Some(Fault::all().filter(|fault| PROMISED.contains(&fault.family())).collect()),
-        "upgrade" => Some(vec![Fault::Upgrade(Switch::Rolling)]),
-        _ => None,
-    }
+    let families: &[Family] = match name {
+        "all" => &PROMISED,
+        "clock" => &[Family::Clock],
+        "upgrade" => return Some(vec![Fault::Upgrade(Switch::Rolling)]),
+        _ => return None,
+    };
+    let is_promised =
+        |fault: &Fault| families.contains(&fault.family()) && !fault.needs().contains(&Need::Drift);
+    Some(Fault::all().filter(is_promised).collect())
 }
 
 /// Why a cluster cannot meet a need on this machine. For a `netns` cluster, the process must have entered its namespaces.
 pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<Lack> {
     match need {
         Need::TimeOfDay if !virtual_time::is_chosen() => lack_of_time_of_day(kind, system),
+        Need::Drift => {
+            Lack::always("this store promises no drift, since the leader's clock measures its leases")
+        }
         Need::DataFiles if kind == Kind::Compose => {
             Lack::always("the data of containers is out of reach; use --cluster netns or local")
         }
@@ -76,7 +84,7 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
 fn lack_of_time_of_day(kind: Kind, system: &System) -> Option<Lack> {
     match system {
         System::Etcd { .. } if kind != Kind::Compose => {
-            Lack::always("libfaketime does not reach a program in Go, such as etcd; clock-monotonic does")
+            Lack::always("libfaketime does not reach a program in Go, such as etcd; use clock-monotonic")
         }
         System::Etcd { .. } => Need::TimeOfDay.lack_of_hosts(kind),
         System::Assay { .. } => Need::TimeOfDay.lack_of_hosts(kind).or_else(|| {

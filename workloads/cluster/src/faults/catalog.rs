@@ -155,6 +155,11 @@ impl Fault {
         self.needs().iter().any(|need| matches!(need, Need::Disks | Need::SlowDisks))
     }
 
+    /// Whether it sets the clocks of running nodes apart, by a skew or a drift.
+    pub fn parts_clocks(self) -> bool {
+        self.needs().iter().any(|need| matches!(need, Need::TimeOfDay | Need::Drift))
+    }
+
     /// Whether no other fault may be active at the same time.
     pub(super) fn runs_alone(self) -> bool {
         matches!(self.family(), Family::File | Family::Delete | Family::Backup)

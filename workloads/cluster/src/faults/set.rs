@@ -127,7 +127,7 @@ pub(super) mod tests {
         assert_eq!(set("all"), set("*"));
         let of_etcd = |text| FaultSet::parse(text, &[], etcd::fault_names).unwrap();
         assert_eq!(of_etcd("disk,syscall,client"), set("disk-*,syscall-*,client-*"));
-        assert_eq!(of_etcd("all,file,upgrade-*,delete,message,backup"), set("*"));
+        assert_eq!(of_etcd("all,file,upgrade-*,delete,message,backup,clock-fast,clock-slow"), set("*"));
         assert!(!of_etcd("all").families().contains(&Family::File));
     }
 

@@ -106,7 +106,7 @@ impl Family {
             Family::Cpu => "a process gets a tenth of the CPU time",
             Family::Memory => "allocations fail, and the process may crash",
             Family::Clock => {
-                "the time of day jumps (libfaketime); a restart with another uptime (time namespace)"
+                "the time of day jumps, or a clock runs fast, by the stated skew or drift; a restart with another uptime"
             }
             Family::Member => {
                 "members join, leave, are replaced, or added as learners; the leader hands over"

@@ -63,6 +63,7 @@ impl Need {
                 never("clocks are set where the harness starts the processes; use --cluster netns or local")
             }
             (Need::TimeOfDay, Kind::Netns | Kind::Local) => no_libfaketime().and_then(not_here),
+            (Need::Drift, _) => not_here("only virtual time can change the rate of a clock".to_owned()),
             (Need::Uptime, Kind::Netns | Kind::Local) => no_time_namespaces(kind),
             // The answer depends on the kind of store.
             (

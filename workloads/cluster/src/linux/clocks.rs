@@ -9,8 +9,9 @@
 
 use crate::{ClusterError, Node};
 use nix::libc;
+use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 use std::{fs, io};
@@ -34,34 +35,46 @@ pub(crate) fn is_dynamic() -> bool {
     fs::read_to_string("/proc/self/maps").is_ok_and(is_libc)
 }
 
-/// Makes a process read its time-of-day offset from the node's file.
-pub(crate) fn follow_file(command: &mut Command, node: &Node) -> Result<(), ClusterError> {
-    let Some(library) = library() else {
-        return Err(ClusterError::Spec("libfaketime is gone since the run began".to_owned()));
-    };
-    set_offset(node, 0)?;
-    command
-        .env("LD_PRELOAD", library)
-        .env("FAKETIME_TIMESTAMP_FILE", file(node))
-        .env("FAKETIME_NO_CACHE", "1")
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+pub fn required_library() -> Result<PathBuf, ClusterError> {
+    library().ok_or_else(|| ClusterError::Spec("libfaketime is gone since the run began".to_owned()))
+}
+
+/// The variables with which libfaketime takes the offset of the time of day from a file.
+pub fn variables(file: &Path) -> [(&'static str, &OsStr); 3] {
+    [
+        ("FAKETIME_TIMESTAMP_FILE", file.as_os_str()),
+        ("FAKETIME_NO_CACHE", "1".as_ref()),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".as_ref()),
+    ]
+}
+
+/// Makes a process read its time-of-day offset from the node's file, and puts this offset there. `preload` is the variable for the library.
+pub(crate) fn follow_file(
+    command: &mut Command,
+    preload: &str,
+    node: &Node,
+    offset_us: i64,
+) -> Result<(), ClusterError> {
+    // The process may run in another folder.
+    let file = path::absolute(offset_file(&node.log)).map_err(ClusterError::io("looking for the logs"))?;
+    set_offset(&file, offset_us)?;
+    command.env(preload, required_library()?).envs(variables(&file));
     Ok(())
 }
 
-/// Changes the time of day of a process that follows the node's file.
-pub(crate) fn set_offset(node: &Node, seconds: i64) -> Result<(), ClusterError> {
-    write_offset(&file(node), seconds)
+/// The file with the offset of the node that has this log. Its folder holds only such files, so a container may mount it.
+pub fn offset_file(log: &Path) -> PathBuf {
+    log.with_file_name("clocks").join(log.file_name().unwrap_or_default()).with_extension("clock")
 }
 
-fn file(node: &Node) -> PathBuf {
-    node.log.with_extension("clock")
-}
-
-/// Replaces the file atomically, because the process may read it at any moment.
-fn write_offset(path: &Path, seconds: i64) -> Result<(), ClusterError> {
-    let new = path.with_extension("clock-new");
-    let written = fs::write(&new, format!("{seconds:+}\n")).and_then(|()| fs::rename(&new, path));
-    written.map_err(ClusterError::io(format!("writing {}", path.display())))
+/// Changes the time of day of the processes that follow a file. They may read it at any moment, so it is replaced atomically.
+pub fn set_offset(file: &Path, offset_us: i64) -> Result<(), ClusterError> {
+    let new = file.with_extension("clock-new");
+    // A decimal point would depend on the server's locale.
+    fs::create_dir_all(file.with_file_name(""))
+        .and_then(|()| fs::write(&new, format!("{offset_us:+}e-6\n")))
+        .and_then(|()| fs::rename(&new, file))
+        .map_err(ClusterError::io(format!("writing {}", file.display())))
 }
 
 /// Starts a process in a time namespace with additional uptime, in whole seconds.
@@ -106,8 +119,8 @@ mod tests {
     fn an_offset_is_written_as_libfaketime_reads_it() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("n1.clock");
-        for (seconds, text) in [(0, "+0\n"), (3600, "+3600\n"), (-60, "-60\n")] {
-            write_offset(&path, seconds).unwrap();
+        for (offset_us, text) in [(0, "+0e-6\n"), (250_000, "+250000e-6\n"), (-60, "-60e-6\n")] {
+            set_offset(&path, offset_us).unwrap();
             assert_eq!(fs::read_to_string(&path).unwrap(), text);
         }
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "nothing else is left");

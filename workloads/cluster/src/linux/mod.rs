@@ -1,7 +1,7 @@
 //! The mechanisms of one machine from which hosts and faults are built: processes, disks, clocks and packets.
 
 pub mod address;
-pub(crate) mod clocks;
+pub mod clocks;
 pub mod disk;
 pub mod iptables;
 pub(crate) mod memory;

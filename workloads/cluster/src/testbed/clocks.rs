@@ -1,37 +1,111 @@
-//! Faults on the clocks of a node.
+//! Faults on the clocks of the nodes.
 
 use super::Testbed;
 use crate::linux::clocks;
 use crate::linux::subnet::address;
 use crate::virtual_time::ask;
 use crate::{ClusterError, NodeIndex, ProcessState};
+use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use supervisor::Request;
+use supervisor::{ClockState, Request};
+
+/// The values that one fault gives to the clock of its node, and to those of all other nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Shift<T> {
+    pub(crate) node: NodeIndex,
+    pub(crate) own: T,
+    pub(crate) others: T,
+}
+
+/// The shifts in force with the numbers of their faults, the oldest first. They never add up, so that simultaneous faults stay within
+/// the bounds of a single one.
+#[derive(Debug, Default)]
+pub(super) struct Shifts<T>(Vec<(u64, Shift<T>)>);
+
+impl<T: Copy + Default + PartialEq> Shifts<T> {
+    pub(super) fn of(&self, node: NodeIndex) -> T {
+        let mut shifts = self.0.iter().map(|(_, shift)| shift);
+        match shifts.clone().rfind(|shift| shift.node == node) {
+            Some(shift) => shift.own,
+            None => shifts.next_back().map(|shift| shift.others).unwrap_or_default(),
+        }
+    }
+
+    /// Replaces or removes the shift of a fault. Returns the nodes whose value has changed, with the new one.
+    fn set(&mut self, fault: u64, shift: Option<Shift<T>>, nodes: usize) -> Vec<(NodeIndex, T)> {
+        let nodes = (0..nodes).map(NodeIndex);
+        let before: Vec<T> = nodes.clone().map(|node| self.of(node)).collect();
+        self.0.retain(|(number, _)| *number != fault);
+        self.0.extend(shift.map(|shift| (fault, shift)));
+        let after = nodes.map(|node| (node, self.of(node)));
+        after.zip(before).filter(|((_, new), old)| new != old).map(|(changed, _)| changed).collect()
+    }
+
+    fn faults(&self) -> Vec<u64> {
+        self.0.iter().map(|(number, _)| *number).collect()
+    }
+}
+
+fn seconds_since_1970() -> f64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64()
+}
 
 impl Testbed {
-    /// Changes the time of day that a node's processes see, by this many seconds.
-    pub(crate) fn set_time_of_day(&self, index: NodeIndex, seconds: i64) -> Result<(), ClusterError> {
+    /// Moves the time of day that the nodes' processes see, in µs, on behalf of a fault. `None` ends its shift.
+    pub(crate) fn shift_time_of_day(
+        &self,
+        fault: u64,
+        shift: Option<Shift<i64>>,
+    ) -> Result<(), ClusterError> {
         if !self.has_clocks {
             return Err(ClusterError::Spec("the clocks of this cluster cannot be set".to_owned()));
         }
-        if self.hosts().has_virtual_time() {
-            return ask(&Request::SetClock { host: address(index), offset_s: seconds });
+        // The lock keeps the writes of two faults in order.
+        let mut offsets = self.offsets_us.lock();
+        for (index, offset_us) in offsets.set(fault, shift, self.nodes().len()) {
+            if self.hosts().has_virtual_time() {
+                ask::<()>(&Request::SetClock { host: address(index), offset_us })?;
+            } else {
+                clocks::set_offset(&clocks::offset_file(&self.node(index).log), offset_us)?;
+            }
         }
-        clocks::set_offset(self.node(index), seconds)
+        Ok(())
     }
 
-    /// Difference between the time of day that a server reports and ours, in seconds.
-    pub(crate) async fn time_of_day_off(&self, index: NodeIndex) -> Result<f64, ClusterError> {
+    /// The offset that the faults in force give to a node's time of day.
+    pub(crate) fn offset_us(&self, index: NodeIndex) -> i64 {
+        self.offsets_us.lock().of(index)
+    }
+
+    /// The offsets of a server's time of day that fit its answer, in seconds.
+    pub(crate) async fn clock_reading(&self, index: NodeIndex) -> Result<RangeInclusive<f64>, ClusterError> {
+        let asked = seconds_since_1970();
         let told = self.database().time_of_day(self.node(index)).await.map_err(ClusterError::Spec)?;
-        Ok(told - SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64())
+        let resolution = if told.fract() == 0.0 { 1.0 } else { 0.001 };
+        Ok(told - seconds_since_1970()..=told + resolution - asked)
     }
 
-    /// The same, but on virtual time the supervisor tells what the server has read; `None` if it has not looked since the change.
-    pub(crate) async fn clock_reading(&self, index: NodeIndex) -> Result<Option<f64>, ClusterError> {
-        if self.hosts().has_virtual_time() {
-            return ask(&Request::ClockReading(address(index)));
+    /// Makes monotonic clocks run fast, in parts per million, on behalf of a fault. `None` ends its shift. It needs virtual time.
+    pub(crate) fn shift_rates(&self, fault: u64, shift: Option<Shift<u32>>) -> Result<(), ClusterError> {
+        let mut rates = self.rates_ppm.lock();
+        for (index, fast_ppm) in rates.set(fault, shift, self.nodes().len()) {
+            ask::<()>(&Request::SetRate { host: address(index), fast_ppm })?;
         }
-        self.time_of_day_off(index).await.map(Some)
+        Ok(())
+    }
+
+    /// It needs virtual time.
+    pub(crate) fn clock_state(&self, index: NodeIndex) -> Result<ClockState, ClusterError> {
+        ask(&Request::ClockState(address(index)))
+    }
+
+    /// Ends the shifts of all faults.
+    pub(super) fn reset_clocks(&self) -> Result<(), ClusterError> {
+        self.uptimes.lock().clear();
+        let of_offsets = self.offsets_us.lock().faults();
+        let of_rates = self.rates_ppm.lock().faults();
+        of_offsets.into_iter().try_for_each(|fault| self.shift_time_of_day(fault, None))?;
+        of_rates.into_iter().try_for_each(|fault| self.shift_rates(fault, None))
     }
 
     /// Sets the additional uptime that a node's processes see, from the next start on; `None` for the real uptime.
@@ -54,5 +128,29 @@ impl Testbed {
             ProcessState::Running { pid } | ProcessState::Paused { pid } => clocks::uptime_offset(pid),
             ProcessState::Killed | ProcessState::Exited { .. } => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn simultaneous_shifts_do_not_add_up() {
+        let nodes = [0, 1, 2].map(NodeIndex);
+        let mut shifts = Shifts::default();
+        let mut after = |fault, shift: Option<(usize, i64)>| {
+            shifts.set(
+                fault,
+                shift.map(|(at, own)| Shift { node: nodes[at], own, others: -own }),
+                nodes.len(),
+            );
+            nodes.map(|node| shifts.of(node))
+        };
+        assert_eq!(after(1, Some((0, 250))), [250, -250, -250]);
+        assert_eq!(after(2, Some((1, -250))), [250, -250, 250]);
+        assert_eq!(after(1, None), [250, -250, 250]);
+        assert_eq!(after(2, Some((1, 250))), [-250, 250, -250]);
+        assert_eq!(after(2, None), [0, 0, 0]);
     }
 }

@@ -1,7 +1,7 @@
 //! What the nemesis needs to know of a store.
 
 use super::{Backups, Launch, Rollback, Script, Version};
-use crate::{ClusterError, Node, NodeIndex};
+use crate::{ClockBounds, ClusterError, Node, NodeIndex};
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -75,6 +75,10 @@ pub trait Database: Send + Sync + Debug {
     /// Repairs the damaged files of a server that does not run, and returns the output; `None` if the store has no way.
     async fn repair(&self, _node: &Node) -> Option<Result<String, String>> {
         None
+    }
+
+    fn clock_bounds(&self) -> ClockBounds {
+        ClockBounds::default()
     }
 
     /// The time of day that a server reports, in seconds since 1970.

@@ -1,5 +1,6 @@
 //! The nodes of a run: their servers and links.
 
+use super::clocks::Shifts;
 use super::tracer::TracerSlot;
 use super::{Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Versions};
 use crate::linux::clocks;
@@ -64,6 +65,10 @@ pub struct Testbed {
     database: Arc<dyn Database>,
     hosts: Arc<dyn Hosts>,
     pub(super) has_clocks: bool,
+    /// Of the time of day.
+    pub(super) offsets_us: SyncMutex<Shifts<i64>>,
+    /// By which the monotonic clocks run fast.
+    pub(super) rates_ppm: SyncMutex<Shifts<u32>>,
     /// Additional machine uptime that the node's next process sees.
     pub(super) uptimes: SyncMutex<BTreeMap<NodeIndex, Duration>>,
     cuts: Mutex<Cuts>,
@@ -98,6 +103,8 @@ impl Testbed {
             database,
             hosts,
             has_clocks: clocks,
+            offsets_us: SyncMutex::default(),
+            rates_ppm: SyncMutex::default(),
             uptimes,
             cuts,
             excused,
@@ -236,7 +243,8 @@ impl Testbed {
             return Ok(launch);
         }
         if self.has_clocks {
-            clocks::follow_file(&mut launch.command, node)?;
+            let offsets = self.offsets_us.lock();
+            clocks::follow_file(&mut launch.command, launch.preload, node, offsets.of(node.index))?;
         }
         if let Some(by) = extra_uptime {
             clocks::begin_later(&mut launch.command, by);
@@ -301,12 +309,8 @@ impl Testbed {
     /// # Errors
     /// The first error. The remaining steps are still attempted.
     pub async fn heal(&self) -> Result<(), ClusterError> {
-        let mut outcome = self.mend_all().await;
-        self.uptimes.lock().clear();
+        let mut outcome = self.mend_all().await.and(self.reset_clocks());
         for index in self.indexes() {
-            if self.has_clocks {
-                outcome = outcome.and(self.set_time_of_day(index, 0));
-            }
             outcome = outcome.and(self.unlimit_memory(index).await);
             outcome = outcome.and(self.resume(index).await.map(drop));
             if self.database.limits().restarts_crashed

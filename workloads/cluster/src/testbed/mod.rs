@@ -25,6 +25,7 @@ pub use crate::linux::disk::work::Work;
 pub use crate::linux::process::{last_lines, log_arrivals};
 pub use backups::Backups;
 pub use child::Process;
+pub(crate) use clocks::Shift;
 pub(crate) use database::SnapshotParts;
 pub use database::{Admin, Custom, Database, Limits, Members, View};
 pub(crate) use failpoint::{Armed, Failpoint, Tampering};

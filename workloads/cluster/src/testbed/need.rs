@@ -23,6 +23,8 @@ pub enum Need {
     SlowDisks,
     /// The time of day of a running process can be changed.
     TimeOfDay,
+    /// The store states a drift, and the monotonic clock of a running process can run fast.
+    Drift,
     /// A process can start with a different uptime.
     Uptime,
     /// Links between nodes can be cut and probed.
@@ -66,6 +68,7 @@ impl Need {
             | Need::Disks
             | Need::SlowDisks
             | Need::TimeOfDay
+            | Need::Drift
             | Need::Uptime
             | Need::Links
             | Need::DataFiles

@@ -42,6 +42,9 @@ impl Form for Compose {
             Need::Disks | Need::SlowDisks | Need::DataFiles => {
                 Containers::lack(need).or_else(|| Lack::always(self.no_disk.as_deref()?))
             }
+            Need::TimeOfDay => {
+                Lack::always("a jump needs the server's time as its proof; write a system file with [compose] and `clock`")
+            }
             _ if need.is_of_hosts() => Containers::lack(need),
             _ => Lack::always(
                 "a compose file tells too little about the store, such as its leader; write a system file with [compose]",

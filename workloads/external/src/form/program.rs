@@ -52,6 +52,7 @@ impl Form for Program {
                 netns::available().err().map(|why| Lack { text: why.to_string(), of_machine: true })
             }),
             Need::Syscalls | Need::Uptime => need.lack_of_hosts(Kind::Local),
+            Need::Drift => Lack::always("a program states no drift; write a system file with `clock-drift`"),
             Need::TimeOfDay
             | Need::Backups
             | Need::Members

@@ -13,7 +13,7 @@ use cluster::testbed::{
     Backups, Custom, Database, Launch, Limits, Members, Port, Rollback, Script, Standing, Version, View,
     last_lines,
 };
-use cluster::{ClusterError, Node, NodeIndex};
+use cluster::{ClockBounds, ClusterError, Node, NodeIndex};
 use futures_util::future::join_all;
 use remote::compose::Containers;
 use serde_json::{Map, Value, json};
@@ -166,9 +166,15 @@ impl Database for Scripted {
         Some(self.scripts.run(node.index, "repair", &script).await)
     }
 
+    fn clock_bounds(&self) -> ClockBounds {
+        self.file().clock_bounds()
+    }
+
     async fn time_of_day(&self, node: &Node) -> Result<f64, String> {
         let text = self.file().clock.as_deref().ok_or("the file has no `clock`")?;
-        let output = self.scripts.look(node.index, "clock", text).await?;
+        // In a container the script too would follow the node's clock, and could prove a jump that the server has missed.
+        let text = format!("export FAKETIME=+0; {text}");
+        let output = self.scripts.look(node.index, "clock", &text).await?;
         let seconds = output.split_whitespace().next().and_then(|word| word.parse().ok());
         seconds
             .ok_or_else(|| format!("`clock` printed {:?} instead of seconds since 1970", last_lines(&output)))

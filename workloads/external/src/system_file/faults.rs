@@ -31,7 +31,12 @@ impl SystemFile {
 
     /// The faults of a run that names none, as a value of `--faults`; `None` without the key `faults`.
     pub fn default_faults(&self) -> Option<String> {
-        let names: Vec<&str> = self.faults.as_ref()?.iter().map(|name| &*name.0).collect();
+        let mut names: Vec<&str> = self.faults.as_ref()?.iter().map(|name| &*name.0).collect();
+        for name in self.clock_faults() {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
         Some(if names.is_empty() { "none".to_owned() } else { names.join(",") })
     }
 
@@ -83,6 +88,7 @@ impl SystemFile {
                 Lack::always("the store promises no rollback; if it does, add `rollback = true` to [upgrade]")
             }
             Need::TimeOfDay => add(self.clock.is_some() || cluster::virtual_time::is_chosen(), "`clock`"),
+            Need::Drift => add(self.clock_drift.is_some(), "`clock-drift`"),
             Need::Custom(name) => {
                 match CustomName::new(name).and_then(|own| self.custom_faults.get(&OwnFault(own))) {
                     Some(own) if matches!(own.target(), Target::Leader | Target::Follower) => {

@@ -1,5 +1,6 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
+mod clocks;
 pub(crate) mod compose_file;
 mod compose_hosts;
 mod compose_table;
@@ -79,6 +80,11 @@ pub struct SystemFile {
     pub(crate) restore: Option<String>,
     pub(crate) restore_online: Option<String>,
     pub(crate) clock: Option<String>,
+    #[serde(default, deserialize_with = "clocks::skew")]
+    clock_skew: Option<Duration>,
+    /// In parts per million.
+    #[serde(default, deserialize_with = "clocks::drift")]
+    clock_drift: Option<u32>,
     #[serde(default, deserialize_with = "list")]
     pub(crate) log_files: Vec<Glob>,
     #[serde(default, deserialize_with = "list")]
@@ -176,6 +182,7 @@ impl SystemFile {
         (self.user, self.image, self.memory, self.fault_time) = Default::default();
         (self.groups, self.vary, self.recovered, self.compose) = Default::default();
         self.faults = Some(Vec::new());
+        (self.clock_skew, self.clock_drift) = (None, None);
         self.requires.retain(|requirement| !requirement.server_only);
         Ok(())
     }

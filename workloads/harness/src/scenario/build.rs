@@ -50,6 +50,14 @@ impl From<Vec<String>> for Nodes {
 }
 
 impl Step {
+    /// The fault of the catalogue that it begins, if it names one.
+    pub fn named_fault(&self) -> Option<Fault> {
+        match self {
+            Step::Break(Break { damage: Damage::Fault { fault, .. }, .. }) => Some(*fault),
+            _ => None,
+        }
+    }
+
     pub fn sleep_ms(time: impl Into<Span>) -> Step {
         Step::Sleep(time.into())
     }

@@ -121,7 +121,7 @@ impl RemoteServer {
 #[async_trait]
 impl Server for RemoteServer {
     async fn start(&mut self, _: &Node, launch: Launcher<'_>, _: &dyn Hosts) -> Result<u32, ClusterError> {
-        let Launch { command, user, talk } = launch()?;
+        let Launch { command, user, talk, .. } = launch()?;
         let text = |word: &OsStr| word.to_string_lossy().into_owned();
         let copy = self.programs.get(&PathBuf::from(command.get_program())).cloned();
         let program = copy.unwrap_or_else(|| text(command.get_program()));

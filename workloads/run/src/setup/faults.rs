@@ -1,6 +1,6 @@
 //! The faults of a run: those that its request names, as far as the store can have them.
 
-use super::power_loss::explain;
+use super::clock_choice::explain;
 use super::store::{Origin, Remark, StoreKind};
 use crate::failure::Failure;
 use crate::request::{Cluster, Request};
@@ -175,9 +175,11 @@ pub(super) fn gaps_of(request: &Request, tested: &dyn StoreKind) -> Gaps {
 
 /// Whether other hosts would allow the fault, without a change to the store's files.
 fn is_of_hosts(tested: &dyn StoreKind, fault: Fault, lack: &Lack) -> bool {
+    let users_file = tested.properties().file.filter(|file| !file.is_built_in());
+    let is_stated = users_file.is_some_and(|file| file.clock_faults().any(|name| name == fault.to_string()));
     let is_up_to_hosts = |need: Need| match need {
-        // It also needs a key of the system file.
-        Need::TimeOfDay => lack.of_machine,
+        // They may also need a key of the system file. On virtual time, a stated skew or drift needs no other.
+        Need::TimeOfDay | Need::Drift => lack.of_machine || is_stated,
         _ => need.is_of_hosts() && (lack.of_machine || !tested.properties().is_routed),
     };
     fault.needs().into_iter().all(|need| is_up_to_hosts(need) || tested.lack(need).is_none())

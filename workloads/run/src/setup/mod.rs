@@ -3,10 +3,10 @@
 mod baseline;
 mod bounds;
 mod branching;
+mod clock_choice;
 mod effects;
 pub mod faults;
 pub mod known_bugs;
-mod power_loss;
 pub mod promise;
 mod remote;
 mod repeat;
@@ -24,9 +24,9 @@ pub mod workloads;
 
 pub use baseline::read_baseline;
 pub use bounds::{check_bounds, resolve};
+pub use clock_choice::choose_clock;
 pub use effects::{Resolved, check_command, check_search};
 pub use faults::{faults_of, named_faults_of};
-pub use power_loss::choose_clock;
 pub use repeat::{command, pin_clock_start, with_pinned_defaults};
 pub use rights::choose_rights_of_pods;
 pub use setting::{Run, Setting};

@@ -17,8 +17,10 @@ pub const ALWAYS: &str = "client-slow,client-cut,cpu-one";
 pub const OPERATIONS: &str = "upgrade,member-grow,member-shrink";
 
 /// Faults with their special cases, each before the row of its own.
-const SPECIAL_CASES: [(&str, &str); 8] = [
+const SPECIAL_CASES: [(&str, &str); 9] = [
     ("upgrade-rolling", "upgrade-one"),
+    // A jump that ends is also one in the other direction.
+    ("clock-forward", "clock-strobe"),
     ("kill-minority", "kill-one"),
     (
         "kill-one",

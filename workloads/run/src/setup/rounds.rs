@@ -45,6 +45,10 @@ pub struct Space {
     /// Whether a flag or a file of the user lists the workloads.
     pub names_workloads: bool,
     pub faults: FaultSet,
+    /// Further clock faults of the promise, which are possible only in rounds on virtual time.
+    pub virtual_faults: FaultSet,
+    /// Whether the store promises a skew or a drift, which then holds beside any other fault.
+    pub has_clock_bounds: bool,
     /// The names of faults and families that the user gave. Each needs a turn with one of its faults.
     pub named_faults: BTreeMap<String, FaultSet>,
     /// Whether faults end processes only if these have stored something.

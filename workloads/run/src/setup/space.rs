@@ -1,14 +1,15 @@
 //! Turns the request and the store of a search into the choices of its rounds.
 
 use super::branching::are_images_possible;
+use super::clock_choice::{explain, would_help};
 use super::faults::{Gaps, faults_of, gaps_of, has_similar, named_faults_of, trigger_of};
-use super::power_loss::explain;
 use super::store::{Properties, StoreKind};
 use crate::failure::Failure;
 use crate::request::Request;
 use crate::setup::promise;
 use crate::setup::rounds::{Choice, Space};
 use crate::trial::Width;
+use cluster::Lack;
 use cluster::faults::{DiskTrouble, Effect, Family, Fault, FaultSet};
 use cluster::testbed::Need;
 use external::SystemFile;
@@ -142,13 +143,17 @@ fn add_faults(
         let sets = names.split(',').flat_map(|name| tested.parse_faults(name));
         sets.flat_map(|set| Vec::from_iter(set.iter())).collect()
     };
-    let mut promised = promise::with_special_cases(&if is_named {
+    let stated_clocks = file.into_iter().flat_map(SystemFile::clock_faults).collect::<Vec<_>>().join(",");
+    space.has_clock_bounds = !stated_clocks.is_empty();
+    let of_keys = if request.faults.names.is_none() { parse(&stated_clocks) } else { FaultSet::default() };
+    let chosen = if is_named {
         // Rounds with more nodes than the store's own can have further faults.
         let named = space.named_faults.values().flat_map(FaultSet::iter);
         faults_of(request, tested, &mut Vec::new())?.0.iter().chain(named).collect()
     } else {
         parse(usual)
-    });
+    };
+    let mut promised = promise::with_special_cases(&chosen.iter().chain(of_keys.iter()).collect());
     if request.faults.names.is_none() && !promised.is_empty() {
         let operations = promise::with_special_cases(&tested.possible(parse(promise::OPERATIONS)).0);
         promised = promised.iter().chain(operations.iter()).collect();
@@ -176,6 +181,10 @@ fn add_faults(
     let all: FaultSet = parse("*").iter().filter(fits).collect();
     let (possible, lacking) = tested.possible(all.clone());
     space.faults = possible.iter().filter(|fault| promised.contains(*fault)).collect();
+    let needs_virtual_time = |(fault, lack): &&(Fault, Lack)| {
+        fault.parts_clocks() && promised.contains(*fault) && would_help(request, tested, *fault, lack)
+    };
+    space.virtual_faults = lacking.iter().filter(needs_virtual_time).map(|(fault, _)| *fault).collect();
     // A node with a full disk may crash, so the store must survive a kill. The flag --faults says exactly what the user wants.
     space.may_fill_disk = possible.contains(FULL_DISK)
         && space.allows("kill-one")
@@ -193,11 +202,14 @@ fn add_faults(
     };
     // No key or flag gives a store the faults of another kind of store.
     let is_foreign = |fault: &Fault| {
-        let is_of_servers = |need: &Need| *need == Need::ClientPackets && tested.properties().is_routed;
+        let is_of_others = |need: &Need| {
+            *need == Need::ClientPackets && tested.properties().is_routed
+                || *need == Need::Drift && file.is_none()
+        };
         fault
             .needs()
             .iter()
-            .any(|need| matches!(need, Need::Admin | Need::Pods | Need::Messages) || is_of_servers(need))
+            .any(|need| matches!(need, Need::Admin | Need::Pods | Need::Messages) || is_of_others(need))
     };
     let gaps = if is_named {
         gaps_of(request, tested)
@@ -251,8 +263,11 @@ fn remove_faults(names: &str, tested: &dyn StoreKind, space: &mut Space) -> Resu
     // In --faults, the name of a family may stand for only one of its faults.
     let is_of_named_family =
         |fault: &Fault| names.split(',').any(|name| name.trim() == fault.family().to_string());
-    unwanted.extend(space.faults.iter().chain([FULL_DISK]).filter(is_of_named_family));
+    unwanted.extend(
+        space.faults.iter().chain(space.virtual_faults.iter()).chain([FULL_DISK]).filter(is_of_named_family),
+    );
     space.remove_faults(|fault| unwanted.contains(&fault), "left out by --without");
+    space.virtual_faults = space.virtual_faults.iter().filter(|fault| !unwanted.contains(fault)).collect();
     space.may_fill_disk &= !unwanted.contains(&FULL_DISK) && space.allows("kill-one");
     space.named_faults.retain(|_, named| !named.iter().all(|fault| unwanted.contains(&fault)));
     Ok(())

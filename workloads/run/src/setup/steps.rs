@@ -1,8 +1,8 @@
 //! Gives a run the steps of its scenario, and the settings that they ask for.
 
 use super::branching::branching_of;
+use super::clock_choice::explain;
 use super::effects::check_command;
-use super::power_loss::explain;
 use super::scenario_file::{ScenarioFile, mistake_at};
 use super::store::StoreKind;
 use crate::failure::Failure;
@@ -113,6 +113,12 @@ pub fn end_with_steps(request: &mut Request) {
     }
 }
 
+/// The faults that the steps name. [`steps_of`] reports their mistakes.
+pub(super) fn faults_of_steps(request: &Request) -> FaultSet {
+    let lines = read_scenario(request).ok().flatten().map(|(_, file)| file.lines).unwrap_or_default();
+    lines.iter().filter_map(|line| line.step.named_fault()).collect()
+}
+
 /// The steps, checked against the store; `None` if the run has none. A test may use the faults `named`.
 pub fn steps_of(
     request: &Request,
@@ -124,16 +130,19 @@ pub fn steps_of(
         return Ok(None);
     }
     let store = Arc::clone(tested);
-    let power_loss = Fault::Disk(DiskTrouble::PowerLoss);
-    let lack_of_disks = tested.lack(Need::Disks).map(|lack| explain(request, &**tested, power_loss, &lack));
-    let lack_of_restores = tested.lack_of_restores(request);
+    // These lacks depend on the request: virtual time may remove some, and a restore needs a suitable workload.
+    let explained: Vec<(Need, String)> = Fault::all()
+        .filter(|fault| *fault == Fault::Disk(DiskTrouble::PowerLoss) || fault.parts_clocks())
+        .flat_map(|fault| fault.needs().into_iter().map(move |need| (fault, need)))
+        .filter_map(|(fault, need)| Some((need, explain(request, &**tested, fault, &tested.lack(need)?))))
+        .chain(tested.lack_of_restores(request).map(|text| (Need::Backups, text)))
+        .collect();
     let vocabulary = Vocabulary {
         nodes: tested.node_names(),
         members: tested.members(),
-        lack: Arc::new(move |need| match need {
-            Need::Disks => lack_of_disks.clone(),
-            Need::Backups if lack_of_restores.is_some() => lack_of_restores.clone(),
-            _ => store.lack(need).map(|lack| lack.text),
+        lack: Arc::new(move |need| match explained.iter().find(|(other, _)| *other == need) {
+            Some((_, text)) => Some(text.clone()),
+            None => store.lack(need).map(|lack| lack.text),
         }),
         has_own_client: request.store.own_client,
     };

@@ -1,9 +1,9 @@
 //! The reason for `unknown` if the hosts cannot inject all faults that the user has promised.
 
-use super::faults::{Gaps, gaps_of, is_users_promise, names_in_force, possible_names, split};
-use super::store::StoreKind;
+use super::faults::{Gaps, fault_names, gaps_of, is_users_promise, names_in_force, possible_names, split};
+use super::store::{Origin, StoreKind};
 use crate::request::Request;
-use cluster::faults::FaultSet;
+use cluster::faults::{Fault, FaultSet};
 
 pub(super) fn unmet_in_run(request: &Request, tested: &dyn StoreKind) -> Option<String> {
     let gaps = gaps_of(request, tested);
@@ -36,6 +36,10 @@ fn overlaps(tested: &dyn StoreKind, name: &str, faults: &FaultSet) -> bool {
 }
 
 fn sentence(request: &Request, tested: &dyn StoreKind, gaps: &Gaps, flags: &str) -> Option<String> {
-    (is_users_promise(request, tested) && !gaps.sentences.is_empty())
+    // Only the user's keys put clock faults into an assumed promise.
+    let is_of_keys = fault_names(request).is_none()
+        && tested.properties().origin_of_faults == Origin::Assumed
+        && gaps.faults.iter().any(Fault::parts_clocks);
+    ((is_users_promise(request, tested) || is_of_keys) && !gaps.sentences.is_empty())
         .then(|| format!("{}; to accept less, run with {flags}", gaps.sentences.join("; ")))
 }

@@ -25,6 +25,10 @@ const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
 
 pub(super) const VICTIM: &str = "victim";
 pub(super) const SUCCESSOR: &str = "successor";
+/// The roles of the nodes when a skew or a drift begins, and the name of that fault.
+const OLD_LEADER: &str = "old";
+const FOLLOWER: &str = "bystander";
+const SKEWED: &str = "skewed";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Edge {
@@ -32,6 +36,7 @@ pub(super) struct Edge {
     /// Without one, the fault chooses its nodes.
     node: Option<String>,
     course: Course,
+    needs_virtual_time: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -54,6 +59,8 @@ enum Course {
     Operation(Operation),
     /// The store is restored from a backup.
     Backup(Rehearsal),
+    /// While the clocks differ, a node that may hold a lease is cut off and then asked. It is the leader, if one is known.
+    CutOff { skews_follower: bool },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -74,6 +81,8 @@ pub(crate) enum Pace {
     FullDisk,
     /// A torn backup shows only if many writes follow one another while it is taken.
     Backups,
+    /// The round needs virtual time, although its search runs on real time.
+    Virtual,
 }
 
 impl Edge {
@@ -81,15 +90,17 @@ impl Edge {
         let space = stage.space;
         let mut all = Vec::new();
         let fits = |fault: &Fault| fault.nodes_min() <= stage.members.len() && has_edges(*fault);
-        for fault in space.faults.iter().filter(fits) {
+        for fault in space.faults.iter().chain(space.virtual_faults.iter()).filter(fits) {
+            let needs_virtual_time = space.virtual_faults.contains(fault);
             let mut nodes = vec![None];
-            if is_on_one_node(fault) {
+            if is_on_one_node(fault) || fault.parts_clocks() {
                 // Without a known leader, one of the members must be it.
                 let members = if stage.has_leader() { &[][..] } else { &stage.members };
-                nodes.extend(members.iter().chain(&space.groups).cloned().map(Some));
+                let groups = if fault.parts_clocks() { &[][..] } else { &space.groups };
+                nodes.extend(members.iter().chain(groups).cloned().map(Some));
             }
             for node in nodes {
-                let mut edge = Edge { fault, node, course: Course::Asked };
+                let mut edge = Edge { fault, node, course: Course::Asked, needs_virtual_time };
                 all.push(edge.clone());
                 for course in edge.further_courses(stage) {
                     edge.course = course;
@@ -101,20 +112,34 @@ impl Edge {
             fault: operation.fault(),
             node: None,
             course: Course::Operation(operation),
+            needs_virtual_time: false,
         };
         all.extend(Operation::all(stage).map(of_operation));
         if space.faults.contains(Fault::BACKUP) {
-            let edge =
-                |rehearsal| Edge { fault: Fault::BACKUP, node: None, course: Course::Backup(rehearsal) };
+            let edge = |rehearsal| Edge {
+                fault: Fault::BACKUP,
+                node: None,
+                course: Course::Backup(rehearsal),
+                needs_virtual_time: false,
+            };
             all.extend(Rehearsal::all(stage).into_iter().map(edge));
         }
         if space.may_fill_disk {
-            all.push(Edge { fault: FULL_DISK, node: None, course: Course::Leads });
+            all.push(Edge { fault: FULL_DISK, node: None, course: Course::Leads, needs_virtual_time: false });
         }
         all
     }
 
     fn further_courses(&self, stage: &Stage<'_>) -> Vec<Course> {
+        if self.fault.parts_clocks() {
+            let roles: &[bool] = match self.node {
+                _ if cut_beside_skew(stage).is_none() => &[],
+                Some(_) => &[false],
+                None if stage.has_leader() => &[false, true],
+                None => &[],
+            };
+            return roles.iter().map(|&skews_follower| Course::CutOff { skews_follower }).collect();
+        }
         let mut courses = Vec::new();
         if self.causes_failover(stage) && self.fault.family() != Family::Kill {
             courses.push(Course::Reads);
@@ -147,7 +172,12 @@ impl Edge {
     /// Whether the other members must take over.
     fn causes_failover(&self, stage: &Stage<'_>) -> bool {
         let is_on_member = self.node.as_ref().is_some_and(|node| stage.members.contains(node));
-        stage.space.has_failover && stage.members.len() > 1 && (self.is_on_leader() || is_on_member)
+        let loses_node = if self.fault.parts_clocks() {
+            matches!(self.course, Course::CutOff { .. })
+        } else {
+            self.is_on_leader() || is_on_member
+        };
+        stage.space.has_failover && stage.members.len() > 1 && loses_node
     }
 
     pub(super) fn is_basic(&self, stage: &Stage<'_>) -> bool {
@@ -156,8 +186,13 @@ impl Edge {
         let is_outage = matches!(self.fault, Fault::Kill(Target::All) | Fault::Power(PowerLoss::All));
         match self.course {
             _ if stage.space.shows_messages => false,
+            Course::Asked if self.fault.parts_clocks() => self.node.is_none(),
             Course::Asked => is_aimed || is_custom || is_outage || self.fault.family() == Family::Upgrade,
-            Course::Reads | Course::Leads | Course::Operation(_) | Course::Backup(_) => true,
+            Course::Reads
+            | Course::Leads
+            | Course::Operation(_)
+            | Course::Backup(_)
+            | Course::CutOff { .. } => true,
             Course::First { is_conditional, .. } => {
                 is_conditional && self.fault.family() == Family::Partition
             }
@@ -169,9 +204,13 @@ impl Edge {
 
     pub(super) fn pace(&self) -> Pace {
         match self.course {
-            Course::Asked | Course::Reads | Course::First { .. } | Course::CutLink | Course::Operation(_) => {
-                Pace::Short
-            }
+            _ if self.needs_virtual_time => Pace::Virtual,
+            Course::Asked
+            | Course::Reads
+            | Course::First { .. }
+            | Course::CutLink
+            | Course::Operation(_)
+            | Course::CutOff { .. } => Pace::Short,
             Course::Outlast | Course::Minute { has_load: false } => Pace::Quiet,
             Course::Minute { has_load: true } => Pace::Loaded,
             Course::Leads => Pace::FullDisk,
@@ -185,9 +224,12 @@ impl Edge {
             Course::Outlast => timers(stage),
             Course::Minute { .. } => MINUTE,
             Course::First { .. } | Course::CutLink => Duration::from_millis(QUIET_MS),
-            Course::Asked | Course::Reads | Course::Leads | Course::Operation(_) | Course::Backup(_) => {
-                Duration::ZERO
-            }
+            Course::Asked
+            | Course::Reads
+            | Course::Leads
+            | Course::Operation(_)
+            | Course::Backup(_)
+            | Course::CutOff { .. } => Duration::ZERO,
         }
     }
 
@@ -200,7 +242,11 @@ impl Edge {
     }
 
     pub(super) fn place(&self) -> [String; 2] {
-        let column = if matches!(self.pace(), Pace::Short | Pace::Backups) { "fault" } else { "long fault" };
+        let column = if matches!(self.pace(), Pace::Short | Pace::Backups | Pace::Virtual) {
+            "fault"
+        } else {
+            "long fault"
+        };
         [format!("the edges of {}", self.fault.family()), column.to_owned()]
     }
 
@@ -217,6 +263,7 @@ impl Edge {
             Course::Leads => writer.leads(),
             Course::Operation(operation) => writer.steps = operation.steps(stage, key),
             Course::Backup(rehearsal) => return rehearsal.steps(stage),
+            Course::CutOff { skews_follower } => writer.cut_off(skews_follower),
         }
         writer.recover();
         writer.steps
@@ -238,6 +285,18 @@ fn has_edges(fault: Fault) -> bool {
 
 fn is_on_one_node(fault: Fault) -> bool {
     matches!(fault, Fault::Kill(Target::One) | Fault::Pause(Target::One) | Fault::Partition(Shape::One))
+}
+
+/// The fault that cuts a node off while the clocks differ; `None` if the promise has none, or allows only one fault at a time.
+fn cut_beside_skew(stage: &Stage<'_>) -> Option<Fault> {
+    let of_leader = [Fault::Partition(Shape::Leader), Fault::Pause(Target::Leader)];
+    let of_any = [Fault::Partition(Shape::One), Fault::Pause(Target::One)];
+    let may_overlap = stage.space.has_clock_bounds || stage.space.overlap_max > 1;
+    if !may_overlap || stage.members.len() < 2 {
+        return None;
+    }
+    let cuts = if stage.has_leader() { of_leader } else { of_any };
+    cuts.into_iter().find(|cut| stage.allows(&cut.to_string()))
 }
 
 fn timers(stage: &Stage<'_>) -> Duration {
@@ -387,6 +446,30 @@ impl Writer<'_> {
         self.step(Request::new("any", "all").count(12));
     }
 
+    fn cut_off(&mut self, skews_follower: bool) {
+        let stage = self.stage;
+        let holder = self.edge.node.as_deref().unwrap_or(OLD_LEADER);
+        if self.edge.node.is_none() {
+            self.step(Await::leader().named(OLD_LEADER).other(FOLLOWER).within(stage.patience()));
+        }
+        let skewed = if skews_follower { FOLLOWER } else { holder };
+        self.step(Break::fault(self.edge.fault, Some(skewed.into()), None).named(SKEWED));
+        // The leases that these requests take or renew are timed by the wrong clocks.
+        self.step(stage.write(self.key, holder));
+        self.step(stage.read(self.key, "all"));
+        if let Some(cut) = cut_beside_skew(stage) {
+            self.step(Break::fault(cut, Some(holder.into()), None).named(VICTIM));
+        }
+        if !self.fail_over() {
+            self.step(stage.write(self.key, ["any", "!victim"]));
+        }
+        self.open(stage.read(self.key, VICTIM).count(4));
+        self.wait(1);
+        // A paused server could not prove the end of its skew.
+        self.step(Step::heal(VICTIM));
+        self.wait(2);
+    }
+
     fn leads(&mut self) {
         let stage = self.stage;
         let [first, last] =
@@ -439,6 +522,11 @@ impl fmt::Display for Edge {
             Course::Leads => f.write_str(", then its victim leads"),
             Course::Operation(operation) => write!(f, ", with {operation}"),
             Course::Backup(rehearsal) => rehearsal.fmt(f),
+            Course::CutOff { .. } if self.node.is_some() => f.write_str(", which is then cut off"),
+            Course::CutOff { skews_follower: false } => f.write_str(" on the leader, which is then cut off"),
+            Course::CutOff { skews_follower: true } => {
+                f.write_str(" on a follower, while the leader is cut off")
+            }
         }
     }
 }

@@ -173,8 +173,8 @@ impl Cells {
             Pace::Backups => Some(order.space.fitting(BACKUP_RATE)),
             _ if self.needs_load.contains(workload) => Some(order.space.fitting(RATE)),
             Pace::Loaded => Some(order.space.fitting(RATE)),
-            Pace::Short if !has_keys && !order.space.shows_messages => Some(LIGHT_RATE),
-            Pace::Short | Pace::Quiet | Pace::FullDisk => None,
+            Pace::Short | Pace::Virtual if !has_keys && !order.space.shows_messages => Some(LIGHT_RATE),
+            Pace::Short | Pace::Quiet | Pace::FullDisk | Pace::Virtual => None,
         }
     }
 

@@ -125,6 +125,7 @@ impl Remembered {
 
     fn allowed_faults(&self) -> Vec<String> {
         let mut names = self.space.faults.names();
+        names.extend(self.space.virtual_faults.names());
         names.extend(self.space.may_fill_disk.then(|| FULL_DISK.to_owned()));
         names
     }

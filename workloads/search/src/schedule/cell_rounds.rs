@@ -62,6 +62,7 @@ impl Schedule<'_> {
             Lane::LongCells if self.of_long_cells % 3 == 1 => &[Pace::Loaded, Pace::Quiet],
             Lane::LongCells => &[Pace::Quiet],
             Lane::FullDisk => &[Pace::FullDisk],
+            Lane::VirtualClocks => &[Pace::Virtual],
             Lane::Load | Lane::Images => &[],
         };
         let order = paces.iter().find_map(|pace| self.round_of_pace(lane, *pace));
@@ -73,6 +74,7 @@ impl Schedule<'_> {
 
     fn round_of_pace(&mut self, lane: Lane, pace: Pace) -> Option<Order<Job>> {
         let is_virtual = self.setting.user.clock.virtual_time
+            || pace == Pace::Virtual
             || self.planner.runs_on_virtual_time
                 && (self.space.shows_messages || pace == Pace::Short && self.clocks.choose_virtual_time());
         let each = self.clocks.each(is_virtual);
@@ -86,7 +88,7 @@ impl Schedule<'_> {
             Pace::Short if self.cells.lacks_workload(self.space) => LENGTH[0],
             Pace::Short => LENGTH[usize::from(self.cells.knows_events() || !self.space.shows_calls)],
             Pace::Quiet | Pace::Loaded => LONG_LENGTH + each * 2,
-            Pace::FullDisk => each,
+            Pace::FullDisk | Pace::Virtual => each,
             Pace::Backups => LENGTH[0],
         };
         let round = self.new_round(SEEDS + self.of_cells);

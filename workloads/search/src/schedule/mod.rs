@@ -383,7 +383,10 @@ impl<'a> Schedule<'a> {
                 Lane::Load => self.round(),
                 Lane::Images => self.round_of_images(),
                 Lane::Cells if self.must_cells_wait() && !has_own_pace(self.setting.user) => return None,
-                Lane::Cells | Lane::LongCells | Lane::FullDisk => self.round_of_cells(lane),
+                Lane::VirtualClocks if !self.planner.runs_on_virtual_time => None,
+                Lane::Cells | Lane::LongCells | Lane::FullDisk | Lane::VirtualClocks => {
+                    self.round_of_cells(lane)
+                }
             };
             if order.is_some() {
                 return order;

@@ -10,17 +10,20 @@ pub(super) enum Lane {
     LongCells,
     FullDisk,
     Images,
+    /// The clock faults that real time cannot give the store.
+    VirtualClocks,
 }
 
 impl Lane {
-    const ALL: [Lane; 5] = [Lane::Cells, Lane::Load, Lane::LongCells, Lane::FullDisk, Lane::Images];
+    const ALL: [Lane; 6] =
+        [Lane::Cells, Lane::Load, Lane::LongCells, Lane::FullDisk, Lane::Images, Lane::VirtualClocks];
 
     /// The cost of its first round.
     fn guess_s(self) -> f64 {
         match self {
             // Low enough for its one cell to come before the long ones, which would leave a short search no time for it.
             Lane::FullDisk => 0.3,
-            Lane::Cells | Lane::LongCells => 2.0,
+            Lane::Cells | Lane::LongCells | Lane::VirtualClocks => 2.0,
             Lane::Load => 4.0,
             Lane::Images => 10.0,
         }
@@ -30,7 +33,7 @@ impl Lane {
         match self {
             Lane::Cells => 60.0,
             Lane::Load => 25.0,
-            Lane::LongCells => 8.0,
+            Lane::LongCells | Lane::VirtualClocks => 8.0,
             Lane::FullDisk => 1.5,
             Lane::Images => 15.0,
         }

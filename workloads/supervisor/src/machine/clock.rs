@@ -35,6 +35,7 @@ struct Shared {
     uptime: AtomicI64,
     time_of_day: AtomicI64,
     has_read_time_of_day: AtomicBool,
+    has_read_monotonic: AtomicBool,
 }
 
 std::arch::global_asm!(
@@ -47,6 +48,7 @@ std::arch::global_asm!(
     uptime = const offset_of!(Shared, uptime),
     time_of_day = const offset_of!(Shared, time_of_day),
     has_read_time_of_day = const offset_of!(Shared, has_read_time_of_day),
+    has_read_monotonic = const offset_of!(Shared, has_read_monotonic),
 );
 
 unsafe extern "C" {
@@ -95,11 +97,13 @@ impl Clock {
         self.shared.uptime.store(UPTIME + uptime, Relaxed);
         self.shared.time_of_day.store(self.epoch + time_of_day, Relaxed);
         self.shared.has_read_time_of_day.store(false, Relaxed);
+        self.shared.has_read_monotonic.store(false, Relaxed);
     }
 
     /// The running process's reading of a clock at time 0. Clocks of CPU time run like the monotonic one.
     pub(crate) fn origin(&self, clock: i32) -> i64 {
         if !is_time_of_day(clock) {
+            self.shared.has_read_monotonic.store(true, Relaxed);
             return self.shared.uptime.load(Relaxed);
         }
         self.shared.has_read_time_of_day.store(true, Relaxed);
@@ -112,6 +116,15 @@ impl Clock {
 
     pub(crate) fn has_read_time_of_day(&self) -> bool {
         self.shared.has_read_time_of_day.load(Relaxed)
+    }
+
+    pub(crate) fn has_read_monotonic(&self) -> bool {
+        self.shared.has_read_monotonic.load(Relaxed)
+    }
+
+    /// The monotonic clock of the harness, which no fault moves.
+    pub(crate) fn uptime(&self) -> Duration {
+        Duration::from_nanos((UPTIME + self.now()) as u64)
     }
 
     /// Returns whether the earlier ones were used up.

@@ -6,7 +6,6 @@ use crate::failpoint::{Entry, to_v4};
 use nix::libc;
 use std::io;
 use std::net::Ipv4Addr;
-use std::time::Duration;
 
 /// A day, in ns. The harness disarms the failpoint much earlier.
 const HOLD: i64 = 24 * 3600 * 1_000_000_000;
@@ -24,7 +23,7 @@ impl Machine {
     }
 
     fn apply_failpoints(&mut self, failpoints: &mut [Armed], call: &mut Call) -> io::Result<Option<i32>> {
-        let at = Duration::from_nanos(self.clock.read(libc::CLOCK_MONOTONIC) as u64);
+        let at = self.clock.uptime();
         let entry = Entry { thread: call.memory(), number: call.number, args: call.args, at };
         for armed in failpoints {
             let Some(failpoint) = armed.failpoint.as_ref().filter(|failpoint| failpoint.host == call.host)

@@ -18,6 +18,7 @@ mod files;
 mod filter;
 mod folders;
 mod futex;
+mod host_clock;
 mod lifecycle;
 mod mailboxes;
 mod metadata;

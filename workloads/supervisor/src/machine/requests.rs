@@ -1,9 +1,9 @@
 //! Executes the requests of supervised programs.
 
 use super::disk::Disk;
-use super::state::{Armed, Call, HostClock, Machine, Step, Thread};
+use super::state::{Armed, Call, Machine, Step, Thread};
 use crate::kernel::sys::{fail, fatal};
-use crate::kernel::time::SECOND;
+use crate::kernel::time::MICROSECOND;
 use crate::{DiskState, Request};
 use nix::libc;
 use rand::SeedableRng;
@@ -46,21 +46,23 @@ impl Machine {
             Request::Uptime { pid } => {
                 return Ok(json!(self.process(pid)?.extra_uptime.map(|ns| Duration::from_nanos(ns as u64))));
             }
-            Request::SetClock { host, offset_s } => {
-                let before =
-                    self.hosts.insert(host, HostClock { offset_s, was_read: false }).unwrap_or_default();
+            Request::SetClock { host, offset_us } => {
+                let clock = self.hosts.entry(host).or_default();
+                let jump = offset_us * MICROSECOND - clock.offset;
+                clock.offset += jump;
                 // Deadlines that are a time of day have moved.
                 for timer in
                     self.timers.iter_mut().filter(|timer| timer.follows == Some(host) && !timer.has_expired)
                 {
-                    timer.due -= (offset_s - before.offset_s) * SECOND;
+                    timer.due -= jump;
                 }
                 self.threads.values_mut().filter(|thread| thread.host == host).for_each(Thread::wake);
             }
-            Request::ClockReading(host) => {
-                return Ok(json!(
-                    self.hosts.get(&host).filter(|clock| clock.was_read).map(|clock| clock.offset_s)
-                ));
+            Request::SetRate { host, fast_ppm } => {
+                self.hosts.entry(host).or_default().set_rate(self.clock.now(), fast_ppm)
+            }
+            Request::ClockState(host) => {
+                return Ok(json!(self.hosts.entry(host).or_default().state(self.clock.now())));
             }
             Request::SetRules { layer, rules } => self.network.set_rules(layer, rules),
             Request::Counts { layer } => {

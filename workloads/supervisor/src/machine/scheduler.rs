@@ -7,7 +7,7 @@ use crate::kernel::descriptor::poll_entry;
 use crate::kernel::interruptions;
 use crate::kernel::ptrace::{self, Report, Stop, Until};
 use crate::kernel::sys::{self, Pid};
-use crate::kernel::time::{MICROSECOND, MILLISECOND, NEVER, SECOND};
+use crate::kernel::time::{MICROSECOND, MILLISECOND, NEVER};
 use crate::kernel::tracee::Tracee;
 use crate::{Event, Job, Outcome, Stopped};
 use nix::sched::sched_setaffinity;
@@ -97,13 +97,15 @@ impl Machine {
             self.unclaimed.iter().all(|tid| !self.threads.contains_key(tid)),
             "a known thread is unclaimed"
         );
-        let extra_uptime = self.processes[&pid].extra_uptime;
-        let offset_s = extra_uptime.map_or(0, |_| self.hosts[&host].offset_s);
-        self.clock.shift(extra_uptime.unwrap_or(0), offset_s * SECOND);
+        let Some(extra_uptime) = self.processes[&pid].extra_uptime else {
+            self.clock.shift(0, 0);
+            return self.run_thread(tid);
+        };
+        let of_host = &self.hosts[&host];
+        self.clock.shift(extra_uptime + of_host.lead(self.clock.now()), of_host.offset);
         let result = self.run_thread(tid);
-        if extra_uptime.is_some() && self.clock.has_read_time_of_day() {
-            self.hosts.entry(host).or_default().was_read = true;
-        }
+        let of_host = self.hosts.entry(host).or_default();
+        of_host.note_turn(self.clock.has_read_time_of_day(), self.clock.has_read_monotonic());
         result
     }
 

@@ -3,6 +3,7 @@
 use super::clock::Clock;
 use super::disk::Disk;
 use super::file_times::FileTimes;
+use super::host_clock::HostClock;
 use super::net::{Interface, Network};
 use super::watchdog::Watchdog;
 use crate::failpoint::Tally;
@@ -118,12 +119,6 @@ impl Process {
             refusal: None,
         })
     }
-}
-
-#[derive(Default)]
-pub(crate) struct HostClock {
-    pub offset_s: i64,
-    pub was_read: bool,
 }
 
 /// It holds no copy of the sender's socket, which would keep the port from a restarted server.

@@ -62,14 +62,17 @@ ASSAY_VDSO:
     ret
 .Lfree:
     add qword ptr [r9 + {now}], {read_ns}
-    mov rax, [r9 + {uptime}]
     cmp r8d, 31
-    ja .Lsplit
+    ja .Lmonotonic
     mov ecx, {times_of_day}
     bt ecx, r8d
-    jnc .Lsplit
+    jnc .Lmonotonic
     mov rax, [r9 + {time_of_day}]
     mov byte ptr [r9 + {has_read_time_of_day}], 1
+    jmp .Lsplit
+.Lmonotonic:
+    mov rax, [r9 + {uptime}]
+    mov byte ptr [r9 + {has_read_monotonic}], 1
 .Lsplit:
     add rax, [r9 + {now}]
     xor edx, edx

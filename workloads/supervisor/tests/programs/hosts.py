@@ -103,10 +103,10 @@ def check_clock_jump(clock, flags, expected):
     """A server waits 100 s, and its time of day jumps 30 s ahead."""
     timer, began = linux.raw("timerfd_create", clock, 0), time.monotonic()
     linux.raw("timerfd_settime", timer, flags, linux.timespec(0, flags * time.clock_gettime_ns(clock) + 100 * 10**9), 0)
-    linux.ask({"SetClock": {"host": CLIENT, "offset_s": 30}})
+    linux.ask({"SetClock": {"host": CLIENT, "offset_us": 30_000_000}})
     select.select([timer], [], [])
     took = round(time.monotonic() - began)
-    linux.ask({"SetClock": {"host": CLIENT, "offset_s": 0}})
+    linux.ask({"SetClock": {"host": CLIENT, "offset_us": 0}})
     time.sleep(1)
     return took == expected or print(f"WRONG: a timer of clock {clock} with flags {flags} took {took} s")
 

@@ -17,7 +17,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
     let not_here = |text: String| Lack { text, of_machine: true };
     match need {
         Need::Links | Need::ClientLinks => no_iptables().map(not_here),
-        Need::Payload | Need::Packets | Need::DataFiles | Need::Disks | Need::SlowDisks
+        Need::Payload | Need::Packets | Need::DataFiles | Need::Disks | Need::SlowDisks | Need::TimeOfDay
             if daemon::is_outside() =>
         {
             Some(not_here(format!("{OUTSIDE}; run Assay on the daemon's machine")))
@@ -35,8 +35,9 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         Need::Syscalls => {
             never("strace does not reach into containers; use a system file with --cluster netns or local")
         }
-        Need::TimeOfDay | Need::Uptime => never(
-            "containers share the clocks of this machine; use a system file with --cluster netns or local",
+        Need::TimeOfDay => need.lack_of_hosts(Kind::Local),
+        Need::Drift | Need::Uptime => never(
+            "containers share the monotonic clock of this machine; use a system file with --cluster netns or local",
         ),
         Need::ClientPackets => Need::lack_of_client_packets(None),
         Need::Messages => never("only a --program has single messages"),

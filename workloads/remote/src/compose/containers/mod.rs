@@ -5,6 +5,7 @@
 //! on them through the engine.
 
 mod builds;
+mod clocks;
 mod config;
 mod copies;
 mod derived;

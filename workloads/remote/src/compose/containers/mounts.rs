@@ -119,9 +119,23 @@ fn set_source(entry: &mut Value, source: &Path) {
 
 /// Mounts a folder of this machine at `target`, instead of what is there.
 pub(super) fn bind(service: &mut Value, source: &Path, target: &str) {
+    replace(service, target, json!({ "type": "bind", "source": source, "target": target }));
+}
+
+/// The same with a folder or file that the container cannot change.
+pub(super) fn bind_read_only(service: &mut Value, source: &Path, target: &str) {
+    let source = source.to_string_lossy().replace('$', "$$");
+    replace(
+        service,
+        target,
+        json!({ "type": "bind", "source": source, "target": target, "read_only": true }),
+    );
+}
+
+fn replace(service: &mut Value, target: &str, mount: Value) {
     let mut all = service["volumes"].as_array().cloned().unwrap_or_default();
     all.retain(|entry| Path::new(&Mount::of(entry).target) != Path::new(target));
-    all.push(json!({ "type": "bind", "source": source, "target": target }));
+    all.push(mount);
     service["volumes"] = all.into();
 }
 

@@ -10,7 +10,7 @@ use super::files::Files;
 use super::mounts::{self, Mount};
 use super::networks::{self, Move};
 use super::volume::Volume;
-use super::{builds, mapping, others, services};
+use super::{builds, clocks, mapping, others, services};
 use cluster::{ClusterError, NodeIndex, starting};
 use serde_json::Value;
 use std::path::PathBuf;
@@ -35,12 +35,18 @@ pub struct Setup {
     pub disks: Vec<String>,
     /// The data folder in these containers; `None` for the only writable volume of each.
     pub data: Option<String>,
+    /// Whether each node has a time of day of its own.
+    pub clocks: bool,
 }
 
 impl Setup {
     /// Starts all services, without disks.
     pub fn new(files: Files, services: Vec<String>, folder: PathBuf) -> Setup {
-        Setup { files, services, folder, starts: true, disks: Vec::new(), data: None }
+        Setup { files, services, folder, starts: true, disks: Vec::new(), data: None, clocks: false }
+    }
+
+    pub(super) fn log(&self, node: &str) -> PathBuf {
+        self.folder.join(format!("{node}.log"))
     }
 }
 
@@ -79,6 +85,9 @@ impl Builder<'_> {
         for (node, replica) in self.replicas.iter().enumerate() {
             let service = &mut content["services"][&replica.name];
             own.disks.push(self.add_disk(NodeIndex(node), service).await?);
+            if self.setup.clocks {
+                clocks::mount(service, &self.setup.log(&replica.name), &derived.project.make_folder()?)?;
+            }
         }
         mounts::replace_volumes(&mut content, &config.name, &mut own.notes);
         if let Err(error) = self.up(&content, &mut own).await {

@@ -15,7 +15,7 @@ use super::services::{self, container_name};
 use super::setup::{Builder, Replacements, Setup};
 use super::shaping::Purpose;
 use super::starter::Starter;
-use super::{lack, mapping, others, readiness, scripts, volume};
+use super::{clocks, lack, mapping, others, readiness, scripts, volume};
 use async_trait::async_trait;
 use cluster::linux::disk::Disk;
 use cluster::linux::place::Place;
@@ -154,7 +154,7 @@ impl Containers {
             client_url: String::new(),
             peer_url: String::new(),
             peer_listen_url: String::new(),
-            log: folder.join(format!("{name}.log")),
+            log: self.setup.log(&name),
             data: self.disk(index).map_or_else(|| folder.join(format!("{name}.data")), Disk::data),
             name,
         };
@@ -241,6 +241,9 @@ impl Containers {
             changed.into_iter().for_each(|key| service[key] = new[key].take());
             for (variable, value) in &switched {
                 service["environment"][variable] = value.replace('$', "$$").into();
+            }
+            if self.setup.clocks {
+                clocks::set_variables(service, &self.setup.log(name));
             }
             if let Some(image) = image {
                 service["image"] = image.into();

@@ -46,10 +46,11 @@ impl StoreKind for Subject {
         let (default_faults, origin_of_faults) = match file.map(|file| (file.default_faults(), file)) {
             Some((Some(names), file)) if file.is_built_in() => (names, Origin::ReadyStore),
             Some((Some(names), _)) => (names, Origin::UsersFile),
-            Some((None, _)) if self.faults("custom").is_ok() => {
-                (format!("{},custom", promise::BASIC), Origin::Assumed)
+            Some((None, file)) => {
+                let custom = self.faults("custom").is_ok().then_some("custom");
+                let names = [promise::BASIC].into_iter().chain(custom).chain(file.clock_faults());
+                (names.collect::<Vec<_>>().join(","), Origin::Assumed)
             }
-            Some((None, _)) => (promise::BASIC.to_owned(), Origin::Assumed),
             None => ("none".to_owned(), Origin::Assumed),
         };
         Properties {
