@@ -18,19 +18,19 @@ Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 /// For each command, the flags that `-h` shows (all if there are none), and the arguments of its examples.
 #[rustfmt::skip]
 const SUMMARIES: &[(&str, &str, &str)] = &[
-    ("run", "store etcd-bin program system-file compose-file nodes workload model time-limit rate seed scenario replay virtual-time faults out",
+    ("run", "store program system-file compose-file nodes workload time-limit rate seed replay virtual-time faults",
      "--store etcd --etcd-bin /usr/bin --faults kill-leader; --store redis; --program ./node.py --workload lin-kv --faults partition"),
-    ("search", "store etcd-bin program system-file workload faults nodes time-limit seed scenario virtual-time out vary keep-going",
+    ("search", "store program system-file workload faults nodes time-limit virtual-time vary keep-going",
      "--program ./node.py; --store redis --time-limit 10m"),
     ("test", "bin workload node-count time-limit rate concurrency nemesis latency topology availability log-stderr",
      "-w echo --bin ./echo.py --node-count 1 --time-limit 10"),
     ("events", "", "--program ./node.py; store/latest"),
     ("init", "", "my-store/store.toml; --store redis redis/store.toml; --model register/store.toml"),
     ("requirements", "", "--store nats | sh -e"),
-    ("bench", "store etcd-bin endpoints workload rate clients time-limit require slo vs faults",
+    ("bench", "store endpoints workload rate clients time-limit require slo vs faults",
      "--workload ycsb-a --rate 5000; --store etcd --etcd-bin /usr/bin --slo 'p99<10ms'"),
     ("compare", "", "before after --fail-on-regression 5%"),
-    ("check", "files spec map initial level model time explain format", "history.edn; --level snapshot-isolation store/latest"),
+    ("check", "files spec map initial level model time-limit explain format", "history.edn; --level snapshot-isolation store/latest"),
     ("check-adapter", "", "--system-file store.toml"),
     ("gallery", "", "--store redis; --etcd-root releases --bug 14370"),
     ("shrink", "", "store/latest"),
@@ -161,6 +161,11 @@ fn with_summary(command: Command) -> Command {
         let sentence = help.split(". ").next().unwrap_or_default().to_owned();
         arg.help(sentence).long_help(long_help).hide_short_help(!is_main)
     })
+}
+
+/// Makes one list of the flags of each command. clap cannot leave the headings out of `-h` alone, where they take a third of the lines.
+pub(super) fn without_headings(command: Command) -> Command {
+    command.mut_subcommands(|subcommand| subcommand.mut_args(|arg| arg.help_heading(None)))
 }
 
 fn grouped(mut command: Command, groups: Groups) -> Command {

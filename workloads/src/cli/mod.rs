@@ -215,6 +215,9 @@ pub fn parse_arguments<T: Into<OsString> + Clone>(args: &[T]) -> Result<(), Stri
 
 fn parse(args: Vec<OsString>) -> Result<Cli, clap::Error> {
     let mut command = definition();
+    if args.iter().any(|arg| arg == "-h") {
+        command = help::without_headings(command);
+    }
     let matches = command.try_get_matches_from_mut(args)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }

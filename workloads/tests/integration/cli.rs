@@ -85,7 +85,10 @@ fn every_short_help_fits_one_screen() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_assay"));
         let output = command.arg0(words.next().unwrap()).args(words).arg("-h").env_clear().output().unwrap();
         let help = String::from_utf8(output.stdout).unwrap();
-        assert!(help.lines().count() <= 40 && help.contains("Examples:"), "{line}:\n{help}");
+        // The three main commands fit the smallest usual terminal.
+        let is_main = ["assay run", "assay search", "assay bench"].contains(&line.as_str());
+        let lines_max = if is_main { 24 } else { 40 };
+        assert!(help.lines().count() <= lines_max && help.contains("Examples:"), "{line}:\n{help}");
         assert!(help.lines().all(|row| row.chars().count() <= 100), "{line}:\n{help}");
         let rows = help.lines().skip_while(|row| *row != "Commands:").take_while(|row| *row != "Options:");
         let names = rows.filter_map(|row| row.strip_prefix("  ")?.split(' ').next());
