@@ -1,5 +1,9 @@
 //! Derives dependencies between transactions from versions, and finds the reason for a given dependency.
 
+use std::cell::LazyCell;
+
+use rustc_hash::FxHashMap;
+
 use super::graph::{Builder, Graph, Mask, RW, WR, WW};
 use super::lists::{self, ListVersions, NOBODY};
 use super::registers::{self, RegisterVersion, Registers};
@@ -156,27 +160,34 @@ fn next_writers(versions: &registers::Versions, version: &RegisterVersion) -> Ve
     writers
 }
 
-/// Returns the reason why one transaction precedes another, if a register shows a dependency of kind `why`.
-pub(crate) fn register_reason(
-    versions: &registers::Versions,
-    from: Txn,
-    to: Txn,
-    why: Mask,
-) -> Option<Reason> {
-    // A cycle may have thousands of edges of real time or sessions, which no version explains.
-    if !matches!(why, WW | WR | RW) {
-        return None;
-    }
-    versions.versions.iter().find_map(|version| {
-        let first = if why == RW { version.readers.contains(&from) } else { version.writer == Some(from) };
-        let read = why == WR && version.readers.contains(&to);
-        let mut successors = version.next.iter().map(|next| &versions.versions[*next as usize]);
-        let next = successors.find(|next| why != WR && next.writer == Some(to));
-        let after = next.map(|next| next.value);
-        (first && (read || after.is_some())).then(|| Reason {
-            key: version.key,
-            before: version.value,
-            after: after.flatten(),
+/// Returns a function that tells why one transaction precedes another, if a register shows a dependency of the given kind.
+pub(crate) fn register_reasons(versions: &registers::Versions) -> impl Fn(Txn, Txn, Mask) -> Option<Reason> {
+    // A cycle may be as long as the history, and most histories have none.
+    let by_user = LazyCell::new(|| {
+        let mut by_user: FxHashMap<Txn, Vec<&RegisterVersion>> = FxHashMap::default();
+        for version in &versions.versions {
+            for user in version.writer.iter().chain(&version.readers) {
+                by_user.entry(*user).or_default().push(version);
+            }
+        }
+        by_user
+    });
+    move |from, to, why| {
+        if !matches!(why, WW | WR | RW) {
+            return None;
+        }
+        by_user.get(&from)?.iter().find_map(|version| {
+            let first =
+                if why == RW { version.readers.contains(&from) } else { version.writer == Some(from) };
+            let read = why == WR && version.readers.contains(&to);
+            let mut successors = version.next.iter().map(|next| &versions.versions[*next as usize]);
+            let next = successors.find(|next| why != WR && next.writer == Some(to));
+            let after = next.map(|next| next.value);
+            (first && (read || after.is_some())).then(|| Reason {
+                key: version.key,
+                before: version.value,
+                after: after.flatten(),
+            })
         })
-    })
+    }
 }

@@ -16,7 +16,7 @@ use crate::sort::SharedSort;
 
 /// By how many positions of the history [`has_order_near_real_time`] lets a transaction be late, in each of its tries.
 const SLACKS: [u64; 4] = [8, 32, 128, 512];
-/// Maximum number of states in such a try, for each transaction.
+/// Maximum number of states in a short search, for each transaction.
 const STATES_PER_TXN: usize = 32;
 
 #[derive(Clone, Copy)]
@@ -61,6 +61,16 @@ pub(crate) fn dead_end(
     run(OrderSearch::new(registers, versions), budget.states_max(), budget)
 }
 
+/// Returns whether a short search finds a serial order that respects real time. `false` proves nothing. The versions must show no
+/// anomaly.
+pub(crate) fn has_order_in_real_time(registers: &Registers, versions: &Versions, budget: &Budget) -> bool {
+    matches!(run(OrderSearch::new(registers, versions), states_of_a_try(registers, budget), budget), Ok(None))
+}
+
+fn states_of_a_try(registers: &Registers, budget: &Budget) -> usize {
+    budget.states_max().min(STATES_PER_TXN * registers.txns.len())
+}
+
 /// Returns whether a short search finds a serial order that keeps `pairs`. It tries only orders that nearly keep real
 /// time, as skewed clocks produce them, so `false` proves nothing.
 pub(crate) fn has_order_near_real_time(
@@ -69,7 +79,7 @@ pub(crate) fn has_order_near_real_time(
     pairs: &[(Txn, Txn)],
     budget: &Budget,
 ) -> bool {
-    let states_max = budget.states_max().min(STATES_PER_TXN * registers.txns.len());
+    let states_max = states_of_a_try(registers, budget);
     SLACKS.into_iter().take_while(|_| budget.go_on().is_ok()).any(|slack| {
         let mut search = OrderSearch { slack, pairs, ..OrderSearch::new(registers, versions) };
         pairs.iter().for_each(|(_, after)| search.waits[*after as usize] += 1);

@@ -363,11 +363,15 @@ impl Sessions {
                 pace.steps(by_key[key as usize].len())?;
                 for (session, writers) in &by_key[key as usize] {
                     let seen = clock[*session as usize];
+                    // Writers that precede the value that was read need no demand.
+                    let settled = implied.map_or(0, |clock| clock[*session as usize]);
+                    if seen <= settled {
+                        continue;
+                    }
                     let newest = writers.partition_point(|place| *place < seen);
                     let Some(place) = newest.checked_sub(1).map(|last| writers[last]) else { continue };
                     let before = self.sessions[*session as usize][place as usize];
-                    // Writers that precede the value that was read need no demand.
-                    if before != after && implied.is_none_or(|clock| clock[*session as usize] <= place) {
+                    if before != after && settled <= place {
                         demands.push(RequiredOrder { before, after, key, reader });
                     }
                 }

@@ -34,6 +34,12 @@ pub trait SequentialSpec: Sync {
     /// that may have observed it, it must still be legal.
     fn observes(&self, op: &Self::Op, write: &Self::Op) -> bool;
 
+    /// Returns the one element of a collection that `op` is about, if there is one. Operations on different elements must not
+    /// observe each other.
+    fn element(&self, _op: &Self::Op) -> Option<i64> {
+        None
+    }
+
     /// Returns `op` with the response that it would have had without `write`, in a legal history. `None` if that is
     /// unknown, so that `op` must be removed together with `write`.
     fn without(&self, op: &Self::Op, write: &Self::Op) -> Option<Self::Op> {

@@ -76,7 +76,7 @@ pub fn anomaly(anomaly: &Anomaly) -> String {
     if unlisted > 0 {
         let _ = writeln!(text, "    {unlisted} earlier operations are not listed");
     }
-    for operation in abridged(&witness.operations).iter().skip(unlisted) {
+    for operation in &abridged(&witness.operations[unlisted..]) {
         let mark = if witness.culprits.contains(&operation.id) { '>' } else { ' ' };
         let _ = writeln!(text, "  {mark} {}", visible(&line(operation)));
     }

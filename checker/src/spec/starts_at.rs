@@ -35,6 +35,10 @@ impl<S: SequentialSpec> SequentialSpec for StartsAt<S> {
         self.spec.observes(op, write)
     }
 
+    fn element(&self, op: &S::Op) -> Option<i64> {
+        self.spec.element(op)
+    }
+
     fn without(&self, op: &S::Op, write: &S::Op) -> Option<S::Op> {
         self.spec.without(op, write)
     }

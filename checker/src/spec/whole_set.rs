@@ -69,6 +69,13 @@ impl SequentialSpec for WholeSet {
         self.without(op, write).as_ref() != Some(op)
     }
 
+    fn element(&self, op: &WholeSetOp) -> Option<i64> {
+        match op.action {
+            WholeSetAction::On(element, _) => Some(element),
+            WholeSetAction::Read(_) => None,
+        }
+    }
+
     /// An element leaves the history with all calls on it.
     fn without(&self, op: &WholeSetOp, write: &WholeSetOp) -> Option<WholeSetOp> {
         let mut op = op.clone();

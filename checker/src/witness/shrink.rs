@@ -15,6 +15,9 @@ use crate::history::OpId;
 use crate::linearizability::{Call, DeadEnd, Decision, decide_part, search};
 use crate::spec::SequentialSpec;
 
+/// Number of last operations among which reads stay at first. Each removed write costs a step for every read that is left.
+const RECENT: usize = 500;
+
 /// A small history that still shows the violation.
 #[derive(Clone, Debug)]
 pub struct Shrunk<S: SequentialSpec> {
@@ -46,6 +49,11 @@ pub fn shrink<S: SequentialSpec>(
     let weak: Vec<Call<S::Op>> =
         shrunk.calls.iter().map(|call| Call { op: spec.weaken(&call.op), ..call.clone() }).collect();
     shrunk.try_smaller(spec, weak, budget);
+    if let Some(old) = shrunk.calls.len().checked_sub(RECENT) {
+        let (old, recent) = shrunk.calls.split_at(old);
+        let writes = old.iter().filter(|call| !spec.read_only(&call.op));
+        shrunk.try_smaller(spec, writes.chain(recent).cloned().collect(), budget);
+    }
     let mut chunk = shrunk.calls.len().div_ceil(2);
     while chunk > 0 && budget.go_on().is_ok() {
         let before = shrunk.calls.len();
@@ -131,6 +139,14 @@ fn pass<S: SequentialSpec>(spec: &S, shrunk: &mut Shrunk<S>, chunk: usize, budge
     }
 }
 
+/// A selection of the calls on one part of the state.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Users {
+    All,
+    /// Those on one element, or on none in particular.
+    Of(Option<i64>),
+}
+
 /// Returns the calls without those in `out`. Calls that observed a removed call are removed too, or get the response
 /// that they would have had without it.
 fn without<S: SequentialSpec>(
@@ -148,9 +164,13 @@ fn without<S: SequentialSpec>(
         }
         if parts.is_empty() { vec![""] } else { parts }
     };
-    let mut users: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
+    let mut users: FxHashMap<(&str, Users), Vec<usize>> = FxHashMap::default();
     for at in (0..out.start).chain(out.end..calls.len()) {
-        parts_of(at).into_iter().for_each(|part| users.entry(part).or_default().push(at));
+        for part in parts_of(at) {
+            for selection in [Users::All, Users::Of(spec.element(&calls[at].op))] {
+                users.entry((part, selection)).or_default().push(at);
+            }
+        }
     }
     let mut kept: Vec<Option<Call<S::Op>>> = calls.iter().cloned().map(Some).collect();
     let mut gone: Vec<(usize, Call<S::Op>)> = out.filter_map(|at| Some((at, kept[at].take()?))).collect();
@@ -160,10 +180,16 @@ fn without<S: SequentialSpec>(
             continue;
         }
         let mut neighbours = Vec::new();
+        let observers: &[Users] = match spec.element(&write.op) {
+            None => &[Users::All],
+            element => &[Users::Of(element), Users::Of(None)],
+        };
         for part in parts_of(at) {
-            let users = users.entry(part).or_default();
-            users.retain(|user| kept[*user].is_some());
-            neighbours.extend_from_slice(users);
+            for selection in observers {
+                let users = users.entry((part, *selection)).or_default();
+                users.retain(|user| kept[*user].is_some());
+                neighbours.extend_from_slice(users);
+            }
         }
         neighbours.sort_unstable();
         neighbours.dedup();

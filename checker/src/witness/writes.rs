@@ -224,6 +224,11 @@ impl<'a> Completion<'a> {
 
     /// Adds the writes of the elements about which two reads disagree, whatever their outcome.
     fn add_disputed(&mut self, anomaly: &Anomaly) {
+        use AnomalyKind::{DuplicateElement, ForkedReads, IncompatibleOrder, StaleElement};
+        // Other kinds may have thousands of culprits.
+        if !matches!(anomaly.kind, ForkedReads | StaleElement | IncompatibleOrder | DuplicateElement) {
+            return;
+        }
         let number = |value: &Value| self.history.codes().number(value);
         let found = anomaly.witness.culprits.iter().flat_map(|id| reads(self.history.operation(*id)));
         let found: Vec<_> =
@@ -232,11 +237,11 @@ impl<'a> Completion<'a> {
             let mut disputed = Vec::new();
             for (_, other) in found.iter().filter(|(other, _)| other == key) {
                 match anomaly.kind {
-                    AnomalyKind::ForkedReads | AnomalyKind::StaleElement => {
+                    ForkedReads | StaleElement => {
                         let other = FxHashSet::from_iter(other);
                         disputed.extend(one.iter().filter(|element| !other.contains(element)).min());
                     }
-                    AnomalyKind::IncompatibleOrder => {
+                    IncompatibleOrder => {
                         disputed.extend(
                             one.iter().zip(other).find(|(one, other)| one != other).map(|(one, _)| one),
                         );
@@ -244,7 +249,7 @@ impl<'a> Completion<'a> {
                     _ => {}
                 }
             }
-            if anomaly.kind == AnomalyKind::DuplicateElement {
+            if anomaly.kind == DuplicateElement {
                 let mut seen = FxHashSet::default();
                 disputed.extend(one.iter().find(|element| !seen.insert(**element)));
             }
@@ -267,7 +272,8 @@ impl<'a> Completion<'a> {
     /// first such read, and returns its description.
     fn add_other_half(&mut self, anomaly: &Anomaly) -> Result<Option<String>, Stop> {
         let witness = &anomaly.witness;
-        let is_shown = |write: &KeyWrite<'_>| witness.operations.iter().any(|one| one.id == write.by.id);
+        let shown: FxHashSet<OpId> = witness.operations.iter().map(|one| one.id).collect();
+        let is_shown = |write: &KeyWrite<'_>| shown.contains(&write.by.id);
         let comparisons = self.comparisons(witness).into_iter();
         let mut suspects: Vec<_> = comparisons.flat_map(|(_, one)| one.missed).filter(is_shown).collect();
         if self.object == Object::List && is_cycle(witness) {

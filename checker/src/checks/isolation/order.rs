@@ -9,13 +9,13 @@ use super::super::context::Context;
 use super::super::linearizable;
 use super::explain::Explainer;
 use super::findings::{Findings, cycle_of_keys};
-use crate::budget::Stop;
+use crate::budget::{Budget, Stop};
 use crate::isolation::dependencies;
 use crate::isolation::key_order::KeyOrder;
 use crate::isolation::levels::{PER_KEY, STRONGEST, STRONGEST_OF_SESSIONS};
 use crate::isolation::registers::{RegisterAccess, Registers, Versions};
 use crate::isolation::serial::{Serial, TXNS_MAX, serial};
-use crate::isolation::strict::{dead_end, has_order_near_real_time};
+use crate::isolation::strict::{dead_end, has_order_in_real_time, has_order_near_real_time};
 use crate::isolation::txns::{NEVER, Txn};
 use crate::linearizability::Call;
 use crate::spec::multi_register::{MultiRegister, MultiRegisterOp, MultiRegisterStep};
@@ -24,6 +24,23 @@ use crate::verdict::{Anomaly, AnomalyKind, Progress, Verdict, Why};
 
 /// Time limit for finding a small witness of a violation that is already proven.
 const WITNESS_TIME: Duration = Duration::from_secs(1);
+
+/// Proves every level if a short search finds an order. That spares a sound history the checks of the weak levels, whose time
+/// grows with the number of processes.
+pub(super) fn try_strict(
+    findings: &mut Findings,
+    registers: &Registers,
+    versions: &Versions,
+    budget: &Budget,
+) {
+    if findings.real_time
+        && findings.leave_open(STRONGEST)
+        && has_order_in_real_time(registers, versions, budget)
+    {
+        findings.builder.count("serial_order_found", 1);
+        findings.complete.push(STRONGEST);
+    }
+}
 
 /// Searches for an order for each kind of serializability that is not decided yet.
 pub(super) fn find(

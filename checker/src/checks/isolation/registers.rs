@@ -75,7 +75,7 @@ impl Transactions for Registers {
             findings.builder.gap(Gap::UNWRITTEN_VALUES, further);
         }
         let ids: Vec<OpId> = self.txns.all().map(|txn| self.txns.id(txn)).collect();
-        let reason = |from, to, why| dependencies::register_reason(&versions, from, to, why);
+        let reason = dependencies::register_reasons(&versions);
         let explain = Explainer { context, keys: &self.txns.keys, ids: &ids, reason: &reason, lists: false };
         let mut graph = dependencies::of_registers(self, &versions, context.budget)?;
         let txns = versions.unordered();
@@ -84,6 +84,7 @@ impl Transactions for Registers {
         findings.add_graph(&explain, &graph, known)?;
         let writes = |txn| self.txns.steps(txn).iter().any(|step| step.written().is_some());
         findings.add_revisions(&explain, &graph, writes, &versions.revisions_without_answer(self));
+        order::try_strict(findings, self, &versions, context.budget);
         let sessions = findings.leave_weak_levels_open().then(|| Sessions::of(self, &versions));
         let in_sessions = sessions.as_ref().map(|sessions| findings.add_weak_levels(&explain, sessions));
         let in_sessions = in_sessions.transpose()?.flatten();
@@ -141,7 +142,7 @@ fn learn(
     let budget = explain.context.budget;
     versions.learn(registers, demands, budget)?;
     let graph = dependencies::of_registers(registers, versions, budget)?;
-    let reason = |from, to, why| dependencies::register_reason(versions, from, to, why);
+    let reason = dependencies::register_reasons(versions);
     let explain = Explainer { reason: &reason, ..*explain };
     let open: Vec<&str> = names().filter(|level| !findings.rule_out(level)).collect();
     for mut cycle in cycles(&graph, budget)?.cycles {

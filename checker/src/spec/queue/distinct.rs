@@ -15,8 +15,12 @@
 //! since an order with another one can be changed so that this one comes first. It is removed, and the rest is decided in
 //! the same way.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
 use rustc_hash::FxHashMap;
 
+use super::maxima::Maxima;
 use super::{Discipline, QueueAction, QueueOp};
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
@@ -191,72 +195,44 @@ fn swapped(elements: &[Stay]) -> Option<[Stay; 2]> {
 /// `elements` are sorted by the return of their puts.
 fn without_lowest(elements: &[Stay], budget: &Budget) -> Result<Option<Vec<Stay>>, Stop> {
     let mut pace = budget.pace();
-    let mut groups = vec![elements.iter().copied().filter(Stay::has_stay).collect::<Vec<_>>()];
-    while let Some(group) = groups.pop() {
-        let mut rest = group.as_slice();
-        while let Some(first) = rest.first() {
-            // The stays that overlap without a gap.
-            let mut until = first.take_from;
-            let overlapping = rest.iter().take_while(|element| {
-                let overlaps = element.put_until < until;
-                until = until.max(element.take_from);
-                overlaps
-            });
-            let (together, later) = rest.split_at(overlapping.count().max(1));
-            rest = later;
-            if together.len() == 1 {
-                continue;
-            }
-            let first_put = Extreme::first_put(together);
-            let last_take = Extreme::last_take(together);
-            let mut above = Vec::with_capacity(together.len() - 1);
-            for (at, element) in together.iter().enumerate() {
-                pace.step()?;
-                let is_lowest =
-                    element.put_from <= first_put.without(at) && element.take_until >= last_take.without(at);
-                if !is_lowest {
-                    above.push(*element);
-                }
-            }
-            if above.len() == together.len() {
-                return Ok(Some(above));
-            }
-            groups.push(above);
+    let stays: Vec<Stay> = elements.iter().copied().filter(Stay::has_stay).collect();
+    let mut left: BTreeSet<usize> = (0..stays.len()).collect();
+    let mut takes = Maxima::new(stays.iter().map(|stay| stay.take_from));
+    let mut puts = Maxima::new(stays.iter().enumerate().map(|(at, stay)| (Reverse(stay.put_from), at)));
+    let mut ranges = Vec::new();
+    ranges.push(0..stays.len());
+    while let Some(range) = ranges.pop() {
+        let Some(&first) = left.range(range.clone()).next() else { continue };
+        // The stays that overlap without a gap, and the last invocation of their takes.
+        let mut together = first..first + 1;
+        let mut until = 0;
+        while let Some(later) = takes.of(together.clone()).filter(|later| *later > until) {
+            pace.step()?;
+            until = later;
+            together.end = first + stays[first..range.end].partition_point(|stay| stay.put_until < until);
         }
+        let mut put_early = Vec::new();
+        while let Some((Reverse(put_from), at)) = puts.of(together.clone())
+            && put_from <= stays[first].put_until
+        {
+            pace.step()?;
+            puts.set(at, None);
+            put_early.push(at);
+        }
+        if put_early.iter().all(|at| stays[*at].take_until < until) {
+            return Ok(Some(left.range(together).map(|at| stays[*at]).collect()));
+        }
+        for at in put_early {
+            if stays[at].take_until >= until {
+                left.remove(&at);
+                takes.set(at, None);
+            } else {
+                puts.set(at, Some((Reverse(stays[at].put_from), at)));
+            }
+        }
+        ranges.extend([together.end..range.end, together]);
     }
     Ok(None)
-}
-
-/// The most extreme time of some elements, and the next one.
-struct Extreme {
-    at: usize,
-    most: u64,
-    next: u64,
-}
-
-impl Extreme {
-    /// The first return of a put. The elements are sorted by it.
-    fn first_put(elements: &[Stay]) -> Extreme {
-        Extreme { at: 0, most: elements[0].put_until, next: elements[1].put_until }
-    }
-
-    /// The last invocation of a take.
-    fn last_take(elements: &[Stay]) -> Extreme {
-        let mut last = Extreme { at: 0, most: 0, next: 0 };
-        for (at, element) in elements.iter().enumerate() {
-            if element.take_from >= last.most {
-                last = Extreme { at, most: element.take_from, next: last.most };
-            } else {
-                last.next = last.next.max(element.take_from);
-            }
-        }
-        last
-    }
-
-    /// The extreme of all elements but one.
-    fn without(&self, at: usize) -> u64 {
-        if at == self.at { self.next } else { self.most }
-    }
 }
 
 /// The times at which something is certainly inside.

@@ -3,6 +3,7 @@
 mod contents;
 mod distinct;
 pub(crate) mod drains;
+mod maxima;
 
 use std::sync::Arc;
 
@@ -83,15 +84,18 @@ impl SequentialSpec for Queue {
     }
 
     fn observes(&self, op: &QueueOp, write: &QueueOp) -> bool {
-        let element = |op: &QueueOp| match op.action {
-            QueueAction::Put(element) | QueueAction::Take(Some(element)) => Some(element),
-            QueueAction::Take(None) | QueueAction::TakeUnknown => None,
-        };
-        match element(write) {
+        match self.element(write) {
             // Without the take, its element would still be in the queue.
             None => true,
             // An element is removed from the history together with all operations on it.
-            written => element(op) == written,
+            written => self.element(op) == written,
+        }
+    }
+
+    fn element(&self, op: &QueueOp) -> Option<i64> {
+        match op.action {
+            QueueAction::Put(element) | QueueAction::Take(Some(element)) => Some(element),
+            QueueAction::Take(None) | QueueAction::TakeUnknown => None,
         }
     }
 
