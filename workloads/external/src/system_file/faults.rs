@@ -61,7 +61,7 @@ impl SystemFile {
         self.overlap.map(|count| count.get().min(8).into())
     }
 
-    pub fn has_backups(&self) -> bool {
+    pub(crate) fn has_backups(&self) -> bool {
         self.backup.is_some()
     }
 

@@ -14,7 +14,7 @@ pub const BASIC: &str = "kill,kill-all,pause,partition,disk-power-loss,disk-powe
 pub const ALWAYS: &str = "client-slow,client-cut,cpu-one";
 
 /// The operations that a search tries as far as the store has the keys for them, unless `--faults` names the promise.
-pub const OPERATIONS: &str = "upgrade,member-grow,member-shrink";
+pub const OPERATIONS: &str = "upgrade,member-grow,member-shrink,backup-restore";
 
 /// Faults with their special cases, each before the row of its own.
 const SPECIAL_CASES: [(&str, &str); 9] = [

@@ -162,10 +162,6 @@ fn add_faults(
     if !promised.is_empty() && request.pods.statefulset.is_none() {
         promised = promised.iter().chain(parse(promise::ALWAYS).iter()).collect();
     }
-    // The scripts of a backup are a promise that it can be restored.
-    if request.faults.names.is_none() && file.is_some_and(SystemFile::has_backups) {
-        promised = promised.iter().chain([Fault::BACKUP]).collect();
-    }
     let stated = if request.faults.names.is_none() { file.and_then(SystemFile::overlap) } else { None };
     space.overlap_max = request.faults.overlap.or(stated).unwrap_or(if is_named || !space.has_failover {
         1

@@ -21,7 +21,7 @@ pub(super) enum Rehearsal {
     CatchingUp,
     /// One node is down during the backup.
     Down,
-    /// The restored store crashes before it has done much.
+    /// The restored store crashes as soon as it has recovered.
     Crash(Fault),
 }
 
@@ -58,6 +58,7 @@ impl Rehearsal {
         steps.step(Step::sleep_ms(WRITING_MS));
         steps.step(Step::restore());
         if let Rehearsal::Crash(fault) = self {
+            steps.step(Step::Recovery(stage.recovery()));
             steps.step(Break::fault(fault, None, None).for_ms(stage.moment_ms()));
         }
         steps.step(Step::Recovery(stage.recovery()));

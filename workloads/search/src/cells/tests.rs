@@ -195,6 +195,19 @@ fn each_operation_gets_a_turn_and_a_round_changes_versions_once() {
 }
 
 #[test]
+fn backups_keep_to_the_promise_and_to_their_workloads() {
+    for (nodes, promise, count) in
+        [(3, "kill-*,partition-*,backup", 5), (1, "kill-one,backup", 2), (3, "backup", 1)]
+    {
+        let mut store = Store::new(Kind { nodes, ..SERVER }, promise, 1);
+        assert_eq!(store.round(0, Pace::Backups, Vec::new()), []);
+        store.space.workloads[0].can_be_restored = true;
+        assert_eq!(store.round(1, Pace::Backups, Vec::new()).len(), count, "{promise}");
+        assert!(store.rounds(1).iter().all(|(name, _)| !name.contains("backup")), "{promise}");
+    }
+}
+
+#[test]
 fn families_without_a_turn_come_first_and_then_the_watches() {
     let due = ["file-flip", "pause-all"].map(|fault| BTreeSet::from([fault.to_owned()]));
     let round = Store::new(SERVER, EVERYTHING, 3).round(1, Pace::Short, due.iter().collect());
