@@ -49,7 +49,16 @@ impl Likely {
             let is_needed = dependencies().any(|(name, _)| names.contains(name));
             (containers, is_needed, names.iter().any(|name| config.service(name)["volumes"].is_array()))
         };
-        let nodes = by_image.into_values().max_by_key(rank)?;
+        let mut nodes = by_image.into_values().max_by_key(rank)?;
+        // A store's image also has its tools. Beside numbered members, a service that only depends on others uses the store.
+        let is_numbered = |name: &&String| name.ends_with(|last: char| last.is_ascii_digit());
+        if nodes.iter().filter(is_numbered).count() > 1 {
+            nodes.retain(|name| {
+                is_numbered(&name)
+                    || entries(&config.service(name)["depends_on"]).next().is_none()
+                    || dependencies().any(|(needed, _)| needed == name)
+            });
+        }
         let listed =
             nodes.iter().flat_map(|name| ["ports", "expose"].map(|key| &config.service(name)[key][0]));
         let port = listed.filter_map(inner_port).next();
@@ -78,6 +87,8 @@ mod tests {
         let single =
             "services: {db: {image: a, ports: [{target: 5}]}, web: {image: b, depends_on: {db: {}}}}";
         assert_eq!(guess(single), Some(("db".to_owned(), Some(5))));
+        let with_tool = "services: {main: {image: db}, r1: {image: db}, r2: {image: db}, app: {image: db, depends_on: {r1: {}}}}";
+        assert_eq!(guess(with_tool), Some(("main r1 r2".to_owned(), None)));
         assert_eq!(guess("services: {a: {network_mode: host}}"), None);
     }
 }
