@@ -123,8 +123,8 @@ pub(crate) fn cut_middle(text: &mut String) {
 pub(super) fn find(bytes: &[u8], stops: impl Fn(u8) -> bool) -> Option<usize> {
     const AT_ONCE: usize = 16;
     // Without a branch for each byte, the compiler uses vector instructions.
-    let is_free = |block: &&[u8]| !block.iter().fold(false, |found, byte| found | stops(*byte));
-    let free = AT_ONCE * bytes.chunks_exact(AT_ONCE).take_while(is_free).count();
+    let is_free = |block: &&[u8; AT_ONCE]| !block.iter().fold(false, |found, byte| found | stops(*byte));
+    let free = AT_ONCE * bytes.as_chunks().0.iter().take_while(is_free).count();
     bytes[free..].iter().position(|byte| stops(*byte)).map(|at| free + at)
 }
 

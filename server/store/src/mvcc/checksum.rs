@@ -7,8 +7,8 @@ pub(super) fn checksum(key: &[u8], main: i64, sub: u32, numbers: &[i64; 3], valu
     head[0..8].copy_from_slice(&main.to_le_bytes());
     head[8..12].copy_from_slice(&sub.to_le_bytes());
     head[12..16].copy_from_slice(&key_len.to_le_bytes());
-    for (place, number) in head[16..].chunks_exact_mut(8).zip(numbers) {
-        place.copy_from_slice(&number.to_le_bytes());
+    for (place, number) in head[16..].as_chunks_mut().0.iter_mut().zip(numbers) {
+        *place = number.to_le_bytes();
     }
     crc32c::crc32c_append(crc32c::crc32c_append(crc32c::crc32c(&head), key), value)
 }

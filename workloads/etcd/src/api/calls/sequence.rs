@@ -213,7 +213,7 @@ impl Sequence {
                 let is_locked_out = self.scope.has_auth
                     && call.caller == Caller::Harness
                     && matches!(error, DriverError::Denied { .. });
-                Some(error).filter(|_| is_locked_out || !call.is_answered())
+                (is_locked_out || !call.is_answered()).then_some(error)
             }
         };
         self.knowledge.learn(&mut call, self.scope);

@@ -34,7 +34,7 @@ pub async fn members(cluster: &Cluster, is_local: bool) -> Vec<MonitoredServer> 
 
 pub fn of_endpoint(endpoint: &Endpoint) -> MonitoredServer {
     // The sampler does not support TLS.
-    let address = Some(endpoint.address).filter(|_| endpoint.encryption.is_none());
+    let address = endpoint.encryption.is_none().then_some(endpoint.address);
     MonitoredServer { name: endpoint.url.clone(), pid: None, address, data: None }
 }
 
