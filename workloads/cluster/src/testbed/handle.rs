@@ -1,6 +1,6 @@
 //! The nodes of a run: their servers and links.
 
-use super::clocks::Shifts;
+use super::shifts::Shifts;
 use super::tracer::TracerSlot;
 use super::{Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Versions};
 use crate::linux::clocks;

@@ -1,6 +1,7 @@
 //! How the clocks of one host differ from the virtual clock. Times are in ns.
 
 use crate::ClockState;
+use crate::kernel::time::NEVER;
 
 const MILLION: i128 = 1_000_000;
 
@@ -8,7 +9,7 @@ const MILLION: i128 = 1_000_000;
 pub(crate) struct HostClock {
     /// Added to the time of day.
     pub offset: i64,
-    /// The monotonic clock runs fast by this rate. It never runs slow: timeouts, which are not scaled, would then end early.
+    /// The monotonic clock runs fast by this rate. It never runs slow, since it would then step back between two turns.
     fast_ppm: u32,
     /// When that rate was set, and the lead of the monotonic clock then.
     since: i64,
@@ -21,6 +22,15 @@ impl HostClock {
     /// The lead of the monotonic clock over the virtual one. It never shrinks.
     pub(crate) fn lead(&self, now: i64) -> i64 {
         self.lead_before + (i128::from(now - self.since) * i128::from(self.fast_ppm) / MILLION) as i64
+    }
+
+    /// The time at which the monotonic clock will have advanced from `now` by as much as the virtual one at `deadline`.
+    pub(crate) fn reaches(&self, now: i64, deadline: i64) -> i64 {
+        if deadline == NEVER || deadline <= now {
+            return deadline;
+        }
+        let span = i128::from(deadline - now) * MILLION / (MILLION + i128::from(self.fast_ppm));
+        now + (span as i64).max(1)
     }
 
     pub(crate) fn set_rate(&mut self, now: i64, fast_ppm: u32) {
@@ -51,6 +61,7 @@ mod tests {
         clock.note_turn(true, true);
         clock.set_rate(1000, 100_000);
         clock.note_turn(true, true);
+        assert_eq!([2100, NEVER].map(|deadline| clock.reaches(1000, deadline)), [2000, NEVER]);
         clock.set_rate(5000, 0);
         assert_eq!(clock.state(9000), ClockState { lead_ns: 400, fast_reads: 1, ..ClockState::default() });
     }

@@ -59,7 +59,8 @@ impl Machine {
                 self.threads.values_mut().filter(|thread| thread.host == host).for_each(Thread::wake);
             }
             Request::SetRate { host, fast_ppm } => {
-                self.hosts.entry(host).or_default().set_rate(self.clock.now(), fast_ppm)
+                self.hosts.entry(host).or_default().set_rate(self.clock.now(), fast_ppm);
+                self.threads.values_mut().filter(|thread| thread.host == host).for_each(Thread::wake);
             }
             Request::ClockState(host) => {
                 return Ok(json!(self.hosts.entry(host).or_default().state(self.clock.now())));

@@ -185,6 +185,11 @@ impl Machine {
     }
 
     fn handle(&mut self, mut call: Box<Call>) -> io::Result<()> {
+        let is_server = self.is_server(call.pid);
+        if is_server {
+            let lead = self.hosts[&call.host].lead(self.clock.now());
+            call.began -= lead - call.lead.replace(lead).unwrap_or(lead);
+        }
         let is_delayed = call.delayed_until > self.clock.now();
         let step = if is_delayed {
             Step::wait(call.delayed_until, On::Time)
@@ -194,7 +199,7 @@ impl Machine {
         match step {
             Ok(Step::Pass) => Ok(()),
             Ok(Step::Return(value)) => answer(&call, value),
-            Ok(Step::Wait(wait)) => {
+            Ok(Step::Wait(mut wait)) => {
                 assert!(wait.deadline > call.began, "call {} waits for a time before its start", call.number);
                 assert_eq!(
                     call.is_executed.get(),
@@ -203,6 +208,10 @@ impl Machine {
                     call.number
                 );
                 call.file = None;
+                // The handler then decides again, so a wake-up that comes too early does no harm.
+                if is_server && !is_delayed && !matches!(wait.on, On::Restart) {
+                    wait.deadline = self.hosts[&call.host].reaches(self.clock.now(), wait.deadline);
+                }
                 let thread = self.thread(call.tid)?;
                 if !is_delayed {
                     thread.busy_calls = 0;

@@ -182,7 +182,10 @@ pub(crate) struct Call {
     pub number: i64,
     pub args: [u64; 6],
     pub registers: libc::user_regs_struct,
+    /// A fast clock moves it back, so that a timeout ends by the caller's clock.
     pub began: i64,
+    /// The lead of that clock when `began` was last set.
+    pub lead: Option<i64>,
     /// The handler runs no earlier.
     pub delayed_until: i64,
     /// The handler's memory between wake-ups; 0 at first.
@@ -203,6 +206,7 @@ impl Call {
             args: ptrace::arguments(&registers),
             registers,
             began,
+            lead: None,
             delayed_until: 0,
             progress: 0,
             is_executed: Cell::new(false),
