@@ -46,6 +46,8 @@ const OVERTIME: f64 = 0.02;
 const TICK: Duration = Duration::from_secs(1);
 /// A shorter search would not win back the time of the probe: for a program, and for a server.
 const VIRTUAL_TIME_MIN: [Duration; 2] = [Duration::from_secs(12), Duration::from_secs(240)];
+/// The same if some of the promised faults need virtual time.
+const VIRTUAL_FAULTS_MIN: Duration = Duration::from_secs(90);
 /// With less time left, several rounds at once may get the missing faults.
 const LAST_CHANCE: Duration = Duration::from_secs(60);
 
@@ -150,8 +152,11 @@ impl<'a> Schedule<'a> {
         space.rate_max = capacity.rate_max();
         let budget = Budget::new(setting.start + setting.time_limit, calm.pace);
         let mut unprobed = variants::withhold(space);
-        if setting.tries_virtual_time && budget.left() >= VIRTUAL_TIME_MIN[usize::from(!space.shows_messages)]
-        {
+        let least = match space.virtual_faults.is_empty() {
+            true => VIRTUAL_TIME_MIN[usize::from(!space.shows_messages)],
+            false => VIRTUAL_FAULTS_MIN,
+        };
+        if setting.tries_virtual_time && budget.left() >= least {
             unprobed.push_front(Variant::VirtualTime);
         }
         Schedule {
@@ -369,6 +374,7 @@ impl<'a> Schedule<'a> {
         }
         // A probe injects no fault, so servers get one only for every second round.
         let is_probe_due = !opens_with_cells
+            || self.has_served && self.does_probe_bring_faults()
             || !self.is_named_due() && 2 * self.probes + 2 < self.of_cells + self.under_load;
         let probe = if is_probe_due { self.probe() } else { None };
         // The first round gives the search a result, however little time it has.

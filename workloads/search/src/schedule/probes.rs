@@ -18,9 +18,14 @@ const ROUNDS_PER_RARE_PROBE: u64 = 12;
 const STARTS_PER_PROBE: u32 = 15;
 
 impl Schedule<'_> {
+    /// Whether promised faults wait for the next probe.
+    pub(super) fn does_probe_bring_faults(&self) -> bool {
+        !self.space.virtual_faults.is_empty() && self.unprobed.front() == Some(&Variant::VirtualTime)
+    }
+
     pub(super) fn probe(&mut self) -> Option<Order<Job>> {
         let limit = self.calm.took * 3 + PROBE_EXTRA;
-        if self.space.start_up * STARTS_PER_PROBE > self.budget.left() {
+        if self.space.start_up * STARTS_PER_PROBE > self.budget.left() && !self.does_probe_bring_faults() {
             return None;
         }
         if self.unprobed.front()?.is_rare() {
