@@ -19,6 +19,8 @@ const (
 	raftPort = ":17201"
 	timeout  = 4 * time.Second
 
+	votersMax = 5
+
 	createSQL = "CREATE TABLE IF NOT EXISTS kv (key INTEGER PRIMARY KEY, value TEXT)"
 	readSQL   = "SELECT coalesce((SELECT value FROM kv WHERE key = ?), '')"
 	writeSQL  = "INSERT OR REPLACE INTO kv VALUES (?, ?)"
@@ -141,7 +143,7 @@ func (server Server) transfer() {
 	}
 }
 
-// manage answers `leave`, and `formed`, which succeeds when all nodes are members and three of them vote.
+// manage answers `leave`, and `formed`, which succeeds when all nodes are members and enough of them vote.
 func (server Server) manage(ctx context.Context, request Request) Answer {
 	leader, err := server.node.Leader(ctx)
 	if err != nil {
@@ -158,7 +160,7 @@ func (server Server) manage(ctx context.Context, request Request) Answer {
 			voters++
 		}
 	}
-	if nodes := len(strings.Fields(os.Getenv("IPS"))); request.Type == "formed" && (len(members) < nodes || nodes >= 3 && voters < 3) {
+	if nodes := len(strings.Fields(os.Getenv("IPS"))); request.Type == "formed" && (len(members) < nodes || nodes >= 3 && voters < min(nodes, votersMax)) {
 		return failure(codeRefused, "the cluster is incomplete")
 	}
 	return outcome(err)
@@ -201,6 +203,8 @@ func main() {
 	node := must(app.New(os.Getenv("DATA"),
 		app.WithAddress(os.Getenv("IP")+raftPort),
 		app.WithCluster(peers),
+		// By default three nodes vote, so a cluster of five would not survive the loss of two.
+		app.WithVoters(votersMax),
 		app.WithRolesAdjustmentFrequency(time.Second),
 		app.WithNetworkLatency(time.Duration(setting("LATENCY_MS"))*time.Millisecond),
 		app.WithBusyTimeout(time.Duration(setting("BUSY_MS"))*time.Millisecond),

@@ -3,7 +3,7 @@
 use super::growth::{Growth, Step};
 use super::required::Counts;
 use harness::scenario::SOME_SKIPPED;
-use judge::Results;
+use judge::{Fact, Results};
 use report::figures;
 use run::runner::ASSERTIONS;
 use serde::{Deserialize, Serialize};
@@ -46,6 +46,9 @@ pub struct Coverage {
     /// The promised faults and families that the hosts cannot inject.
     #[serde(default)]
     pub(super) impossible_faults: BTreeSet<String>,
+    /// The old and the new version of each upgrade.
+    #[serde(default)]
+    pub(super) versions: BTreeSet<[String; 2]>,
     /// The assertions that a round has violated.
     #[serde(default)]
     pub(super) broken: BTreeSet<String>,
@@ -75,6 +78,11 @@ impl Coverage {
             results.left_out.iter().filter(|part| *part != SOME_SKIPPED).map(|part| (part.clone(), 1)),
         );
         self.impossible_faults.extend(results.impossible_faults().into_iter().map(str::to_owned));
+        for fact in &results.facts {
+            if let Fact::Versions(versions) = fact {
+                self.versions.insert([versions.old.clone(), versions.new.clone()]);
+            }
+        }
         add(&mut self.message_types, figures::message_types(results));
         let assertions = results.checks.iter().filter(|check| check.name == ASSERTIONS);
         for (name, count) in assertions.flat_map(|check| &check.counts) {
@@ -111,6 +119,7 @@ impl Coverage {
         add(&mut self.left_out, other.left_out);
         add(&mut self.assertions, other.assertions);
         self.impossible_faults.extend(other.impossible_faults);
+        self.versions.extend(other.versions);
         self.broken.extend(other.broken);
         self.growth.add(other.growth);
     }

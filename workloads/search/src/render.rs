@@ -186,6 +186,7 @@ impl Outcome {
             let text = format!("{}, of which {} arose", covered.situations, covered.reached_situations);
             rows.insert(1, ("situations", text));
         }
+        rows.extend(covered.versions.iter().map(|[old, new]| ("versions", format!("from {old} to {new}"))));
         if covered.leader_changes > 0 {
             rows.push(("leaders", format!("at least {} changes", covered.leader_changes)));
         }

@@ -229,7 +229,14 @@ impl<'a> Writer<'a> {
             stage.allows("kill-one").then(|| Break::kill(a))
         };
         if let Some(fault) = old_majority {
-            self.fail_over(fault);
+            self.step(fault.named(VICTIM));
+            // New members may have no vote, so the others need not take over.
+            self.step(if stage.has_leader() {
+                Await::leader().within(stage.patience()).optional().into()
+            } else {
+                Step::sleep_ms(stage.election_ms())
+            });
+            self.step(stage.write(self.key, "!victim"));
             self.ask_outsider(a);
             self.step(stage.read(self.key, "!victim"));
             self.heal_victim();

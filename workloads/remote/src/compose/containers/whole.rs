@@ -194,12 +194,17 @@ impl Containers {
         readiness::check(&self.engine, &self.place, &self.description(node), serves).await.map(drop)
     }
 
-    /// The id of the image that a node's container has, according to docker.
+    /// The image that a node's container has, according to docker: its first tag, or else its id. One image always has one name.
     ///
     /// # Errors
     /// Docker's error.
     pub async fn image(&self, node: NodeIndex) -> Result<String, ClusterError> {
-        Ok(self.describe(node).await?["Image"].as_str().unwrap_or_default().to_owned())
+        let container = self.describe(node).await?;
+        let id = container["Image"].as_str().unwrap_or_default();
+        let image =
+            self.engine.image(id).await.map_err(|error| error.during(format!("looking at image {id}")))?;
+        let tags = image["RepoTags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        Ok(tags.min().unwrap_or(id).to_owned())
     }
 
     /// Docker's description of a node's container.
