@@ -181,8 +181,8 @@ impl Database for Etcd {
         Ok(())
     }
 
-    /// A cluster takes the minor version of its oldest member, and then refuses older ones:
-    /// <https://etcd.io/docs/v3.5/upgrades/upgrade_3_5/#downgrade>.
+    /// A mixed cluster speaks the protocol of its oldest minor version, and moves on when the last member is upgraded:
+    /// <https://github.com/coreos/etcd/blob/v3.1.8/Documentation/upgrades/upgrade_3_0.md>.
     fn rollback(&self) -> Rollback {
         let [old, new] = self.versions.each_ref().map(|version| version.split('.').take(2));
         if old.eq(new) { Rollback::Always } else { Rollback::WhileMixed }

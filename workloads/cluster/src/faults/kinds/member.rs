@@ -9,12 +9,13 @@
 //! leader.
 
 use super::kill;
+use super::recovery::note_crash;
 use crate::faults::injection::{
     Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
 };
 use crate::faults::words::words;
 use crate::faults::{Family, Target};
-use crate::testbed::{Members, Need, Standing, Version};
+use crate::testbed::{Members, Need, Standing, Version, last_lines};
 use crate::{NodeIndex, ProcessState};
 use checker::sort::SharedSort;
 use serde_json::{Map, Value, json};
@@ -27,6 +28,8 @@ use tokio::time::sleep;
 /// the member that gets it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// How etcd and our server end if the peer that they ask does not know them.
+const REFUSAL: &str = "exit status: 1";
 
 /// Nodes that have joined or left. Other steps of a scenario may have changed that since.
 #[derive(Debug)]
@@ -121,8 +124,8 @@ impl<'a> Operator<'a> {
         Ok(json!({"removed": removed}))
     }
 
-    /// Adds the node as a new member without data.
-    async fn add(&mut self, is_learner: bool) -> Result<(), FaultError> {
+    /// Adds the node as a new member without data. Returns what went wrong at its first starts.
+    async fn add(&mut self, is_learner: bool) -> Result<Value, FaultError> {
         let Operator { scene, members, node, .. } = *self;
         let testbed = &scene.testbed;
         testbed.kill(node).await?;
@@ -135,10 +138,32 @@ impl<'a> Operator<'a> {
         }
         testbed.wipe(node).await?;
         self.persist("adding", |by| members.announce(by, node, is_learner)).await?;
+        let proof =
+            if testbed.database().admin().is_some() { self.start_until_known().await? } else { json!({}) };
         testbed.start_node(node).await?;
         self.persist("adding", |by| members.admit(by, node)).await?;
         testbed.roster().set(node, Standing::Member);
-        Ok(())
+        Ok(proof)
+    }
+
+    /// A new member asks any peer for the list of members, and ends if that peer lags or no peer answers. An operator would start it again.
+    async fn start_until_known(&self) -> Result<Value, FaultError> {
+        let (testbed, node) = (&self.scene.testbed, self.node);
+        let start = Instant::now();
+        let mut proof = json!({});
+        testbed.start_doubtful(node).await?;
+        while testbed.answers(node).await.is_err() && start.elapsed() < CHANGE_TIMEOUT {
+            sleep(RETRY_PAUSE).await;
+            let Some(end) = testbed.expected_end(node).await else { continue };
+            let log = last_lines(&testbed.log_tail(node));
+            if end.status.ends_with(REFUSAL) {
+                proof["refused_to_start"] = log.into();
+            } else {
+                note_crash(&mut proof, &end.status, &log);
+            }
+            testbed.start_doubtful(node).await?;
+        }
+        Ok(proof)
     }
 
     async fn await_answer(&self) -> Result<Value, FaultError> {
@@ -151,10 +176,8 @@ impl<'a> Operator<'a> {
         // After a removal without an answer, it may still be a member, and must then keep its data.
         let is_member = scene.testbed.roster().is_member(node)
             && self.persist("looking for", |by| members.is_member(by, node)).await?;
-        if !is_member {
-            self.add(is_learner).await?;
-        }
-        let answered = self.await_answer().await?;
+        let added = if is_member { json!({}) } else { self.add(is_learner).await? };
+        let answered = merged(added, self.await_answer().await?);
         if is_learner {
             self.persist("promoting", |by| members.promote(by, node)).await?;
         }
@@ -243,8 +266,10 @@ async fn shrink(scene: &mut Scene, change: Change) -> Result<Option<Injection>, 
     let is_learner = change == Change::Learner;
     let mut operator = Operator::new(scene, node, FaultError::NotProved).await?;
     let mut proof = operator.remove().await;
-    if proof.is_ok() && change != Change::Shrink {
-        proof = operator.add(is_learner).await.and(proof);
+    if change != Change::Shrink
+        && let Ok(removed) = proof
+    {
+        proof = operator.add(is_learner).await.map(|added| merged(removed, added));
     }
     let detail = json!({"nodes": [node.to_string()], "asked": operator.peers[0].to_string()});
     // A member whose removal has failed is a voter already.
@@ -271,8 +296,8 @@ async fn join(scene: &Scene, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
     let mut proof = Map::new();
     for &node in nodes {
         let mut operator = Operator::new(scene, node, FaultError::NotProved).await?;
-        operator.add(false).await?;
-        proof.insert(node.to_string(), operator.await_answer().await?);
+        let added = operator.add(false).await?;
+        proof.insert(node.to_string(), merged(added, operator.await_answer().await?));
         proof.extend(operator.count_voters().await?.map(|voters| ("voters".to_owned(), voters.into())));
     }
     Ok(proof.into())
