@@ -100,7 +100,7 @@ fn every_key_gives_its_faults() {
 #[test]
 fn clients_ask_new_and_removed_nodes_while_versions_change() {
     let steps = tempfile::NamedTempFile::new().unwrap();
-    let text = r#"
+    let scenario = r#"
         rate = 100
         steps = [
           { upgrade = "n3" }, { upgrade = "n1" }, { rollback = "n3" },
@@ -108,7 +108,7 @@ fn clients_ask_new_and_removed_nodes_while_versions_change() {
           { request = "any", to = "n2", expect = "ok" },
           { sleep = "500ms" },
         ]"#;
-    fs::write(&steps, text).unwrap();
+    fs::write(&steps, scenario).unwrap();
     let file = format!(
         r#"{SERVER}
         leave = 'echo "leaves"'
