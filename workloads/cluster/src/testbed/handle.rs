@@ -2,7 +2,9 @@
 
 use super::shifts::Shifts;
 use super::tracer::TracerSlot;
-use super::{Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Versions};
+use super::{
+    Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Version, VersionChange, Versions,
+};
 use crate::linux::clocks;
 use crate::linux::disk::work::Storage;
 use crate::linux::process::log_tail;
@@ -82,7 +84,7 @@ pub struct Testbed {
     /// The node that was last seen to lead.
     pub(crate) last_leader: SyncMutex<Option<NodeIndex>>,
     restores: SyncMutex<Vec<SystemTime>>,
-    pub(super) versions: SyncMutex<Versions>,
+    pub(crate) versions: SyncMutex<Versions>,
 }
 
 impl Testbed {
@@ -157,6 +159,21 @@ impl Testbed {
 
     pub(crate) fn note_restore(&self) {
         self.restores.lock().push(SystemTime::now());
+    }
+
+    pub fn versions(&self) -> Versions {
+        self.versions.lock().clone()
+    }
+
+    pub(crate) fn version_of(&self, node: NodeIndex) -> Version {
+        self.versions.lock().of(node)
+    }
+
+    /// Makes a node whose server does not run start with this version from now on.
+    pub(crate) async fn set_version(&self, node: NodeIndex, to: Version) -> Result<(), String> {
+        self.database.set_version(self.node(node), to).await?;
+        self.versions.lock().changes.push(VersionChange { at: SystemTime::now(), node, to });
+        Ok(())
     }
 
     pub fn database(&self) -> &dyn Database {

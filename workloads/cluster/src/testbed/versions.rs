@@ -1,6 +1,5 @@
 //! Which of a store's two versions each node runs.
 
-use super::Testbed;
 use crate::NodeIndex;
 use serde_json::Value;
 use std::time::SystemTime;
@@ -50,30 +49,16 @@ impl Versions {
         };
         [name(old, "the old version"), name(new, "the new version")]
     }
-}
 
-impl Testbed {
-    pub fn versions(&self) -> Versions {
-        self.versions.lock().clone()
+    pub(super) fn of(&self, node: NodeIndex) -> Version {
+        self.changes.iter().rfind(|change| change.node == node).map_or(Version::Old, |change| change.to)
     }
 
-    pub(crate) fn version_of(&self, node: NodeIndex) -> Version {
-        let versions = self.versions.lock();
-        versions.changes.iter().rfind(|change| change.node == node).map_or(Version::Old, |change| change.to)
-    }
-
-    /// Makes a node whose server does not run start with this version from now on.
-    pub(crate) async fn set_version(&self, node: NodeIndex, to: Version) -> Result<(), String> {
-        self.database().set_version(self.node(node), to).await?;
-        self.versions.lock().changes.push(VersionChange { at: SystemTime::now(), node, to });
-        Ok(())
-    }
-
-    /// Remembers the parts that a server has shown of a version.
-    pub(crate) fn note_shown(&self, version: Version, shown: &Value) {
-        let known = &mut self.versions.lock().shown[version as usize];
+    /// Remembers the parts that a server has shown of the version that its node runs.
+    pub(crate) fn note_shown(&mut self, node: NodeIndex, shown: &Value) {
+        let version = self.of(node);
         for (part, value) in shown.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null()) {
-            known[part] = value.clone();
+            self.shown[version as usize][part] = value.clone();
         }
     }
 }

@@ -28,8 +28,8 @@ use tokio::time::sleep;
 /// the member that gets it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// How etcd and our server end if the peer that they ask does not know them.
-const REFUSAL: &str = "exit status: 1";
+/// How etcd and our server end if the peer that they ask does not know them, in the words of the kernel and of docker.
+const REFUSALS: [&str; 2] = ["exit status: 1", "exit status 1"];
 
 /// Nodes that have joined or left. Other steps of a scenario may have changed that since.
 #[derive(Debug)]
@@ -156,7 +156,7 @@ impl<'a> Operator<'a> {
             sleep(RETRY_PAUSE).await;
             let Some(end) = testbed.expected_end(node).await else { continue };
             let log = last_lines(&testbed.log_tail(node));
-            if end.status.ends_with(REFUSAL) {
+            if REFUSALS.iter().any(|refusal| end.status.ends_with(refusal)) {
                 proof["refused_to_start"] = log.into();
             } else {
                 note_crash(&mut proof, &end.status, &log);

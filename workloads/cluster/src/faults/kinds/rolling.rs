@@ -295,6 +295,6 @@ async fn version(testbed: &Testbed, node: NodeIndex) -> Value {
     if let Some(program) = testbed.program(node).await {
         shown = merged(shown, json!({ "program": program.display().to_string() }));
     }
-    testbed.note_shown(testbed.version_of(node), &shown);
+    testbed.versions.lock().note_shown(node, &shown);
     shown
 }
