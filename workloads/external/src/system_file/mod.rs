@@ -20,6 +20,7 @@ pub(crate) mod template;
 mod tests;
 pub(crate) mod text_log;
 mod upgrade;
+mod upgrade_table;
 mod variables;
 
 pub(crate) use faults::OwnScripts;
@@ -41,7 +42,7 @@ use system_keys::{
     FaultName, Folder, Glob, GroupName, Level, OwnFault, Pattern, Size, duration, environment, given_list,
     list, vary,
 };
-use upgrade::Upgrade;
+use upgrade_table::Upgrade;
 
 /// A store of servers, as described in a TOML file. Its commands are scripts for `sh`; they run in the folder of the file.
 /// `docs/system-file.md` explains the keys.
