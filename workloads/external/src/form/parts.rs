@@ -110,7 +110,7 @@ impl Parts {
 }
 
 impl Ground<'_> {
-    pub(crate) fn needs(&self, need: Need) -> bool {
+    pub(super) fn needs(&self, need: Need) -> bool {
         self.faults.iter().any(|fault| fault.needs().contains(&need))
     }
 
@@ -119,7 +119,7 @@ impl Ground<'_> {
     }
 
     /// Assay can reach the files of a container only if they are on a disk that it has created.
-    pub(crate) fn needs_volumes(&self) -> bool {
+    pub(super) fn needs_volumes(&self) -> bool {
         self.needs_disks() || self.needs(Need::DataFiles)
     }
 

@@ -152,9 +152,10 @@ impl<'a> Schedule<'a> {
         space.rate_max = capacity.rate_max();
         let budget = Budget::new(setting.start + setting.time_limit, calm.pace);
         let mut unprobed = variants::withhold(space);
-        let least = match space.virtual_faults.is_empty() {
-            true => VIRTUAL_TIME_MIN[usize::from(!space.shows_messages)],
-            false => VIRTUAL_FAULTS_MIN,
+        let least = if space.virtual_faults.is_empty() {
+            VIRTUAL_TIME_MIN[usize::from(!space.shows_messages)]
+        } else {
+            VIRTUAL_FAULTS_MIN
         };
         if setting.tries_virtual_time && budget.left() >= least {
             unprobed.push_front(Variant::VirtualTime);
