@@ -171,7 +171,7 @@ mod tests {
         results.doubt(Doubt::new(DoubtKind::HarnessError, "the harness failed"));
         let xml = junit(&results).unwrap();
         for say in [
-            "tests=\"6\" failures=\"1\" errors=\"3\"",
+            "tests=\"6\" skipped=\"0\" failures=\"1\" errors=\"3\"",
             "<failure message=\"5 &lt; 6 &amp; \\u{1}\" type=\"stale-read\">",
             "<error message=\"time ran out\" type=\"unknown\">time ran out</error>",
             "<error message=\"still runs\" type=\"fault-without-effect\"",
