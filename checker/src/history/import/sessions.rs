@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::path::Path;
 
+use rustc_hash::FxHashSet;
 use serde_json::{Value, json};
 
 use super::super::event::{CLOCK_SESSIONS, Event, Header, ProcessId, What};
@@ -65,6 +66,7 @@ fn is_border(line: &[u8]) -> bool {
 pub fn read(mut input: impl BufRead, path: &Path, style: Style) -> Result<History, ReadError> {
     let mut sessions = Sessions::new();
     let (mut session, mut fresh) = (0, true);
+    let mut begun = FxHashSet::default();
     let mut buffer = Vec::new();
     for number in 1.. {
         let line = read_text(&mut input, &mut buffer);
@@ -90,7 +92,8 @@ pub fn read(mut input: impl BufRead, path: &Path, style: Style) -> Result<Histor
             }
             (Style::Plume, _) => {
                 let (step, of, txn) = plume(text).map_err(broken)?;
-                add(sessions.entry(of).or_default(), number, txn, step).map_err(broken)?;
+                let is_new = begun.insert((of, txn));
+                add(sessions.entry(of).or_default(), number, txn, is_new, step).map_err(broken)?;
             }
         }
     }
@@ -101,19 +104,17 @@ pub fn read(mut input: impl BufRead, path: &Path, style: Style) -> Result<Histor
     Ok(history(sessions))
 }
 
-/// Adds a step to the session's newest transaction, or to a new one.
-fn add(txns: &mut Vec<SessionTxn>, line: u64, number: i64, step: Step) -> Result<(), BadLine> {
-    match txns.iter_mut().rev().find(|txn| txn.number == number) {
-        Some(txn) => txn.steps.push(step),
-        None => txns.push(SessionTxn { line, number, steps: vec![step] }),
-    }
-    match txns.last() {
-        Some(last) if last.number != number => {
-            Err(format!("transaction {number} goes on after {} of the same session began", last.number)
-                .into())
+/// Adds a step to the session's newest transaction, or to a new one. `is_new`: the session had no step with this number.
+fn add(txns: &mut Vec<SessionTxn>, line: u64, number: i64, is_new: bool, step: Step) -> Result<(), BadLine> {
+    match txns.last_mut() {
+        Some(last) if last.number == number => last.steps.push(step),
+        Some(last) if !is_new => {
+            let why = format!("transaction {number} goes on after {} of the same session began", last.number);
+            return Err(why.into());
         }
-        Some(_) | None => Ok(()),
+        Some(_) | None => txns.push(SessionTxn { line, number, steps: vec![step] }),
     }
+    Ok(())
 }
 
 fn history(sessions: Sessions) -> History {
