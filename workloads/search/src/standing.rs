@@ -13,12 +13,23 @@ const SENTENCE_CHARS: usize = 100;
 impl Outcome {
     /// Prints the entries of `findings.toml` that would accept the findings.
     pub fn print_entries(&self) {
-        self.findings.iter().filter_map(|finding| finding.entry.as_ref()).for_each(report::print_entry);
+        self.entries().into_iter().for_each(report::print_entry);
     }
 
-    /// The same as Markdown.
+    /// Findings of different cells may need the same entry.
+    fn entries(&self) -> Vec<&judge::Proposal> {
+        let mut entries = Vec::new();
+        for entry in self.findings.iter().filter_map(|finding| finding.entry.as_ref()) {
+            if !entries.contains(&entry) {
+                entries.push(entry);
+            }
+        }
+        entries
+    }
+
+    /// The entries as Markdown.
     pub(super) fn entries_in_markdown(&self) -> String {
-        let entries = self.findings.iter().filter_map(|finding| finding.entry.as_ref());
+        let entries = self.entries().into_iter();
         entries.map(|entry| format!("\n{}\n", report::fenced(&report::entry_text(entry)))).collect()
     }
 
