@@ -95,6 +95,8 @@ pub struct Workload {
     pub forbids_compaction: bool,
     /// Whether its checks can judge a store that is restored from a backup.
     pub can_be_restored: bool,
+    /// Whether its `mix` has no compare-and-set, which the store may then lack.
+    pub lacks_cas: bool,
 }
 
 impl Workload {

@@ -171,7 +171,13 @@ impl Stage<'_> {
     }
 
     pub(crate) fn conditional(&self, key: &str, to: impl Into<Nodes>) -> Request {
-        if self.workload == "lin-kv" { Request::new("cas", to).key(key) } else { Request::new("any", to) }
+        if self.workload != "lin-kv" {
+            Request::new("any", to)
+        } else if self.space.workloads.iter().any(|one| one.name == self.workload && one.lacks_cas) {
+            self.write(key, to)
+        } else {
+            Request::new("cas", to).key(key)
+        }
     }
 
     pub(crate) fn read(&self, key: &str, to: impl Into<Nodes>) -> Request {

@@ -222,6 +222,7 @@ impl StoreKind for EtcdApi {
             name: names.join(","),
             open: Vec::new(),
             can_be_restored: false,
+            lacks_cas: false,
             forbids_compaction: names.len() == 1 || names.contains(&"watch") || names.contains(&"api"),
         };
         space.workloads = phases(&workloads_of(request)?)
