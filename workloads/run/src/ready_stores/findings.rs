@@ -87,7 +87,7 @@ pub struct Evidence {
 }
 
 impl Evidence {
-    /// Whether it has a mark of the bug itself. Any bug of the store may need the same settings, faults and requests.
+    /// Whether it has a mark of the bug itself, without which it names no finding. Any bug of the store may need the same settings, faults and requests.
     pub(crate) fn is_specific(&self) -> bool {
         !self.logged.is_empty() || self.in_logs.is_some() || self.refused.is_some() || self.vanished
     }

@@ -8,7 +8,7 @@ use checker::History;
 use checker::history::{Operation, Outcome};
 use judge::{Anomaly, Check, Fact, FaultResult, Results};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -27,8 +27,8 @@ struct Case<'a> {
     folder: &'a Path,
 }
 
-/// Names the findings, if they fit every anomaly of the run. They are only similar unless all the evidence is specific, and the run has
-/// tested the build in which they were found.
+/// Names the findings, if they fit every anomaly of the run. They are only similar unless the run has tested the build in which they
+/// were found.
 pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut Results) {
     let is_same_build = has_default_build(store, results);
     state(&Findings::parse(store.findings), &format!("{}/", store.name), is_same_build, folder, results);
@@ -42,10 +42,9 @@ pub(super) fn recognise_own(catalogue: &Findings, folder: &Path, results: &mut R
 }
 
 fn state(catalogue: &Findings, prefix: &str, is_same_build: bool, folder: &Path, results: &mut Results) {
-    let findings = explain(catalogue, folder, results).unwrap_or_default();
-    let is_known = findings.values().all(|is_specific| *is_specific) && is_same_build;
-    for name in findings.keys().map(|name| format!("{prefix}{name}")) {
-        results.state(if is_known { Fact::Known { name } } else { Fact::Similar { name } });
+    for name in explain(catalogue, folder, results).unwrap_or_default() {
+        let name = format!("{prefix}{name}");
+        results.state(if is_same_build { Fact::Known { name } } else { Fact::Similar { name } });
     }
 }
 
@@ -65,11 +64,11 @@ pub(super) fn settings(results: &Results) -> impl Iterator<Item = &String> {
     })
 }
 
-/// Returns the name of each finding, and whether its evidence is specific.
-fn explain(catalogue: &Findings, folder: &Path, results: &Results) -> Option<BTreeMap<String, bool>> {
+/// Returns the name of each finding.
+fn explain(catalogue: &Findings, folder: &Path, results: &Results) -> Option<BTreeSet<String>> {
     let Findings { finding, rare, .. } = catalogue;
     let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
-    let mut names = BTreeMap::new();
+    let mut names = BTreeSet::new();
     for (checks, history) in of_workloads.chain([(&results.checks, None)]) {
         let mut failed: Vec<&Check> = checks.iter().filter(|check| !check.anomalies.is_empty()).collect();
         if failed.is_empty() {
@@ -83,11 +82,7 @@ fn explain(catalogue: &Findings, folder: &Path, results: &Results) -> Option<BTr
         let operations = history.as_ref().map_or(&[][..], History::operations);
         for anomaly in failed.iter().flat_map(|check| &check.anomalies) {
             let case = Case { anomaly, operations, results, folder };
-            let fitting = finding.iter().chain(rare).filter(|known| case.shows(known));
-            let (name, is_specific) = fitting
-                .map(|known| (&known.name, known.evidence.as_ref().is_some_and(Evidence::is_specific)))
-                .min_by_key(|(_, is_specific)| !is_specific)?;
-            names.insert(name.clone(), is_specific);
+            names.insert(finding.iter().chain(rare).find(|known| case.shows(known))?.name.clone());
         }
     }
     Some(names)
@@ -108,7 +103,8 @@ impl Case<'_> {
                 && faults.iter().any(|start| name.starts_with(start))
                 && self.follows(fault, within_s.unwrap_or(f64::INFINITY))
         };
-        known.shown_by.contains(&self.anomaly.kind)
+        evidence.is_specific()
+            && known.shown_by.contains(&self.anomaly.kind)
             && (settings.is_empty() || settings.iter().any(|setting| self.has_setting(setting)))
             && (faults.is_empty() || self.results.faults.iter().any(is_cause))
             && matches_signature(evidence, self.anomaly, self.operations)
@@ -224,7 +220,7 @@ mod tests {
 
     /// A planted bug: the store loses a write, under the very settings and faults of a catalogued finding.
     #[test]
-    fn lost_write_is_never_a_known_finding() {
+    fn lost_write_is_never_named_after_a_finding() {
         for store in STORES {
             let Findings { finding, rare, .. } = Findings::parse(store.findings);
             for ListedFinding { name, shown_by, evidence, .. } in finding.iter().chain(&rare) {
@@ -233,7 +229,7 @@ mod tests {
                 let fault = (faults.first().map_or("kill", String::as_str), 19.5);
                 for kind in shown_by {
                     let fact = recognised(store.name, kind, &witness, fault, &settings.join(", "));
-                    assert!(!matches!(fact, Some(Fact::Known { .. })), "{name} {kind}: {fact:?}");
+                    assert_eq!(fact, None, "{name} {kind}");
                 }
             }
         }
@@ -254,18 +250,18 @@ mod tests {
     #[test]
     fn all_evidence_is_well_formed() {
         for store in STORES {
-            assert_eq!(
-                explain(&Findings::parse(store.findings), Path::new("."), &Results::default()),
-                Some(BTreeMap::new())
-            );
+            let Findings { finding, rare, .. } = Findings::parse(store.findings);
+            for ListedFinding { name, evidence, .. } in finding.iter().chain(&rare) {
+                assert!(evidence.iter().all(Evidence::is_specific), "{name} would never be recognised");
+            }
         }
     }
 
     #[test]
     fn fault_must_come_just_before_the_anomaly() {
-        let after = |fault| explained("hiqlite", "not-linearizable", "write:1 read:1", fault, "");
-        assert!(after(("kill-all", 19.0)));
-        for fault in [("pause-minority", 19.0), ("kill-all", 1.0), ("kill-all", 30.0)] {
+        let after = |fault| explained("nats", "failed-op-observed", "cas:txn_conflict read:1", fault, "");
+        assert!(after(("pause-one", 19.0)));
+        for fault in [("kill-all", 19.0), ("pause-one", 1.0), ("pause-one", 30.0)] {
             assert!(!after(fault), "{fault:?}");
         }
     }
@@ -282,8 +278,6 @@ mod tests {
             (false, "minio", "not-linearizable", "read:null", "kill-one", ""),
             (true, "nats", "failed-op-observed", "cas:txn_conflict read:1", "pause-one", ""),
             (false, "nats", "failed-op-observed", "cas:unavailable read:1", "pause-one", ""),
-            (true, "nomad", "two-holders", "acquire:1 acquire:1", "kill-one", "A=1, HOLDER_WRITES=true"),
-            (false, "nomad", "two-holders", "acquire:1 acquire:1", "kill-one", "A=1, HOLDER_WRITES=false"),
             (false, "pysyncobj", "assertion", "", "pause-one", ""),
         ] {
             assert_eq!(
@@ -291,6 +285,18 @@ mod tests {
                 expected,
                 "{store} {kind} {witness}"
             );
+        }
+    }
+
+    #[test]
+    fn evidence_without_a_mark_of_the_bug_names_nothing() {
+        for (evidence, count) in [("", 0), ("logged = 'gap'", 1)] {
+            let text = format!("[[finding]]\nname = 'a'\nshown-by = ['x']\nevidence = {{ {evidence} }}");
+            let anomalies = vec![Anomaly { kind: "x".into(), text: "a gap".into(), ..Anomaly::default() }];
+            let mut results =
+                Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
+            recognise_own(&Findings::parse(&text), Path::new("."), &mut results);
+            assert_eq!(results.facts.len(), count, "{evidence}");
         }
     }
 }
