@@ -85,11 +85,6 @@ impl Mix {
         self.get(name).is_some() || name == "mix" && self.weights.is_some()
     }
 
-    /// Whether the weights leave this kind of request out.
-    pub fn leaves_out(&self, kind: &str) -> bool {
-        self.weights.as_ref().is_some_and(|weights| weights.get(kind).is_none_or(|weight| *weight == 0))
-    }
-
     pub fn get(&self, name: &str) -> Option<u32> {
         let Some(at) = SETTINGS.iter().position(|(other, _)| *other == name) else {
             return self.rate.filter(|_| name == "rate");
@@ -141,7 +136,7 @@ impl Mix {
     }
 
     /// Whether the load has requests or steps of this kind.
-    pub(crate) fn sends(&self, kind: &str) -> bool {
+    pub fn sends(&self, kind: &str) -> bool {
         self.weights.as_ref().is_none_or(|given| given.get(kind).is_some_and(|weight| *weight > 0))
     }
 

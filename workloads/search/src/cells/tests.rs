@@ -208,6 +208,24 @@ fn backups_keep_to_the_promise_and_to_their_workloads() {
 }
 
 #[test]
+fn cells_send_no_cas_if_the_mix_leaves_it_out() {
+    for kind in [SERVER, Kind { shows_messages: true, ..SERVER }] {
+        for lacks_cas in [false, true] {
+            let promise = format!("{EVERYTHING},{OPERATIONS},backup,client-*");
+            let mut store = Store::new(kind, &promise, 3).with_events();
+            store.space.workloads[0].lacks_cas = lacks_cas;
+            store.space.workloads[0].can_be_restored = true;
+            let mut situations = store.rounds(4);
+            for (seed, pace) in (4..).zip([Pace::Quiet, Pace::Loaded, Pace::Backups]) {
+                situations.extend(store.round(seed, pace, Vec::new()));
+            }
+            let mut steps = situations.iter().flat_map(|(_, situation)| situation.steps());
+            assert_eq!(steps.any(|step| step.to_string().contains(r#""cas""#)), !lacks_cas, "{kind:?}");
+        }
+    }
+}
+
+#[test]
 fn families_without_a_turn_come_first_and_then_the_watches() {
     let due = ["file-flip", "pause-all"].map(|fault| BTreeSet::from([fault.to_owned()]));
     let round = Store::new(SERVER, EVERYTHING, 3).round(1, Pace::Short, due.iter().collect());

@@ -253,7 +253,7 @@ impl StoreKind for Subject {
                 open,
                 forbids_compaction: false,
                 can_be_restored: can_be_restored(&run),
-                lacks_cas: run.iter().any(|one| one.mix.leaves_out("cas")),
+                lacks_cas: run.iter().any(|one| !one.mix.sends("cas")),
             });
         }
         if self.is_program() {
