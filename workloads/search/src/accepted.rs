@@ -2,7 +2,7 @@
 
 use judge::Acceptance;
 use run::failure::Failure;
-use run::ready_stores::case::fault_label;
+use run::ready_stores::case::{Case, fault_label};
 use run::request::Request;
 use run::runner::OwnFindings;
 use run::setup::rounds::Space;
@@ -14,6 +14,8 @@ pub(super) struct Accepted {
     pub(super) entries: BTreeSet<Acceptance>,
     /// The faults that their cases name.
     faults: BTreeSet<String>,
+    #[serde(skip)]
+    pub(super) cases: Vec<(Acceptance, Case)>,
 }
 
 impl Accepted {
@@ -22,14 +24,15 @@ impl Accepted {
     pub(super) fn of(user: &Request) -> Result<Accepted, Failure> {
         let mut all = Accepted::default();
         for (entry, case) in OwnFindings::of(user)?.iter().flat_map(OwnFindings::accepted) {
-            all.entries.insert(entry);
+            all.entries.insert(entry.clone());
             all.faults.extend(case.faults().cloned());
+            all.cases.push((entry, case.clone()));
         }
         Ok(all)
     }
 
-    /// Takes the faults of accepted findings out of a random round, or leaves one of them alone in it. Among other faults, an entry
-    /// could not tell its bug from a new one, and the gate would stay red.
+    /// Takes the faults of accepted findings out of a random round, or leaves one of them alone in it. Among other faults, the
+    /// accepted bug could hide a new one, and each case would need an experiment.
     pub(super) fn keep_apart(&self, round: &mut Request) {
         let Some(names) = &round.faults.names else { return };
         let (accepted, others): (Vec<&str>, Vec<&str>) =

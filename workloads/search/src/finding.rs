@@ -42,6 +42,9 @@ pub(super) struct Finding {
     /// Otherwise the entry that would, if the store has a system file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) entry: Option<Proposal>,
+    /// Why the entry that it resembles does not explain it, if an experiment was planned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) objection: Option<String>,
     /// Its anomaly with the circumstances in which it first arose, by which later searches know it.
     #[serde(default)]
     pub(super) signature: String,
@@ -116,10 +119,18 @@ impl Finding {
             && match self.novelty() {
                 Novelty::New => self.kind == other.kind && self.cell == other.cell,
                 // Each needs its own entry, and may be a bug of its own.
-                Novelty::NearAccepted => self.signature == other.signature,
+                Novelty::NearAccepted => self.signature == other.signature && self.entry == other.entry,
                 Novelty::Known => true,
                 Novelty::Accepted => self.accepted == other.accepted,
             }
+    }
+
+    /// Its anomalies that no entry accepts. Without a system file, only the clearest one is known.
+    pub(super) fn cases(&self) -> Vec<Case> {
+        match &self.entry {
+            Some(entry) => entry.cases.iter().filter_map(|case| Case::parse(case)).collect(),
+            None => Case::parse(&self.signature).into_iter().collect(),
+        }
     }
 
     pub(super) fn headline(&self) -> String {
@@ -206,6 +217,7 @@ impl Finding {
             similar,
             accepted: results.acceptances().into_iter().cloned().collect(),
             entry: results.proposal().cloned(),
+            objection: None,
             signature: Case::of(anomaly, &results.faults).to_string(),
             state: State::New,
             cell: None,

@@ -1,13 +1,15 @@
 //! A search for bugs: many short and rough runs, each drawn from its seed.
 //!
 //! ```text
-//! calm run or first round of cells -> probes and rounds side by side, until a finding or the time limit -> shrink each finding to a scenario
+//! calm run or first round of cells -> probes and rounds side by side, until a finding or the time limit
+//!   -> experiments on findings that resemble accepted ones -> shrink each other finding to a scenario
 //! ```
 
 mod accepted;
 mod acts;
 mod announce;
 mod budget;
+mod bug;
 mod calibration;
 mod capacity;
 mod cells;
@@ -18,6 +20,7 @@ mod election;
 mod episode_run;
 mod episodes;
 pub mod events;
+mod experiments;
 mod finding;
 mod growth;
 mod images;
@@ -119,6 +122,10 @@ impl Search {
         self.tries_virtual_time &= !outcome.needs_real_time;
         remembered.save(outcome);
         outcome.write_early();
+        let begun = Instant::now();
+        let budget = if outcome.new_findings() > 0 { self.shrink_time / 2 } else { self.shrink_time };
+        remembered.forget(&self.explain_findings(outcome, budget));
+        self.shrink_time = self.shrink_time.saturating_sub(begun.elapsed());
         self.shrink_findings(&mut outcome.findings, &cells, &profile);
         remembered.save(outcome);
         self.note_gaps(outcome, &cells);

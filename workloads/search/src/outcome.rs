@@ -177,8 +177,13 @@ impl Outcome {
 
     /// Adds the anomaly of a calm run, if it has one. Returns whether it is the first of its kind.
     pub(super) fn add_finding(&mut self, results: &Results, run: &Path) -> bool {
+        self.add_finding_at(results, run, None)
+    }
+
+    /// The same for any run that is no round. See [`Finding::found_s`].
+    pub(super) fn add_finding_at(&mut self, results: &Results, run: &Path, found_s: Option<f64>) -> bool {
         self.name_store(&results.run.system, &results.run.started);
-        Finding::of(results, name(run)).is_some_and(|finding| self.group(finding))
+        Finding::of(results, name(run)).is_some_and(|finding| self.group(Finding { found_s, ..finding }))
     }
 
     fn name_store(&mut self, system: &str, started: &str) {
@@ -188,7 +193,7 @@ impl Outcome {
         }
     }
 
-    fn group(&mut self, finding: Finding) -> bool {
+    pub(super) fn group(&mut self, finding: Finding) -> bool {
         if let Some(earlier) = self.findings.iter_mut().find(|earlier| earlier.is_like(&finding)) {
             earlier.rounds += finding.rounds;
             return false;
@@ -232,6 +237,7 @@ impl Outcome {
     /// The families of the promise that no round has tested.
     pub(super) fn untested_families(&self) -> Vec<&str> {
         let mut families = self.named.missing_families(&self.coverage.faults);
+        families.retain(|family| !self.named.implied.contains(*family));
         families.retain(|family| self.named.families[*family].is_disjoint(&self.coverage.stood_for));
         families
     }
@@ -321,7 +327,7 @@ impl Outcome {
         }
         self.verdict = self.as_checks().verdict;
         if self.failing_finding().is_some() {
-            self.reasons = self.findings.iter().map(Finding::headline).collect();
+            self.reasons = self.bugs().iter().map(|bug| bug.finding.headline()).collect();
         }
     }
 }

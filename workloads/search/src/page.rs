@@ -1,7 +1,7 @@
 //! The results of a search as one HTML page, which links to the reports of its runs.
 
+use super::bug::Bug;
 use super::coverage::add;
-use super::finding::Finding;
 use super::growth::{FirstTimes, Step};
 use super::outcome::Outcome;
 use super::required::Counts;
@@ -57,7 +57,7 @@ impl Outcome {
             sections,
         };
         head.page(&html! {
-            div #findings { @for finding in &self.findings { (finding.section(out, program)) } (self.standing_table()) }
+            div #findings { @for bug in self.bugs() { (bug.section(out, program)) } (self.standing_table()) }
             (self.tested(out))
             (self.not_tested(out))
             @if covered.rounds > 0 { (self.covered()) (self.assertions()) }
@@ -228,44 +228,48 @@ impl Outcome {
     }
 }
 
-impl Finding {
+impl Bug<'_> {
     fn section(&self, out: &Path, program: &str) -> Markup {
-        let run = self.exact.as_ref().unwrap_or(&self.smallest);
+        let finding = self.finding;
+        let run = finding.exact.as_ref().unwrap_or(&finding.smallest);
         let replay = format!("{} run --replay {}", quote(program), quote(&out.join(run).to_string_lossy()));
-        let witness = self.witness.lines().map(visible).collect::<Vec<_>>().join("\n");
+        let witness = finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n");
         let mut faults = Counts::new();
-        add(&mut faults, self.faults.iter().map(|name| (name.clone(), 1)));
+        add(&mut faults, finding.faults.iter().map(|name| (name.clone(), 1)));
         let faults = Vec::from_iter(faults.iter().map(|(name, count)| format!("{count} {name}"))).join(", ");
         html! { section.anomaly {
-            h2 { (visible(&self.kind)) }
-            p.sentence { (visible(&self.sentence)) }
+            h2 { (visible(&finding.kind)) }
+            p.sentence { (visible(&finding.sentence)) }
             table.facts {
                 (self.standing_rows())
-                @for name in &self.known { tr { th { "known as" } td { (visible(name)) } } }
-                tr { th { "report" } td { strong { (link(out, &self.smallest)) } } }
+                @for name in &finding.known { tr { th { "known as" } td { (visible(name)) } } }
+                tr { th { "report" } td { strong { (link(out, &finding.smallest)) } } }
                 tr { th { "found" } td {
-                    "in " (link(out, &self.first))
-                    @if let Some(at_s) = self.found_s { ", after " (time(at_s)) }
-                    @if self.rounds > 1 { ", and in " (counted(self.rounds - 1, "later round")) }
+                    "in " (link(out, &finding.first))
+                    @if let Some(at_s) = finding.found_s { ", after " (time(at_s)) }
+                    @if finding.rounds > 1 { ", and in " (counted(finding.rounds - 1, "later round")) }
                 } }
+                @for other in &self.alike { tr { th { "alike" } td {
+                    (link(out, &other.smallest)) @if let Some(cell) = &other.cell { ": " (visible(cell)) }
+                } } }
                 tr { th { "faults" } td { @if faults.is_empty() { "none" } @else { (visible(&faults)) } } }
-                @for sentence in self.assumptions() { tr { th { "assumes" } td { (visible(&sentence)) } } }
-                @if self.smallest != self.first {
+                @for sentence in finding.assumptions() { tr { th { "assumes" } td { (visible(&sentence)) } } }
+                @if finding.smallest != finding.first {
                     tr { th { "shrunk" } td {
-                        "to " (self.faults.len()) " of " (counted(self.faults_at_first, "fault")) ", and " (counted(self.operations, "operation"))
+                        "to " (finding.faults.len()) " of " (counted(finding.faults_at_first, "fault")) ", and " (counted(finding.operations, "operation"))
                     } }
                 }
-                @if self.replays > 0 {
-                    tr { th { "came again" } td { "in " (self.came_again) " of " (counted(self.replays, "replay")) } }
+                @if finding.replays > 0 {
+                    tr { th { "came again" } td { "in " (finding.came_again) " of " (counted(finding.replays, "replay")) } }
                 }
-                @if let Some(note) = &self.exactness {
-                    tr { th { "replay" } td { (visible(note)) @if let Some(exact) = &self.exact { "; see " (link(out, exact)) } } }
+                @if let Some(note) = &finding.exactness {
+                    tr { th { "replay" } td { (visible(note)) @if let Some(exact) = &finding.exact { "; see " (link(out, exact)) } } }
                 }
                 tr { th { "repeat" } td { code { (visible(&replay)) } } }
-                @if let Some(why) = &self.no_scenario { tr { th { "scenario" } td { "none: " (visible(why)) } } }
-                @if let Some(tried) = self.scenario {
-                    @let name = scenario_name(&out.join(&self.first));
-                    @let file = Path::new(".").join(&self.first).join(name);
+                @if let Some(why) = &finding.no_scenario { tr { th { "scenario" } td { "none: " (visible(why)) } } }
+                @if let Some(tried) = finding.scenario {
+                    @let name = scenario_name(&out.join(&finding.first));
+                    @let file = Path::new(".").join(&finding.first).join(name);
                     tr { th { "scenario" } td { a href=(file.display()) { (name) } ", which " (tried.sentence()) } }
                 }
             }

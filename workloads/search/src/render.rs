@@ -1,5 +1,6 @@
 //! The results of a search for a terminal and for CI.
 
+use super::bug::Bug;
 use super::coverage::add;
 use super::earlier::State;
 use super::finding::Finding;
@@ -55,7 +56,9 @@ impl Outcome {
         screen.always(report::opening(&self.as_checks(), colour) + &self.headline());
         let page = row(("search", out.join(report::PAGE).display().to_string()));
         let standing = self.standing().into_iter().map(row);
-        let Some(finding) = self.failing_finding() else {
+        let bugs = self.bugs();
+        let mut failing = bugs.iter().filter(|bug| !bug.finding.is_accepted());
+        let Some(bug @ Bug { finding, .. }) = failing.next() else {
             let is_new = |reason: &&String| self.unmet_promise.as_ref() != Some(*reason);
             let reasons = self.reasons.iter().filter(is_new).flat_map(|reason| reason.lines());
             let mut reasons = reasons.map(|line| format!("  {}", visible(line)));
@@ -78,11 +81,13 @@ impl Outcome {
         let story = RunFolder::at(&run).results().map(|results| report::story(&results, &run));
         screen.add_story(&story.unwrap_or_default());
         screen.always("");
-        let others = self.findings.iter().skip(1).filter(|other| !other.is_accepted());
-        screen.add(Priority::High, others.map(|other| row(("also", other.headline()))).chain(standing));
+        screen.add(
+            Priority::High,
+            failing.map(|other| row(("also", other.finding.headline()))).chain(standing),
+        );
         screen.always(page);
         screen.add(Priority::Detail, [row(("time", self.time.sum.shares()))]);
-        for (label, text) in finding.rows(out, program) {
+        for (label, text) in bug.rows(out, program) {
             let priority = if DETAILS.contains(&label) { Priority::Detail } else { Priority::Always };
             screen.add(priority, [row((label, text))]);
         }
@@ -105,7 +110,7 @@ impl Outcome {
         let mut page = format!("## Assay, search: {opening}\n\n{}\n\n", self.headline());
         page.extend(self.reasons.iter().map(|reason| format!("- {}\n", escape(reason))));
         page += "\n| | |\n|---|---|\n";
-        let of_findings = self.findings.iter().flat_map(|finding| finding.rows(out, program));
+        let of_findings = self.bugs().into_iter().flat_map(|bug| bug.rows(out, program));
         page.extend(
             of_findings
                 .chain(self.standing())
@@ -219,7 +224,7 @@ impl Outcome {
         rows
     }
 
-    /// A check for each finding, and one for the search unless a finding fails it.
+    /// A check for each bug, and one for the search unless a finding fails it.
     pub(super) fn as_checks(&self) -> Results {
         let check =
             |Finding { kind, sentence, witness, .. }: &Finding, accepted: Option<&Acceptance>| Check {
@@ -235,7 +240,7 @@ impl Outcome {
                 ..Check::default()
             };
         let mut results = Results::default();
-        for finding in &self.findings {
+        for Bug { finding, .. } in self.bugs() {
             results.checks.extend((!finding.is_accepted()).then(|| check(finding, None)));
             results.checks.extend(finding.accepted.iter().map(|entry| check(finding, Some(entry))));
         }
@@ -258,47 +263,57 @@ impl Outcome {
     }
 }
 
-impl Finding {
+impl Bug<'_> {
     fn rows(&self, out: &Path, program: &str) -> Vec<Row> {
-        let run = out.join(&self.smallest);
+        let finding = self.finding;
+        let run = out.join(&finding.smallest);
         let replay =
             |run: &Path| format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()));
         let mut faults = Counts::new();
-        add(&mut faults, self.faults.iter().map(|name| (name.clone(), 1)));
+        add(&mut faults, finding.faults.iter().map(|name| (name.clone(), 1)));
         let faults = if faults.is_empty() { "none".to_owned() } else { list(&faults) };
-        let later =
-            if self.rounds > 1 { format!(" and {} later rounds", self.rounds - 1) } else { String::new() };
-        let mut rows = vec![("found in", format!("{}{later}", out.join(&self.first).display()))];
-        rows.push(("state", self.state.word().to_owned()));
-        rows.extend(self.cell.clone().map(|cell| ("situation", cell)));
-        if self.replays > 0 {
-            rows.push(("came again", format!("in {} of {} replays", self.came_again, self.replays)));
+        let later = if finding.rounds > 1 {
+            format!(" and {} later rounds", finding.rounds - 1)
+        } else {
+            String::new()
+        };
+        let mut rows = vec![("found in", format!("{}{later}", out.join(&finding.first).display()))];
+        let alike: Vec<_> = self.alike.iter().map(|other| other.first.to_string_lossy()).collect();
+        let alike: Vec<&str> = alike.iter().map(AsRef::as_ref).collect();
+        rows.extend((!alike.is_empty()).then(|| ("alike", first_of(&alike))));
+        rows.extend(finding.objection.clone().map(|why| ("unaccepted", why)));
+        rows.push(("state", finding.state.word().to_owned()));
+        rows.extend(finding.cell.clone().map(|cell| ("situation", cell)));
+        if finding.replays > 0 {
+            rows.push(("came again", format!("in {} of {} replays", finding.came_again, finding.replays)));
         }
-        if self.smallest != self.first {
+        if finding.smallest != finding.first {
             rows.push((
                 "shrunk to",
                 format!(
                     "{} of {} faults, {} operations",
-                    self.faults.len(),
-                    self.faults_at_first,
-                    self.operations
+                    finding.faults.len(),
+                    finding.faults_at_first,
+                    finding.operations
                 ),
             ));
         }
         rows.push(("faults", faults));
-        rows.extend(self.assumptions().into_iter().map(|assumption| ("assumes", assumption)));
+        rows.extend(finding.assumptions().into_iter().map(|assumption| ("assumes", assumption)));
         rows.extend([("report", run.join(report::PAGE).display().to_string()), ("repeat", replay(&run))]);
-        rows.extend(self.exactness.clone().map(|note| ("replay", note)));
+        rows.extend(finding.exactness.clone().map(|note| ("replay", note)));
         rows.extend(
-            self.exact
+            finding
+                .exact
                 .iter()
-                .filter(|run| **run != self.smallest)
+                .filter(|run| **run != finding.smallest)
                 .map(|run| ("exactly", replay(&out.join(run)))),
         );
-        let first = out.join(&self.first);
+        let first = out.join(&finding.first);
         let scenario = first.join(scenario_name(&first));
         rows.extend(
-            self.scenario
+            finding
+                .scenario
                 .map(|tried| ("scenario", format!("{}, which {}", scenario.display(), tried.sentence()))),
         );
         let unshrunk = if scenario.is_file() {
@@ -306,7 +321,7 @@ impl Finding {
         } else {
             String::new()
         };
-        rows.extend(self.no_scenario.iter().map(|why| ("scenario", format!("none: {why}{unshrunk}"))));
+        rows.extend(finding.no_scenario.iter().map(|why| ("scenario", format!("none: {why}{unshrunk}"))));
         rows
     }
 }
@@ -337,6 +352,8 @@ mod tests {
         outcome.coverage.left_out.insert("packet, partition left out: the cause".into(), 1);
         outcome.coverage.impossible_faults = ["packet", "partition"].map(String::from).into();
         outcome.named.families.insert("kill".into(), ["kill-one".to_owned()].into());
+        outcome.named.families.insert("syscall".into(), ["syscall-kill-at-sync".to_owned()].into());
+        outcome.named.implied.insert("syscall".into());
         assert!(outcome.headline().ends_with("; not tested: kill, packet, partition"));
         let junit = report::junit(&outcome.as_checks()).unwrap();
         assert!(junit.contains("partition left out: the cause") && junit.contains("kill: no such fault"));

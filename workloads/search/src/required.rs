@@ -20,11 +20,15 @@ pub(super) struct Required {
     /// The same as `faults` for each family of the store's promise.
     #[serde(default)]
     pub(super) families: BTreeMap<String, BTreeSet<String>>,
+    /// Those of the families that the promise does not name. They get their turn, but a reader does not count on them.
+    #[serde(default)]
+    pub(super) implied: BTreeSet<String>,
 }
 
 impl Required {
     pub(super) fn of(space: &Space) -> Required {
-        let mut named = Required::default();
+        let mut named =
+            Required { implied: space.implied_families.iter().cloned().collect(), ..Required::default() };
         for (name, faults) in &space.named_faults {
             // In a run, the name of a family may stand for only one of its faults, and steps use another.
             let possible = space
@@ -47,6 +51,7 @@ impl Required {
             self.faults.entry(name).or_default().extend(faults);
         }
         self.families.extend(other.families);
+        self.implied.extend(other.implied);
         self.workloads.extend(other.workloads);
     }
 

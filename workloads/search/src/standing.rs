@@ -1,5 +1,6 @@
 //! Shows which findings of a search are accepted, and what has become of earlier ones.
 
+use crate::bug::Bug;
 use crate::earlier::{Earlier, State};
 use crate::finding::Finding;
 use crate::outcome::Outcome;
@@ -13,24 +14,17 @@ const SENTENCE_CHARS: usize = 100;
 impl Outcome {
     /// Prints the entries of `findings.toml` that would accept the findings.
     pub fn print_entries(&self) {
-        self.entries().into_iter().for_each(report::print_entry);
+        self.entries().iter().for_each(report::print_entry);
     }
 
-    /// Findings of different cells may need the same entry.
-    fn entries(&self) -> Vec<&judge::Proposal> {
-        let mut entries = Vec::new();
-        for entry in self.findings.iter().filter_map(|finding| finding.entry.as_ref()) {
-            if !entries.contains(&entry) {
-                entries.push(entry);
-            }
-        }
-        entries
+    fn entries(&self) -> Vec<judge::Proposal> {
+        self.bugs().iter().filter_map(Bug::entry).collect()
     }
 
     /// The entries as Markdown.
     pub(super) fn entries_in_markdown(&self) -> String {
         let entries = self.entries().into_iter();
-        entries.map(|entry| format!("\n{}\n", report::fenced(&report::entry_text(entry)))).collect()
+        entries.map(|entry| format!("\n{}\n", report::fenced(&report::entry_text(&entry)))).collect()
     }
 
     /// A label and a text for each accepted finding, each earlier one that has not occurred, and each entry without a finding.
@@ -55,9 +49,15 @@ impl Outcome {
         if self.findings.iter().any(|finding| finding.accepted.contains(entry)) {
             return None;
         }
-        let own: Vec<&Earlier> =
-            self.earlier.iter().filter(|earlier| earlier.accepted.contains(&entry.name)).collect();
-        if !own.is_empty() && own.iter().all(|earlier| earlier.state == State::Gone) {
+        let is_own = |earlier: &Earlier| earlier.accepted.contains(&entry.name);
+        // A finding that no entry accepts may be the same bug: it can be older than the entry, or have further faults.
+        let may_remain = |earlier: &Earlier| {
+            earlier.state != State::Gone && (is_own(earlier) || earlier.accepted.is_empty())
+        };
+        if self.earlier.iter().any(is_own)
+            && !self.earlier.iter().any(may_remain)
+            && self.failing_finding().is_none()
+        {
             return Some(format!(
                 "{entry} no longer occurs; if the bug is fixed, remove it from findings.toml"
             ));
@@ -88,13 +88,15 @@ fn describe_accepted(finding: &Finding) -> String {
     )
 }
 
-impl Finding {
+impl Bug<'_> {
     /// Rows for the table of its section on the page.
     pub(super) fn standing_rows(&self) -> Markup {
+        let finding = self.finding;
         html! {
-            tr { th { "state" } td { (self.state.word()) } }
-            @for entry in &self.accepted { tr { th { "accepted as" } td { (visible(&entry.to_string())) } } }
-            @if let Some(entry) = &self.entry { tr { th { "to accept" } td { pre { (report::entry_text(entry)) } } } }
+            tr { th { "state" } td { (finding.state.word()) } }
+            @for entry in &finding.accepted { tr { th { "accepted as" } td { (visible(&entry.to_string())) } } }
+            @if let Some(why) = &finding.objection { tr { th { "unaccepted" } td { (visible(why)) } } }
+            @if let Some(entry) = &self.entry() { tr { th { "to accept" } td { pre { (report::entry_text(entry)) } } } }
         }
     }
 }
@@ -178,6 +180,20 @@ mod tests {
         });
         assert!(screen(&outcome).contains("a (ticket/7) no longer occurs"));
         assert!(outcome.page(Path::new("out"), "assay").contains("<th>gone</th>"));
+    }
+
+    #[test]
+    fn entry_is_not_called_gone_while_its_bug_may_remain() {
+        let gone = Earlier { state: State::Gone, accepted: vec!["a".into()], ..Earlier::default() };
+        for (accepted, is_gone) in [(vec![], false), (vec!["a".into()], false), (vec!["b".into()], true)] {
+            let mut outcome = search(&[Results::default()], None);
+            outcome.earlier =
+                vec![gone.clone(), Earlier { state: State::Unchecked, accepted, ..Earlier::default() }];
+            assert_eq!(screen(&outcome).contains("no longer occurs"), is_gone, "{:?}", outcome.earlier);
+        }
+        let mut failing = search(&[round(None)], None);
+        failing.earlier.push(gone);
+        assert!(!screen(&failing).contains("no longer occurs"));
     }
 
     #[test]

@@ -82,6 +82,7 @@ fn program_without_files_is_not_killed() {
         assay(&folder, "search -w echo --nodes 2 --time-limit 1s --on local:1", &[&example("echo.py")]);
     assert_eq!((status, &results["coverage"]["rounds"]), (Some(0), &1.into()), "{results}");
     assert!(results["left_out"].to_string().contains("stores nothing"), "{results}");
+    assert_eq!(results["named"]["implied"], serde_json::json!(["client", "cpu", "syscall"]));
     let is_kept = folder.join("out/worker-1/search/round-0001").exists();
     assert_eq!(is_kept, results["unknown"] != serde_json::json!({}), "{results}");
 }

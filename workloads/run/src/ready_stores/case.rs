@@ -1,16 +1,19 @@
 //! An anomaly with its circumstances, as an entry of `findings.toml` accepts it.
 //!
 //! The faults of a case must equal those around the anomaly. If any further fault were allowed, an entry would also accept the bugs that
-//! these faults show.
+//! these faults show. A search decides by experiment whether further faults play a part.
 
 use checker::render::visible;
 use judge::{Anomaly, FaultResult};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use std::collections::BTreeSet;
 use std::fmt;
 
 /// These endings of a fault's name only choose its victim.
 const VICTIMS: [&str; 4] = ["-one", "-leader", "-follower", "-minority"];
+/// The beginning of the names of the faults that only choose the moments of another one.
+const TIMED: [(&str, &str); 3] =
+    [("disk-power-loss-at-", "disk-power-loss"), ("syscall-kill-at-", "kill"), ("kill-loop", "kill")];
 const LOGGED_WORDS_MAX: usize = 24;
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -19,13 +22,13 @@ pub struct Case {
     /// The kind of the anomaly.
     pub(crate) anomaly: String,
     /// The faults that were active at the last answer of the witness.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "read_labels")]
     during: BTreeSet<String>,
     /// The faults that ended during the witness. If there were no faults around it, the last one before it.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "read_labels")]
     after: BTreeSet<String>,
     /// Further faults that may be around the witness. Only a user can know that they play no part, so no printed entry has them.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "read_labels")]
     beside: BTreeSet<String>,
     /// The message of a crash or the name of an assertion, without its numbers. An entry may quote a part.
     #[serde(default)]
@@ -35,12 +38,19 @@ pub struct Case {
     pub(crate) settings: BTreeSet<String>,
 }
 
-/// The name of a fault in a case. The shape of a partition and the choice of a victim follow from the seed, and tell no bugs apart.
+/// The name of a fault in a case. The shape of a partition, the victim and the moment follow from the seed, and tell no bugs apart.
 pub fn fault_label(name: &str) -> &str {
     if name.starts_with("partition-") {
         return "partition";
     }
+    if let Some((_, label)) = TIMED.iter().find(|(start, _)| name.starts_with(start)) {
+        return label;
+    }
     VICTIMS.iter().find_map(|victim| name.strip_suffix(victim)).unwrap_or(name)
+}
+
+fn read_labels<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<String>, D::Error> {
+    Ok(Vec::<String>::deserialize(deserializer)?.iter().map(|name| fault_label(name).to_owned()).collect())
 }
 
 fn labels<'a>(faults: impl IntoIterator<Item = &'a FaultResult>) -> BTreeSet<String> {
@@ -89,6 +99,26 @@ impl Case {
         case
     }
 
+    /// Reads a case as it is displayed.
+    pub fn parse(text: &str) -> Option<Case> {
+        Case::deserialize(toml::de::ValueDeserializer::parse(text).ok()?).ok()
+    }
+
+    /// Whether `other` is the same anomaly among the same faults, and perhaps among further ones. An anomaly without faults would be a part
+    /// of every other, so it is only a part of itself.
+    pub fn is_part_of(&self, other: &Case) -> bool {
+        self.anomaly == other.anomaly
+            && self.quotes(other)
+            && self.during.is_subset(&other.during)
+            && self.after.is_subset(&other.after)
+            && (self.faults().next().is_some() || other.faults().next().is_none())
+    }
+
+    /// The same, and `other` has the settings too.
+    pub fn covers(&self, other: &Case) -> bool {
+        self.is_part_of(other) && self.settings.is_subset(&other.settings)
+    }
+
     pub fn faults(&self) -> impl Iterator<Item = &String> {
         self.during.union(&self.after)
     }
@@ -117,7 +147,7 @@ impl Case {
     }
 
     /// A name for an entry that begins with this case. It needs no escapes.
-    pub(crate) fn name(&self) -> String {
+    pub fn name(&self) -> String {
         let mut words = vec![self.anomaly.as_str()];
         for (word, faults) in [("during", &self.during), ("after", &self.after)] {
             words.extend((!faults.is_empty()).then_some(word));
@@ -185,5 +215,15 @@ mod tests {
         assert!(entry.accepts(&crash("2027/02/09 11:30:00 fatal: gap at 4 in /b/log")));
         assert!(!entry.accepts(&crash("fatal: bad checksum at 17 in /a/round-1/log")));
         assert!(!crash("").accepts(&entry));
+    }
+
+    #[test]
+    fn moment_of_a_fault_is_no_part_of_a_case() {
+        let case = Case::parse(
+            "{ anomaly = 'x', after = ['disk-power-loss-at-sync', 'syscall-kill-at-send', 'kill-loop'] }",
+        )
+        .unwrap();
+        assert_eq!(case.to_string(), r#"{ anomaly = "x", after = ["disk-power-loss", "kill"] }"#);
+        assert_eq!(Case::parse(&case.to_string()), Some(case));
     }
 }

@@ -83,6 +83,8 @@ pub struct Space {
     pub gaps_of_promise: Vec<String>,
     /// The faults and families that those sentences name.
     pub impossible_faults: Vec<String>,
+    /// The families that a search adds to the promise, such as `syscall` to `kill`.
+    pub implied_families: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -153,15 +153,17 @@ fn add_faults(
     } else {
         parse(usual)
     };
-    let mut promised = promise::with_special_cases(&chosen.iter().chain(of_keys.iter()).collect());
-    if request.faults.names.is_none() && !promised.is_empty() {
-        let operations = promise::with_special_cases(&tested.possible(parse(promise::OPERATIONS)).0);
-        promised = promised.iter().chain(operations.iter()).collect();
+    let mut explicit: FaultSet = chosen.iter().chain(of_keys.iter()).collect();
+    if request.faults.names.is_none() && !explicit.is_empty() {
+        explicit = explicit.iter().chain(tested.possible(parse(promise::OPERATIONS)).0.iter()).collect();
     }
+    let mut promised = promise::with_special_cases(&explicit);
     // The pods of a StatefulSet outlive the search, and get only what their owner expects.
     if !promised.is_empty() && request.pods.statefulset.is_none() {
         promised = promised.iter().chain(parse(promise::ALWAYS).iter()).collect();
     }
+    let implied = &promised.families() - &explicit.families();
+    space.implied_families = implied.iter().map(Family::to_string).collect();
     let stated = if request.faults.names.is_none() { file.and_then(SystemFile::overlap) } else { None };
     space.overlap_max = request.faults.overlap.or(stated).unwrap_or(if is_named || !space.has_failover {
         1
@@ -216,9 +218,7 @@ fn add_faults(
                 && !has_similar(&possible, *fault)
                 && (lack.of_machine || fault.needs().contains(&Need::Links))
         });
-        let always = parse(promise::ALWAYS);
-        let families =
-            expected.filter(|(fault, _)| !always.contains(*fault)).map(|(fault, _)| fault.family());
+        let families = expected.map(|(fault, _)| fault.family()).filter(|family| !implied.contains(family));
         let names: Vec<_> =
             BTreeSet::from_iter(families).iter().map(|family| format!("{family}-*")).collect();
         Gaps::of(request, tested, &names.join(","))

@@ -219,6 +219,11 @@ impl Remembered {
         is_kept
     }
 
+    /// Drops the earlier findings with these signatures, for which an accepted one stands.
+    pub(super) fn forget(&mut self, signatures: &[String]) {
+        self.tests.retain(|test| !signatures.contains(&test.record.signature));
+    }
+
     /// Gives each finding of the outcome its state, adds the earlier ones, and stores all. A failure to store them is only a warning.
     pub(super) fn save(&mut self, outcome: &mut Outcome) {
         let mut records = Vec::new();

@@ -3,6 +3,7 @@
 mod draft;
 mod exact;
 mod exact_replay;
+mod excerpt;
 mod failing;
 mod methods;
 mod real_time;
@@ -11,6 +12,7 @@ mod scenario;
 mod starts;
 mod steps;
 
+pub(crate) use excerpt::Excerpt;
 pub use failing::scenario_name;
 pub(crate) use methods::FromSearch;
 pub use methods::{Effort, Shrunk, shrink};

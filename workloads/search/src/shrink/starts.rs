@@ -52,19 +52,45 @@ pub(super) fn without_faults(results: &Results, request: &Request) -> Option<Dra
     is_calm.then(|| Draft::new(request, vec![load]))
 }
 
-/// The episodes in which the witness begins and ends, alone and with their neighbours.
-fn episodes(trail: &[Executed], request: &Request, span_s: [f64; 2]) -> Vec<Vec<Step>> {
-    let episodes = episodes_of(request);
+/// All steps from the last fault or episode before a witness until its end.
+pub(super) fn around(
+    [from_s, to_s]: [f64; 2],
+    results: &Results,
+    trail: &[Executed],
+    request: &Request,
+    plan: &PlanFile,
+) -> Vec<Step> {
+    if request.has_steps() {
+        let episodes = episodes_of(request);
+        let [first, last] = episodes_at([from_s, to_s], trail, &episodes);
+        let around = episodes.iter().take(last + 1).skip(first.saturating_sub(1));
+        return around.flat_map(Episode::steps).cloned().collect();
+    }
+    let ends_s = results.faults.iter().filter(|fault| fault.is_proved()).filter_map(|fault| fault.end_s);
+    let since_s = ends_s.filter(|end_s| *end_s < from_s).fold(0.0, f64::max);
+    let mut faults = results.faults.clone();
+    faults.retain(|fault| fault.act_s() <= to_s && fault.end_s.is_none_or(|end_s| end_s >= since_s));
+    steps::of_run(&Results { faults, run: results.run.clone(), ..Results::default() }, plan, false)
+}
+
+/// The indexes of the episodes in which a witness begins and ends.
+fn episodes_at(span_s: [f64; 2], trail: &[Executed], episodes: &[Episode]) -> [usize; 2] {
     let ends_s: Vec<f64> = trail.iter().filter_map(|step| step.ended_s).collect();
     let episode_of_step: Vec<usize> = episodes
         .iter()
         .enumerate()
         .flat_map(|(at, episode)| episode.steps().iter().map(move |_| at))
         .collect();
-    let [first, last] = span_s.map(|time_s| {
+    span_s.map(|time_s| {
         let step = ends_s.partition_point(|end_s| *end_s <= time_s).min(ends_s.len().saturating_sub(1));
         episode_of_step.get(step).copied().unwrap_or(0)
-    });
+    })
+}
+
+/// The episodes in which the witness begins and ends, alone and with their neighbours.
+fn episodes(trail: &[Executed], request: &Request, span_s: [f64; 2]) -> Vec<Vec<Step>> {
+    let episodes = episodes_of(request);
+    let [first, last] = episodes_at(span_s, trail, &episodes);
     let previous = |episode: usize| episode.saturating_sub(1);
     let ranges = [
         first..=first,

@@ -1,8 +1,10 @@
 //! Tells from the words of steps which faults are in force, and removes steps accordingly.
 
-use crate::scenario::nodes::{ALL, Nodes};
+use super::names::fields;
+use crate::scenario::nodes::{ALL, ANY, Nodes};
 use crate::scenario::step::{Break, Damage, Ending, Step};
 use cluster::faults::Fault;
+use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(super) struct InForce<'a>(pub(super) Vec<&'a Break>);
@@ -88,4 +90,41 @@ pub fn without(steps: &[Step], is_removed: &dyn Fn(usize) -> bool, is_repeated: 
     let rest: Vec<Step> = kept.map(|(_, step)| step.clone()).collect();
     let [before, after] = [steps, &rest].map(|steps| strain(steps, is_repeated));
     (!rest.is_empty() && after[0] <= before[0] && after[1] <= before[1]).then_some(rest)
+}
+
+/// Removes the steps that begin some faults, and those that would have ended them. Later steps may name the victim of such a fault. They
+/// get the node that its step names, or else `stand_in`. Returns `None` if no step is left.
+pub fn without_faults(
+    steps: &[Step],
+    is_removed: &dyn Fn(Fault) -> bool,
+    has_messages: bool,
+    stand_in: &str,
+) -> Option<Vec<Step>> {
+    let begins_removed =
+        |step: &Step| matches!(step, Step::Break(fault) if is_removed(fault.damage.fault(has_messages)));
+    let mut steps = steps.to_vec();
+    let mut lost_roles: BTreeMap<String, String> = BTreeMap::new();
+    for step in steps.iter_mut().filter(|step| !matches!(step, Step::End(..))) {
+        for word in fields(step).into_iter().flat_map(|nodes| &mut nodes.0) {
+            let role = word.trim_start_matches('!');
+            if let Some(node) = lost_roles.get(role) {
+                *word = word.replace(role, node);
+            }
+        }
+        match &*step {
+            Step::Break(fault @ Break { label: Some(label), .. }) if begins_removed(step) => {
+                let node = match victims(fault) {
+                    [only] if only != ANY && !only.starts_with('!') => only,
+                    _ => stand_in,
+                };
+                lost_roles.insert(label.clone(), node.to_owned());
+            }
+            Step::Break(Break { label: Some(label), .. }) => _ = lost_roles.remove(label),
+            Step::Await(event) => lost_roles.retain(|role, _| {
+                event.binding.name.as_ref() != Some(role) && !event.binding.others.contains(role)
+            }),
+            _ => {}
+        }
+    }
+    without(&steps, &|at| begins_removed(&steps[at]), false)
 }

@@ -10,7 +10,7 @@ mod simpler;
 #[cfg(test)]
 mod tests;
 
-pub use in_force::without;
+pub use in_force::{without, without_faults};
 pub use load::with_requests;
 pub(super) use names::fields;
 pub use names::{on_three_nodes, with_plain_names};

@@ -48,3 +48,19 @@ fn three_nodes_keep_one_of_each_side() {
     ];
     assert_eq!(with_plain_names(&on_three_nodes(&steps, &members)), expected);
 }
+
+#[test]
+fn victim_of_a_removed_fault_gets_a_stand_in() {
+    let steps = [
+        Break::pause("any").named("a").into(),
+        Request::write(["any", "!a"]).into(),
+        Step::resume("a"),
+        Break::kill("a").named("b").into(),
+        Step::start("b"),
+    ];
+    let rest = without_faults(&steps, &|fault| fault.to_string() == "pause-one", false, "n1").unwrap();
+    assert_eq!(
+        rest,
+        [Request::write(["any", "!n1"]).into(), Break::kill("n1").named("b").into(), Step::start("b")]
+    );
+}

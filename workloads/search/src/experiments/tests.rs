@@ -1,0 +1,95 @@
+use super::*;
+use judge::{Anomaly, Check, Fact, Proposal};
+use std::path::Path;
+
+fn entry() -> Acceptance {
+    Acceptance { name: "a".into(), ticket: "t".into() }
+}
+
+fn case(faults: &str) -> Case {
+    let faults: Vec<&str> = faults.split_whitespace().collect();
+    Case::parse(&format!("{{ anomaly = 'x', after = {faults:?} }}")).unwrap()
+}
+
+fn run(accepted: Option<Acceptance>) -> Results {
+    let anomalies = vec![Anomaly { kind: "x".into(), accepted, ..Anomaly::default() }];
+    Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() }
+}
+
+/// The entry has the fault `kill`. Each letter is a run that is `a`ccepted, `f`ailing, `v`alid or `u`nknown.
+fn played(faults: &str, of_entry: &str, of_control: &str) -> Experiment {
+    let mut experiment = Experiment::of(case(faults), &[(entry(), case("kill"))]).unwrap();
+    for (arm, letters) in [(Arm::Entry, of_entry), (Arm::Control, of_control)] {
+        for letter in letters.chars() {
+            let results = match letter {
+                'a' => Some(run(Some(entry()))),
+                'f' => Some(run(None)),
+                'v' => Some(Results::default()),
+                _ => None,
+            };
+            experiment.add(arm, results.as_ref());
+        }
+    }
+    experiment
+}
+
+#[test]
+fn only_an_anomaly_with_all_faults_of_an_entry_gets_an_experiment() {
+    for (of_entry, seen) in [("kill", "pause"), ("kill cpu", "kill pause"), ("kill", "kill"), ("", "kill")] {
+        assert!(Experiment::of(case(seen), &[(entry(), case(of_entry))]).is_none(), "{of_entry}, {seen}");
+    }
+}
+
+#[test]
+fn entry_must_suffice_and_the_further_faults_must_pass_alone() {
+    for (of_entry, of_control, objection) in [
+        ("a", "v", ""),
+        ("vufa", "uv", ""),
+        ("a", "f", "its steps also fail without"),
+        ("vvvvvv", "v", "without pause, its steps did not show a"),
+        ("vv", "v", "no run has decided"),
+        ("a", "uuuuuu", "no run has decided"),
+    ] {
+        let all = [played("kill pause", of_entry, of_control)];
+        let found = all[0].objection(&all).unwrap_or_default();
+        assert!(
+            found.starts_with(objection) && found.is_empty() == objection.is_empty(),
+            "{of_entry}: {found}"
+        );
+        assert_eq!(all[0].due_arm().is_some(), of_entry == "vv", "{of_entry}");
+    }
+}
+
+#[test]
+fn experiment_without_time_relies_only_on_cleared_faults() {
+    let all = [
+        played("kill pause cpu stop", "a", "v"),
+        played("kill stop", "a", "f"),
+        played("kill pause", "", ""),
+        played("kill pause partition", "", ""),
+        played("kill pause stop", "", ""),
+    ];
+    assert_eq!(all.each_ref().map(|one| one.objection(&all).is_none()), [true, false, true, false, false]);
+}
+
+#[test]
+fn finding_is_accepted_only_if_all_its_cases_are_explained() {
+    for (cases, status) in
+        [(&["kill pause"][..], 0), (&["kill pause", "kill cpu"], 1), (&["kill pause", "cpu"], 1)]
+    {
+        let cases = cases.iter().map(|faults| case(faults).to_string()).collect();
+        let proposal = Proposal { name: "b".into(), cases, resembles: ["a".into()].into() };
+        let mut outcome = Outcome::default();
+        outcome.add_round(&run(Some(entry())), Path::new("round-1"), "mixed");
+        outcome.add_round(
+            &Results { facts: vec![Fact::Proposal(proposal)], ..run(None) },
+            Path::new("round-2"),
+            "mixed",
+        );
+        let explained =
+            conclude(&[played("kill pause", "a", "v"), played("kill cpu", "a", "f")], &mut outcome);
+        outcome.conclude();
+        assert_eq!(outcome.exit_code(), status);
+        assert_eq!([explained.len(), outcome.findings.len()], if status == 0 { [1, 1] } else { [0, 2] });
+    }
+}
