@@ -1,19 +1,23 @@
 //! Decides whether a system has a regression against a baseline.
 
 use judge::{Anomaly, Check, Conclusion};
-use load::BenchResults;
 use load::statistics::{
-    Comparison, ErrorComparison, Rules, Run, Verdict, compare, compare_errors, compare_rounds,
+    Comparison, ErrorComparison, LatencyComparison, Method, ROUNDS_MAX, Rules, Run, Verdict, compare,
+    compare_errors, compare_latencies, compare_rounds,
 };
+use load::{BenchResults, Judged, Outcome};
 use report::inert_line;
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Maximum number of reasons why runs are not valid. Each run's own report has its reasons.
 const FLAWS_SHOWN: usize = 5;
 /// The timings of separate benches say nothing if other programs took shares of the machine that differ by more than this.
 const OTHERS_DIFFERENCE_MAX: f64 = 0.2;
+/// The machine spoils the runs of both systems alike, but a slow store can make its adapter look like the limit. So the second system may
+/// have only one more spoilt run than the first in this number of rounds.
+const EXCUSED_ONE_IN: usize = 10;
 
 /// One run of a system.
 #[derive(Clone, Debug, Default)]
@@ -25,27 +29,66 @@ pub(crate) struct Entry {
     lag: Option<String>,
     /// Why a run with sound figures is not valid, such as too many errors.
     miss: Option<String>,
+    /// Whether the run is not valid only because of the machine, the generator or an adapter. It then has `flaws` or a `miss`.
+    is_spoilt: bool,
     others_share: Option<f64>,
 }
 
 impl Entry {
-    /// `not_valid` is the sentence of a verdict other than `valid`, and `lag` the entry of the figures' `invalid` that rounds can bear.
-    pub(crate) fn new(
+    /// `not_valid` is the sentence of a verdict other than `valid`.
+    pub(crate) fn new(run: Run, dir: &Path, figures: &BenchResults, not_valid: Option<&str>) -> Entry {
+        Entry {
+            run,
+            flaws: figures.invalid.iter().map(|why| describe_flaw(dir, why)).collect(),
+            miss: not_valid.map(|why| inert_line(&format!("{}: {why}", dir.display()))),
+            others_share: figures.others_share,
+            ..Entry::default()
+        }
+    }
+
+    /// For a run that alternates with the other system's. `route_flaws` are the entries of the figures' `invalid` that are about the
+    /// generator, the adapters or the route, and `lag` is the one that rounds can bear.
+    pub(crate) fn of_round(
         run: Run,
         dir: &Path,
         figures: &BenchResults,
-        not_valid: Option<&str>,
-        lag: Option<&String>,
+        objectives: &[Judged],
+        route_flaws: &[String],
+        lag: Option<&str>,
     ) -> Entry {
-        let flaw = |why: &String| inert_line(&format!("{}: INVALID: {why}", dir.display()));
-        let flaws = figures.invalid.iter().filter(|why| Some(*why) != lag).map(flaw).collect();
-        let miss = not_valid.map(|why| inert_line(&format!("{}: {why}", dir.display())));
-        Entry { run, flaws, lag: lag.map(flaw), miss, others_share: figures.others_share }
+        let unmet = objectives
+            .iter()
+            .filter(|one| one.outcome != Outcome::Met)
+            .min_by_key(|one| one.outcome != Outcome::Missed);
+        let miss = unmet.map(|one| format!("{}: {}", one.objective, one.sentence));
+        let mut entry = Entry::new(run, dir, figures, miss.as_deref());
+        entry.lag = lag.map(|why| describe_flaw(dir, why));
+        entry.flaws.retain(|flaw| Some(flaw) != entry.lag.as_ref());
+        // An objective is missed, and not undecided, if no flaw can explain that.
+        entry.is_spoilt = !entry.problems().is_empty()
+            && !route_flaws.is_empty()
+            && figures.invalid.iter().all(|why| route_flaws.contains(why))
+            && unmet.is_none_or(|one| one.outcome != Outcome::Missed);
+        entry
+    }
+
+    /// Why the run rules out `valid`, if it counts.
+    fn problems(&self) -> &[String] {
+        if self.is_sound() { self.miss.as_slice() } else { &self.flaws }
+    }
+
+    /// Whether it rules out `valid` however many rounds follow.
+    fn has_failed(&self) -> bool {
+        !self.is_spoilt && !self.problems().is_empty()
     }
 
     pub(crate) fn is_sound(&self) -> bool {
         self.flaws.is_empty()
     }
+}
+
+fn describe_flaw(dir: &Path, why: &str) -> String {
+    inert_line(&format!("{}: INVALID: {why}", dir.display()))
 }
 
 /// One side of a comparison.
@@ -67,6 +110,12 @@ impl System {
             .filter(|(at, _)| is_wanted(*at))
             .map(|(_, entry)| entry.run.clone())
             .collect()
+    }
+
+    /// The system without the runs of some rounds, which are counted from 1.
+    pub(crate) fn without(&self, rounds: &BTreeMap<usize, String>) -> System {
+        let kept = (1..).zip(&self.entries).filter(|(round, _)| !rounds.contains_key(round));
+        System { name: self.name.clone(), entries: kept.map(|(_, entry)| entry.clone()).collect() }
     }
 
     fn others_share(&self) -> Option<f64> {
@@ -97,21 +146,43 @@ impl Gate {
 #[derive(Debug, Serialize)]
 pub(crate) struct Figures {
     pub metrics: Vec<Comparison>,
+    /// Empty unless the load has several kinds of operations.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub latencies: Vec<LatencyComparison>,
     pub errors: Vec<ErrorComparison>,
 }
 
-type Method = fn(&[Run], &[Run], Rules) -> Vec<Comparison>;
-
 impl Figures {
     fn new(method: Method, [before, after]: [Vec<Run>; 2], rules: Rules) -> Figures {
-        let mut metrics = method(&before, &after, rules);
-        let errors = compare_errors(&before, &after, rules);
+        let mut figures = Figures {
+            metrics: method(&before, &after, rules),
+            latencies: compare_latencies(method, &before, &after, rules),
+            errors: compare_errors(&before, &after, rules),
+        };
         // A store that sheds load serves the rest sooner.
-        if errors.iter().any(ErrorComparison::has_risen) {
-            let better = metrics.iter_mut().filter(|one| one.verdict == Verdict::Better);
+        if figures.errors.iter().any(ErrorComparison::has_risen) {
+            let better = figures.timings().filter(|one| one.verdict == Verdict::Better);
             better.for_each(|one| one.verdict = Verdict::Undecided);
         }
-        Figures { metrics, errors }
+        figures
+    }
+
+    fn timings(&mut self) -> impl Iterator<Item = &mut Comparison> {
+        self.metrics.iter_mut().chain(self.latencies.iter_mut().map(|one| &mut one.comparison))
+    }
+
+    fn regressions(&self) -> Vec<String> {
+        let worse = self.latencies.iter().filter(|one| one.comparison.verdict == Verdict::Worse);
+        self.with(Verdict::Worse).into_iter().chain(worse.map(|one| inert_line(&one.to_string()))).collect()
+    }
+
+    /// Whether the estimate of a figure that must be decided is a regression, so that further runs may prove it.
+    fn suggests_regression(&self, rules: Rules) -> bool {
+        let is_worse = |one: &Comparison| {
+            let estimate = Comparison { interval: (one.ratio, one.ratio), ..one.clone() };
+            one.metric.must_be_decided() && !estimate.rules_out_regression(rules)
+        };
+        self.metrics.iter().any(is_worse) || self.errors.iter().any(ErrorComparison::has_risen)
     }
 
     fn names(
@@ -153,6 +224,9 @@ pub(crate) struct Compared {
     /// In a trend, the figures that changed with this bench.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changed: Vec<String>,
+    /// The spoilt rounds that do not count, by their number from 1, with the reason.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub left_out: BTreeMap<usize, String>,
     #[serde(skip)]
     pub rules: Rules,
     /// Why the runs rule out `valid`.
@@ -180,7 +254,7 @@ impl Compared {
         if let [Some(one), Some(other)] = sides.map(System::others_share)
             && (one - other).abs() > OTHERS_DIFFERENCE_MAX
         {
-            for metric in &mut figures.metrics {
+            for metric in figures.timings() {
                 metric.verdict = Verdict::Undecided;
                 metric.interval = (0.0, f64::INFINITY);
             }
@@ -189,10 +263,10 @@ impl Compared {
                 "other programs took {one:.0} % and {other:.0} % of the machine, so alternate the runs with `assay bench --vs`"
             );
         }
-        let mut regressions = figures.with(Verdict::Worse);
+        let mut regressions = figures.regressions();
         if sides.iter().flat_map(|side| &side.entries).any(|entry| !entry.is_sound()) {
             let sound = sides.map(|side| side.runs_where(|at| side.entries[at].is_sound()));
-            let confirmed = Figures::new(compare, sound, rules).with(Verdict::Worse);
+            let confirmed = Figures::new(compare, sound, rules).regressions();
             regressions.retain(|name| confirmed.contains(name));
         }
         let findings = Findings { regressions, in_doubt: figures.in_doubt(rules), remedy };
@@ -201,6 +275,33 @@ impl Compared {
 
     /// For runs that have alternated, so that those with the same index form a round.
     pub(crate) fn of_rounds(before: &System, after: &System, rules: Rules, gate: Gate) -> Compared {
+        let rounds = before.entries.len();
+        let mut spoilt = BTreeMap::new();
+        for (round, (one, other)) in (1..).zip(before.entries.iter().zip(&after.entries)) {
+            if !one.has_failed() && !other.has_failed() {
+                spoilt.extend(
+                    one.problems().iter().chain(other.problems()).next().map(|why| (round, why.clone())),
+                );
+            }
+        }
+        let [own, others] =
+            [before, after].map(|side| side.entries.iter().filter(|entry| entry.is_spoilt).count());
+        let are_excused = |rounds: usize| others <= own + rounds.div_ceil(EXCUSED_ONE_IN);
+        let is_mostly_sound = 2 * spoilt.len() < rounds;
+        if is_mostly_sound && are_excused(rounds) {
+            let compared =
+                Compared::of_all_rounds(&before.without(&spoilt), &after.without(&spoilt), rules, gate);
+            return Compared { left_out: spoilt, ..compared };
+        }
+        let mut compared = Compared::of_all_rounds(before, after, rules, gate);
+        compared.is_open |= compared.verdict == Conclusion::Unknown
+            && 2 * spoilt.len() <= rounds
+            && are_excused(ROUNDS_MAX)
+            && !before.entries.iter().chain(&after.entries).any(Entry::has_failed);
+        compared
+    }
+
+    fn of_all_rounds(before: &System, after: &System, rules: Rules, gate: Gate) -> Compared {
         let sides = [before, after];
         let of = |is_wanted: &dyn Fn(usize) -> bool| {
             Figures::new(compare_rounds, sides.map(|side| side.runs_where(is_wanted)), rules)
@@ -208,11 +309,11 @@ impl Compared {
         let figures = of(&|_| true);
         let is_sound = |at: usize| sides.iter().all(|side| side.entries[at].is_sound());
         // A late generator is noise that hits both systems alike, so it causes no regression. But in the baseline it can hide one.
-        let confirmed = of(&is_sound).with(Verdict::Worse);
-        let mut regressions = figures.with(Verdict::Worse);
+        let confirmed = of(&is_sound).regressions();
+        let mut regressions = figures.regressions();
         regressions.retain(|name| confirmed.contains(name));
         let mut in_doubt = figures.in_doubt(rules);
-        let mut remedy = "raise --time-limit or --rounds, or allow a larger share".to_owned();
+        let mut remedy = "give more --rounds, or allow a larger share".to_owned();
         if let Some(lag) = before.entries.iter().find_map(|entry| entry.lag.as_ref())
             && in_doubt.is_empty()
         {
@@ -235,10 +336,7 @@ impl Compared {
     ) -> Compared {
         let Findings { regressions, in_doubt, remedy } = findings;
         let entries = before.entries.iter().chain(&after.entries);
-        let flaws: Vec<String> = entries
-            .flat_map(|entry| if entry.is_sound() { entry.miss.as_slice() } else { &entry.flaws[..] })
-            .cloned()
-            .collect();
+        let flaws: Vec<String> = entries.flat_map(Entry::problems).cloned().collect();
         let size = format!("{} %", (rules.effect_min * 1e4).round() / 100.0);
         let undecided = figures.with(Verdict::Undecided);
         let doubt = if !in_doubt.is_empty() {
@@ -251,7 +349,10 @@ impl Compared {
         } else {
             None
         };
-        let is_open = regressions.is_empty() && doubt.is_some();
+        // After a run that is not valid, only a regression can change the verdict.
+        let is_open = regressions.is_empty()
+            && doubt.is_some()
+            && (flaws.is_empty() || figures.suggests_regression(rules));
         let (verdict, sentence) = match doubt {
             _ if !regressions.is_empty() => (
                 Conclusion::Anomaly,
@@ -265,7 +366,18 @@ impl Compared {
             }
         };
         let [before, after] = [before, after].map(|side| side.name.clone());
-        Compared { before, after, verdict, sentence, figures, changed: Vec::new(), rules, flaws, is_open }
+        Compared {
+            before,
+            after,
+            verdict,
+            sentence,
+            figures,
+            changed: Vec::new(),
+            left_out: BTreeMap::new(),
+            rules,
+            flaws,
+            is_open,
+        }
     }
 }
 
@@ -308,6 +420,11 @@ pub(super) mod tests {
 
     /// Stores and reads a bench of 20 s. The rate of its gets varies by `noise`, and `failed` in 30 of its puts fail.
     pub(crate) fn bench(rate: u64, noise: u64, failed: u64) -> Entry {
+        bench_with_puts(rate, noise, failed, None)
+    }
+
+    /// The same, and one in 10,000 of its response times is that of a put.
+    pub(crate) fn bench_with_puts(rate: u64, noise: u64, failed: u64, put_ns: Option<u64>) -> Entry {
         let dir = tempfile::tempdir().unwrap();
         let names = vec!["get", "put"];
         let mut journal = Journal::create(dir.path(), names.clone(), UNIX_EPOCH, "1970").unwrap();
@@ -315,7 +432,8 @@ pub(super) mod tests {
         for second in 0..20 {
             let mut interval = Interval::new(second, 2);
             interval.tallies[0].ok = rate + second % 3 * noise;
-            interval.tallies[0].response.saturating_record(1_000_000);
+            interval.tallies[0].response.saturating_record_n(1_000_000, 9999);
+            put_ns.into_iter().for_each(|ns| interval.tallies[1].response.saturating_record(ns));
             interval.tallies[1].ok = 3000 - 100 * failed;
             interval.tallies[1].errors.insert(load::http2::Failure::Deadline, 100 * failed);
             journal.add(&interval, collected.add(&interval)).unwrap();
@@ -397,5 +515,51 @@ pub(super) mod tests {
         assert_eq!(statuses(Compared::of_rounds, &base, &system(&[(&late(5000), 5)])), [0, 1, 1]);
         assert_eq!(statuses(Compared::of_rounds, &base, &base), [0, 3, 3]);
         assert_eq!(statuses(Compared::of_rounds, &system(&[(&bench(10_000, 1, 0), 5)]), &base), [0, 0, 0]);
+    }
+
+    /// A run of a round whose adapter was the limit. It has this outcome of its due rate.
+    fn limited(entry: &Entry, outcome: Outcome, further_flaw: Option<&str>) -> Entry {
+        let route_flaws = ["the adapter was the limit".to_owned()];
+        let invalid = route_flaws.iter().cloned().chain(further_flaw.map(str::to_owned)).collect();
+        let objective =
+            Judged { objective: "the due rate".into(), outcome, sentence: String::new(), is_implied: true };
+        let figures = BenchResults { invalid, ..BenchResults::default() };
+        Entry::of_round(entry.run.clone(), Path::new("run"), &figures, &[objective], &route_flaws, None)
+    }
+
+    #[test]
+    fn spoilt_round_does_not_count_unless_it_may_show_a_regression() {
+        let [fast, slow] = [10_000, 5000].map(|rate| bench(rate, 1, 0));
+        let spoilt = limited(&slow, Outcome::Undecided, None);
+        let missed = limited(&slow, Outcome::Missed, None);
+        let crashed = limited(&slow, Outcome::Undecided, Some("n1 crashed"));
+        let outcome = |before: &[(&Entry, usize)], after: &[(&Entry, usize)]| {
+            let compared =
+                Compared::of_rounds(&system(before), &system(after), Rules::default(), Gate::Worse);
+            (compared.verdict.exit_code(), compared.left_out.len(), compared.is_open)
+        };
+        let base = [(&fast, 9)];
+        assert_eq!(outcome(&base, &[(&fast, 8), (&spoilt, 1)]), (0, 1, false));
+        assert_eq!(outcome(&[(&spoilt, 3), (&fast, 6)], &base), (0, 3, false));
+        assert_eq!(outcome(&base, &[(&slow, 8), (&spoilt, 1)]), (1, 1, false));
+        assert_eq!(outcome(&base, &[(&fast, 7), (&spoilt, 2)]), (3, 0, true));
+        assert_eq!(outcome(&[(&fast, 11)], &[(&fast, 9), (&spoilt, 2)]), (0, 2, false));
+        assert_eq!(outcome(&base, &[(&spoilt, 9)]), (3, 0, false));
+        for failed in [&missed, &crashed] {
+            assert_eq!(outcome(&base, &[(&fast, 8), (failed, 1)]), (3, 0, false));
+            assert_eq!(outcome(&[(&fast, 8), (&spoilt, 1)], &[(&fast, 8), (failed, 1)]), (3, 0, false));
+        }
+    }
+
+    #[test]
+    fn after_a_failed_run_only_a_likely_regression_gets_further_rounds() {
+        let [fast, slow, faster] = [10_000, 5000, 14_000].map(|rate| bench(rate, 1, 0));
+        let failed = Entry { miss: Some("too many errors".to_owned()), ..fast.clone() };
+        for (slow_runs, is_open) in [(1, false), (3, true)] {
+            let after = system(&[(&failed, 1), (&slow, slow_runs), (&faster, 5 - slow_runs)]);
+            let compared = Compared::of_rounds(&system(&[(&fast, 6)]), &after, Rules::default(), Gate::Worse);
+            assert!(!compared.figures.in_doubt(compared.rules).is_empty(), "{compared:?}");
+            assert_eq!((compared.verdict, compared.is_open), (Conclusion::Unknown, is_open));
+        }
     }
 }

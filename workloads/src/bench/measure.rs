@@ -23,10 +23,16 @@ use std::sync::Arc;
 const OBJECTIVE: &str = "objective";
 
 impl Session<'_> {
-    pub(crate) fn measure(&self, setup: &Setup, dir: &Path) -> Result<JudgedBench, Failure> {
+    /// `turn` names a run of a comparison.
+    pub(crate) fn measure(
+        &self,
+        setup: &Setup,
+        dir: &Path,
+        turn: Option<&str>,
+    ) -> Result<JudgedBench, Failure> {
         let started = self.runtime.wait_for(setup.start(dir, &self.stop))?;
         let mut evidence = Evidence::default();
-        let outcome = self.run(setup, &started, &mut evidence);
+        let outcome = self.run(setup, &started, turn, &mut evidence);
         report::StatusLine::clear();
         self.remove_keys(setup);
         let mut results = self.runtime.wait_for(started.end(evidence));
@@ -53,8 +59,14 @@ impl Session<'_> {
         })
     }
 
-    fn run(&self, setup: &Setup, started: &Started, evidence: &mut Evidence) -> Result<Measured, Failure> {
-        let generator = self.generator(setup, started)?;
+    fn run(
+        &self,
+        setup: &Setup,
+        started: &Started,
+        turn: Option<&str>,
+        evidence: &mut Evidence,
+    ) -> Result<Measured, Failure> {
+        let generator = self.generator(setup, started, turn)?;
         let job = Arc::new(BenchJob::new(generator, started, self.checked_keys, &self.runtime)?);
         self.runtime.wait_for(started.run(Arc::clone(&job) as _));
         let mut measured =
@@ -122,6 +134,8 @@ impl Session<'_> {
         let mut figures = measured.figures.clone();
         let lag =
             measured.flaws.iter().find(|flaw| flaw.kind == FlawKind::Lag).map(|flaw| flaw.sentence.clone());
+        let of_route = measured.flaws.iter().filter(|flaw| flaw.kind != FlawKind::Other);
+        let route_flaws = of_route.map(|flaw| flaw.sentence.clone()).collect();
         let doubts = results.doubts.iter().map(|doubt| &doubt.sentence);
         let failed = results.checks.iter().filter(|check| check.verdict != Conclusion::Valid);
         let invalid: Vec<String> = failed.flat_map(sentences).chain(doubts).cloned().collect();
@@ -152,6 +166,7 @@ impl Session<'_> {
             notes,
             left_out,
             lag,
+            route_flaws,
             failovers,
             figures,
         }

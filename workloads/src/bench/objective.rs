@@ -61,9 +61,11 @@ impl Session<'_> {
         let mut results = self.runtime.wait_for(started.end(Evidence::default()));
         let json = serde_json::to_vec_pretty(&found).map_err(std::io::Error::from)?;
         secrets::write(self.dir.join("slo.json"), json)?;
-        if let Some(error) = failure {
-            return Err(error);
-        }
+        let early_end = match failure {
+            Some(Failure::Unknown(why)) if self.is_stopped() || !found.probes.is_empty() => Some(why),
+            Some(error) => return Err(error),
+            None => None,
+        };
         let command = self.slo_command(slo);
         let search = Search {
             target: &name,
@@ -71,8 +73,9 @@ impl Session<'_> {
             command: &command,
             machine: &Machine::here(),
             found: &found,
+            early_end: early_end.as_deref(),
         };
-        results.add_check(check_of(&found, slo, &search.headline()));
+        results.add_check(check_of(&search));
         secrets::write(self.dir.join(report::PAGE), bench::judged_curve_html(&search, &results))?;
         let text = search.text(&results, &self.dir);
         write_junit(&self.dir, &results)?;
@@ -99,7 +102,7 @@ impl Session<'_> {
         let mut route: Option<Route> = None;
         let mut probe = |rate, longer: bool| {
             // Each attempt logs in and looks for the leader anew. Adapters stay, since they may still owe answers.
-            let mut generator = self.generator(&self.first, started)?;
+            let mut generator = self.generator(&self.first, started, None)?;
             let plan = &mut generator.bench.plan;
             Arc::make_mut(&mut plan.workload).preload &= route.is_none();
             plan.load = Load::Open { shape: Shape::Constant { per_s: rate }, arrivals };
@@ -143,12 +146,13 @@ impl Session<'_> {
     }
 }
 
-/// A search is valid if it has found a rate, and the server has bounded that.
-fn check_of(found: &Found, slo: &Slo, headline: &str) -> Check {
-    let mut check = Check { name: slo.to_string(), ..Check::default() };
-    if found.rate.is_none() || !found.doubts().is_empty() {
+/// A search is valid if it has come to its end, has found a rate, and the server has bounded that.
+fn check_of(search: &Search<'_>) -> Check {
+    let Search { found, slo, early_end, .. } = search;
+    let mut check = Check { name: (*slo).to_owned(), ..Check::default() };
+    if early_end.is_some() || found.rate.is_none() || !found.doubts().is_empty() {
         check.verdict = Conclusion::Unknown;
-        check.reasons = [vec![headline.to_owned()], found.doubts()].concat();
+        check.reasons = [vec![search.headline()], found.doubts()].concat();
     }
     check
 }
@@ -160,16 +164,19 @@ mod tests {
 
     #[test]
     fn search_is_valid_only_with_a_rate_that_the_server_bounds() {
-        let slo: Slo = "p99<10ms".parse().unwrap_or_else(|_| panic!("an objective"));
-        for (rate, flaw, verdict) in [
-            (Some(900.0), None, Conclusion::Valid),
-            (None, None, Conclusion::Unknown),
-            (Some(900.0), Some("the generator was late"), Conclusion::Unknown),
+        for (rate, flaw, early_end, verdict) in [
+            (Some(900.0), None, None, Conclusion::Valid),
+            (None, None, None, Conclusion::Unknown),
+            (Some(900.0), Some("the generator was late"), None, Conclusion::Unknown),
+            (Some(900.0), None, Some("interrupted"), Conclusion::Unknown),
         ] {
             let invalid = flaw.into_iter().map(Into::into).collect();
             let probes = vec![Probe { rate: 1000.0, invalid, ..Probe::default() }];
             let found = Found { rate, broken_at: Some(1000.0), probes };
-            assert_eq!(check_of(&found, &slo, "a result").verdict, verdict, "{rate:?} {flaw:?}");
+            let machine = &Machine::default();
+            let search =
+                Search { target: "", slo: "p99<10ms", command: "", machine, found: &found, early_end };
+            assert_eq!(check_of(&search).verdict, verdict, "{rate:?} {flaw:?}");
         }
     }
 }

@@ -38,6 +38,8 @@ pub(crate) struct Session<'a> {
     /// The same flag for the threads of the generator.
     is_stopped: Arc<AtomicBool>,
     metrics: Option<Arc<BenchMetrics>>,
+    /// Shared by all measurements, so that a log gets ever fewer lines.
+    status: Arc<Mutex<StatusLine>>,
     /// The workers of `--on`.
     team: Option<Arc<tokio::sync::Mutex<Team>>>,
 }
@@ -78,6 +80,7 @@ impl<'a> Session<'a> {
             stop,
             is_stopped,
             metrics,
+            status: Arc::default(),
             team,
         })
     }
@@ -90,8 +93,13 @@ impl<'a> Session<'a> {
         self.args.config(setup.config(), &self.workload, &self.load)
     }
 
-    /// Connects the load to a started store.
-    pub(super) fn generator(&self, setup: &Setup, started: &Started) -> Result<Generator, Failure> {
+    /// Connects the load to a started store. `turn` names a run of a comparison.
+    pub(super) fn generator(
+        &self,
+        setup: &Setup,
+        started: &Started,
+        turn: Option<&str>,
+    ) -> Result<Generator, Failure> {
         let config = self.config(setup);
         let base = BenchResults {
             command: self.args.command(self.program, &config),
@@ -106,7 +114,7 @@ impl<'a> Session<'a> {
         bench.plan.interval =
             self.args.objective().as_ref().and_then(Slo::interval).unwrap_or(bench.plan.interval);
         let stop = Arc::clone(&self.is_stopped);
-        let show = Box::new(self.show());
+        let show = Box::new(self.show(turn));
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };
         match started.running.api() {
             Api::Protocol(store) => self.through_adapters(&mut generator, started.running.nodes(), store),
@@ -184,13 +192,14 @@ impl<'a> Session<'a> {
     }
 
     /// Shows each row of a load as soon as it is complete.
-    fn show(&self) -> impl Fn(&Row) + Send + Sync + use<> {
+    fn show(&self, turn: Option<&str>) -> impl Fn(&Row) + Send + Sync + use<> {
         let metrics = self.metrics.clone();
         let dashboard = self.args.tui.then(Mutex::<Dashboard>::default);
         let is_stopped = Arc::clone(&self.is_stopped);
         let warmup_s = self.args.warmup.as_secs_f64();
         let is_search = self.args.slo.is_some();
-        let status = (!self.args.run.output.verbose).then(Mutex::<StatusLine>::default);
+        let status = (!self.args.run.output.verbose).then(|| Arc::clone(&self.status));
+        let prefix = turn.map(|turn| format!("{turn}: ")).unwrap_or_default();
         move |row| {
             metrics.iter().for_each(|metrics| metrics.add(row));
             let is_after_load = row.outside && row.t_s >= warmup_s || is_stopped.load(Ordering::Relaxed);
@@ -201,8 +210,10 @@ impl<'a> Session<'a> {
                     drop(write!(secrets::stderr(), "{drawing}"))
                 }
                 None if !is_search => match status.as_ref().and_then(|status| status.lock().ok()) {
-                    Some(mut status) => status.show(&describe(row)),
-                    None => drop(writeln!(secrets::stderr(), "{}", describe(row))),
+                    // The few lines of a log must not go to the warm-ups of a comparison.
+                    Some(_) if row.outside && !prefix.is_empty() => {}
+                    Some(mut status) => status.show(&format!("{prefix}{}", describe(row))),
+                    None => drop(writeln!(secrets::stderr(), "{prefix}{}", describe(row))),
                 },
                 Some(_) | None => {}
             }

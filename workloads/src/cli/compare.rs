@@ -32,7 +32,7 @@ pub(super) struct CompareArgs {
     /// Accepted probability of a false alarm.
     #[arg(long, value_name = "P", default_value_t = 0.01)]
     alpha: f64,
-    /// Exit with 1 if the overall throughput or latency, or the errors of one kind of operation, are worse by this share, such as 5%, and
+    /// Exit with 1 if the throughput, or the latency or the errors of any kind of operation, are worse by this share, such as 5%, and
     /// with 3 if that is not ruled out.
     #[arg(long, value_name = "SHARE", value_parser = share)]
     fail_on_regression: Option<f64>,
@@ -112,7 +112,7 @@ fn read(arguments: &[String]) -> Result<(Vec<System>, Vec<Point>), Failure> {
                     dir.display()
                 )));
             }
-            system.entries.push(Entry::new(run, &dir, &results, stored_failure(&dir).as_deref(), None));
+            system.entries.push(Entry::new(run, &dir, &results, stored_failure(&dir).as_deref()));
             started = started.max(results.started);
         }
         points.push(Point::new(&system, &started));

@@ -1,8 +1,12 @@
 //! `assay bench` of programs and system files.
 
-use crate::support::folder::{Folder, finish};
+use crate::support::folder::{Finished, Folder, finish};
 use crate::support::program::{example, without_python};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::Value;
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 
 /// Runs a benchmark without warm-up, and returns its exit status and results; `None` if Python is missing.
 pub(crate) fn bench(dir: &Folder, args: &str) -> Option<(i32, Value)> {
@@ -118,4 +122,37 @@ fn node_that_serves_nothing_makes_a_bench_unknown() {
     let line = "if message['dest'] == 'n2': body.update(type='error', code=11)";
     let Some((status, results, _)) = bench_node(line, "--nodes 2 --rate 40") else { return };
     assert!(status == 3 && results["invalid"].to_string().contains("n2 served no"), "{}", results["invalid"]);
+}
+
+#[test]
+fn interrupted_search_for_a_rate_writes_its_results() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    let line =
+        "bench --program @lin_kv.py --nodes 1 --rate 20 --slo p50<60s --warmup 0s --time-limit 1s --out out";
+    let mut child = dir.command(line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut progress = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(progress.any(|line| line.contains("/s done")));
+    kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).unwrap();
+    let run = Finished::from(child.wait_with_output().unwrap());
+    run.exits(3).prints("verdict    unknown  interrupted").prints("20.0");
+    assert!(
+        dir.read("out/report.html").contains("interrupted") && dir.read("out/junit.xml").contains("<error")
+    );
+}
+
+#[test]
+fn comparison_names_each_run_and_each_kind_of_operation() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    let words = "bench --program @lin_kv.py --nodes 1 --workload ycsb-a --keys 5 --rate 40 --warmup 0s --time-limit 1s --rounds 1";
+    let run = finish(dir.command(words).args(["--vs", &format!("program:{}", example("lin_kv.py"))]));
+    run.says("round 1, before: throughput")
+        .says("round 1, after: throughput")
+        .prints("p50 of get")
+        .prints("p99 of put");
 }

@@ -8,6 +8,7 @@ mod bootstrap;
 mod compare;
 mod correlation;
 mod errors;
+mod latencies;
 mod rounds;
 mod sample;
 mod student;
@@ -15,6 +16,7 @@ mod trend;
 
 pub use compare::{Comparison, Rules, Verdict, compare};
 pub use errors::{ErrorComparison, compare_errors};
+pub use latencies::{LatencyComparison, Method, compare_latencies};
 pub use rounds::{ROUNDS_MAX, ROUNDS_MIN, compare_rounds};
 pub use sample::{Metric, Run, percentile_curve};
 pub use trend::{Change, Figure, changes};

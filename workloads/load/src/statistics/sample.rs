@@ -65,6 +65,8 @@ pub(super) struct IntervalSample {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Run {
     pub(super) seconds: Vec<IntervalSample>,
+    /// The same for each kind of operation that has response times.
+    pub(super) kinds: BTreeMap<String, Run>,
     /// For each kind of operation, its outcomes in each interval.
     pub(super) outcomes: BTreeMap<String, Vec<Outcomes>>,
 }
@@ -142,7 +144,7 @@ impl Run {
             }
             IntervalSample { per_s, latencies: steps.into_iter().collect() }
         });
-        Run { seconds: seconds.collect(), outcomes: BTreeMap::new() }
+        Run { seconds: seconds.collect(), ..Run::default() }
     }
 
     /// Reads a run's folder.
@@ -156,15 +158,23 @@ impl Run {
             return Err(format!("{} holds no interval that counts", dir.display()));
         };
         let mut seconds: Vec<_> = rows.iter().map(|row| (row.ok as f64 / row.length_s, Vec::new())).collect();
+        // Only the latencies of a kind are compared.
+        let empty = seconds.clone();
+        let mut kinds = BTreeMap::new();
         // The slowest operations end after the load. They count for its last interval.
         let mut visit = |cell: &Cell<'_>| {
             if cell.row.t_s >= first.t_s {
                 let at = rows.partition_point(|row| row.t_s <= cell.row.t_s).saturating_sub(1);
-                seconds[at].1.extend(without_refusals(cell).buckets());
+                let times: Vec<_> = without_refusals(cell).buckets().collect();
+                if !times.is_empty() {
+                    kinds.entry(cell.kind.to_owned()).or_insert_with(|| empty.clone())[at].1.extend(&times);
+                }
+                seconds[at].1.extend(times);
             }
         };
         visit_cells(&dir.join(HLOG), &results.rows, &mut visit).map_err(|error| error.to_string())?;
-        Ok((Run { outcomes: outcomes(&results), ..Run::new(seconds) }, results))
+        let kinds = kinds.into_iter().map(|(kind, seconds)| (kind, Run::new(seconds))).collect();
+        Ok((Run { kinds, outcomes: outcomes(&results), ..Run::new(seconds) }, results))
     }
 
     /// One value per interval, to measure their correlation.

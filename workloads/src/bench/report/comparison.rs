@@ -1,7 +1,7 @@
 //! A comparison as text.
 
 use super::text::short;
-use crate::bench::comparison::{Compared, flaws};
+use crate::bench::comparison::{Compared, Figures, flaws};
 use judge::{Check, Conclusion};
 use load::statistics::{Comparison, ErrorComparison, Metric, Verdict};
 use report::inert_line;
@@ -17,10 +17,19 @@ pub(super) struct Row {
 }
 
 pub(super) fn rows(compared: &Compared) -> impl Iterator<Item = Row> {
-    compared.figures.metrics.iter().map(metric_row).chain(compared.figures.errors.iter().map(error_row))
+    let Figures { metrics, latencies, errors } = &compared.figures;
+    let overall = metrics.iter().map(|one| metric_row(one.metric.to_string(), one));
+    let of_kinds = latencies.iter().map(|one| metric_row(inert_line(&one.to_string()), &one.comparison));
+    overall.chain(of_kinds).chain(errors.iter().map(error_row))
+}
+
+/// A sentence for each round that does not count.
+pub(super) fn left_out(compared: &Compared) -> impl Iterator<Item = String> {
+    compared.left_out.iter().map(|(round, why)| format!("round {round} does not count: {why}"))
 }
 
 fn metric_row(
+    name: String,
     &Comparison { metric, before, after, ratio, interval: (low, high), verdict, .. }: &Comparison,
 ) -> Row {
     let interval = match [low, high].map(percent) {
@@ -28,14 +37,8 @@ fn metric_row(
         _ => "unbounded".to_owned(),
     };
     let change = percent(ratio).map_or("-".to_owned(), |change| format!("{change} %"));
-    let cells = [
-        metric.to_string(),
-        with_unit(metric, before),
-        with_unit(metric, after),
-        change,
-        interval,
-        verdict.to_string(),
-    ];
+    let cells =
+        [name, with_unit(metric, before), with_unit(metric, after), change, interval, verdict.to_string()];
     Row { cells, verdict, ratios: Some([low, ratio, high]) }
 }
 
@@ -52,7 +55,7 @@ fn error_row(errors: &ErrorComparison) -> Row {
     Row { cells, verdict, ratios: None }
 }
 
-pub(super) fn with_unit(metric: Metric, value: f64) -> String {
+pub(crate) fn with_unit(metric: Metric, value: f64) -> String {
     if metric == Metric::Throughput { format!("{value:.0}/s") } else { format!("{} ms", short(value)) }
 }
 
@@ -73,6 +76,7 @@ pub(crate) fn text(compared: &Compared, check: &Check) -> String {
     let (verdict, sentence) = outcome(compared, check);
     let mut lines = vec![format!("verdict    {verdict}  {sentence}")];
     lines.extend(flaws(std::slice::from_ref(compared)).map(|flaw| format!("           {flaw}")));
+    lines.extend(left_out(compared).map(|sentence| format!("note       {sentence}")));
     if verdict > check.verdict {
         lines.push("note       this verdict sets the exit status only with --fail-on-regression".to_owned());
     }
@@ -87,7 +91,7 @@ pub(crate) fn text(compared: &Compared, check: &Check) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::comparison::tests::bench;
+    use crate::bench::comparison::tests::{bench, bench_with_puts};
     use crate::bench::comparison::{Gate, System, judge};
     use crate::bench::report::comparison_page::page;
 
@@ -108,6 +112,22 @@ mod tests {
             page.contains("a &lt;store&gt;") && page.contains("-52.0 to -47.9 %") && !page.contains("NaN"),
             "{page}"
         );
+    }
+
+    #[test]
+    fn rare_kind_that_has_become_slower_is_a_regression() {
+        let [before, after] = [2_000_000, 4_000_000].map(|ns| System {
+            name: String::new(),
+            entries: vec![bench_with_puts(7000, 0, 0, Some(ns)); 6],
+        });
+        for new in [Compared::of_rounds, Compared::of_benches] {
+            let compared = [new(&before, &after, Default::default(), Gate::Worse)];
+            assert_eq!(compared[0].sentence, "a regression of more than 5 % in p50 of put, p99 of put");
+            let check = judge(&compared, Gate::Worse);
+            for shown in [text(&compared[0], &check), page(&compared[0], [&before, &after], &check, "")] {
+                assert!(shown.contains("p99 of get"), "{shown}");
+            }
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! A comparison as one self-contained HTML page.
 
-use super::comparison::{COLUMNS, Row, outcome, rows};
+use super::comparison::{COLUMNS, Row, left_out, outcome, rows};
 use super::page::{curve, numbered, problems};
 use crate::bench::comparison::{Compared, System, flaws};
 use judge::Check;
@@ -15,12 +15,13 @@ const WIDTH: f64 = 320.0;
 /// `command` repeats the comparison, and may be empty.
 pub(crate) fn page(compared: &Compared, sides: [&System; 2], check: &Check, command: &str) -> String {
     let (verdict, sentence) = outcome(compared, check);
-    let [before, after] = sides.map(System::runs);
+    let [before, after] = sides.map(|side| side.without(&compared.left_out).runs());
     let head = Head {
         kind: "comparison",
         system: &compared.after,
         verdict: Some(verdict),
         sentence,
+        remarks: left_out(compared).collect(),
         facts: vec![
             ("before", compared.before.clone()),
             ("after", compared.after.clone()),
@@ -28,7 +29,6 @@ pub(crate) fn page(compared: &Compared, sides: [&System; 2], check: &Check, comm
         ],
         command,
         sections: vec![("differences", "Differences"), ("distributions", "Distributions")],
-        ..Head::default()
     };
     head.page(&html! {
         (problems(flaws(std::slice::from_ref(compared)).map(String::as_str)))

@@ -25,6 +25,8 @@ pub(crate) struct Search<'a> {
     pub machine: &'a Machine,
     /// The result.
     pub found: &'a Found,
+    /// Why the search has not come to its end.
+    pub early_end: Option<&'a str>,
 }
 
 impl Search<'_> {
@@ -35,6 +37,9 @@ impl Search<'_> {
             Some(at) => format!("{0}/s keeps {slo} in {1} of {1} measurements", number(at.rate), at.kept()),
             None => format!("no rate is known to keep {slo} every time"),
         };
+        if let Some(why) = self.early_end {
+            return format!("{}; {lower}", report::inert_line(why));
+        }
         let upper = match found.broken_at.map(|rate| found.at(rate)) {
             Some(at) if at.broken() == 0 => format!("{}/s could not be measured", number(at.rate)),
             Some(at) => {
@@ -161,8 +166,14 @@ mod tests {
         ];
         let found = Found { rate: Some(2000.0), broken_at: Some(2100.0), probes: probes.map(probe).into() };
         let machine = &Machine::default();
-        let search =
-            Search { target: "a <store>", slo: "p99<10ms", command: "assay bench", machine, found: &found };
+        let search = Search {
+            target: "a <store>",
+            slo: "p99<10ms",
+            command: "assay bench",
+            machine,
+            found: &found,
+            early_end: None,
+        };
         assert_eq!(
             search.headline(),
             "2000/s keeps p99<10ms in 2 of 2 measurements; 2100/s breaks it in 1 of 1; a lower rate broke it once"

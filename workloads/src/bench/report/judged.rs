@@ -22,6 +22,9 @@ pub(crate) struct JudgedBench {
     /// The entry of `invalid` that is about the generator's lag.
     #[serde(skip)]
     pub lag: Option<String>,
+    /// The entries of `invalid` that are about the generator, the adapters or the route to the store.
+    #[serde(skip)]
+    pub route_flaws: Vec<String>,
     /// The entry of `notes` that is about the failovers.
     #[serde(skip)]
     pub failovers: Option<String>,

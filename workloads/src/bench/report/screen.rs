@@ -108,6 +108,7 @@ mod tests {
             notes: vec!["a note".into(); 20],
             left_out: Vec::new(),
             lag: None,
+            route_flaws: Vec::new(),
             failovers: None,
             figures,
         };

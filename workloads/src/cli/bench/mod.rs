@@ -39,7 +39,7 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
         (Some((name, second)), _) => session.versus(name, second),
         (None, Some(slo)) => session.objective(slo),
         (None, None) => {
-            let judged = session.measure(&session.first, &session.dir)?;
+            let judged = session.measure(&session.first, &session.dir, None)?;
             match args.run.output.format {
                 Format::Text if args.run.output.verbose => {
                     print(&bench::judged_text(&judged, &session.dir, colour()))?

@@ -4,8 +4,7 @@ use crate::bench::comparison::{self, Compared, Entry, Gate, System};
 use crate::bench::report as shown;
 use crate::bench::{Session, Setup};
 use judge::{Anomaly, Check, Conclusion, Results};
-use load::Outcome;
-use load::statistics::{ROUNDS_MAX, ROUNDS_MIN, Rules, Run};
+use load::statistics::{Metric, ROUNDS_MAX, ROUNDS_MIN, Rules, Run};
 use report::inert_line;
 use run::failure::Failure;
 use run::output::{print, print_json, tell_ci};
@@ -49,21 +48,26 @@ impl Session<'_> {
         let compare = |[before, after]: &[System; 2]| Compared::of_rounds(before, after, rules, gate);
         let begun = Instant::now();
         let mut rounds = Rounds::default();
-        for done in 0..self.args.rounds.unwrap_or(ROUNDS_MAX) {
-            if self.args.rounds.is_none() && done >= ROUNDS_MIN {
+        let wanted = self.args.rounds.unwrap_or(ROUNDS_MIN);
+        // A round that does not count is played again.
+        for done in 0..self.args.rounds.map_or(ROUNDS_MAX, |rounds| rounds.saturating_mul(2)) {
+            if done >= wanted {
                 let so_far = compare(&rounds.systems);
-                if !so_far.is_open || !rounds.anomalies.is_empty() || begun.elapsed() >= TIME_MAX {
+                let counted = done - so_far.left_out.len();
+                let is_short = counted < wanted && so_far.flaws.is_empty();
+                let may_add = self.args.rounds.is_none() && so_far.is_open && begun.elapsed() < TIME_MAX;
+                if !(is_short || may_add) || !rounds.anomalies.is_empty() {
                     break;
                 }
                 let _ = writeln!(
                     secrets::stderr(),
-                    "undecided after {done} rounds; adding one, or Ctrl-C shows the result so far"
+                    "undecided after {counted} rounds; adding one, or Ctrl-C shows the result so far"
                 );
             }
             match self.round(done, second, &mut rounds)? {
                 None => {}
                 // The further rounds were optional.
-                Some(_) if self.args.rounds.is_none() && done >= ROUNDS_MIN => break,
+                Some(_) if done >= wanted => break,
                 Some(why) => return Err(Failure::Unknown(why)),
             }
         }
@@ -86,7 +90,7 @@ impl Session<'_> {
             shown::comparison_page::page(&compared[0], systems.each_ref(), &check, &command),
         )?;
         self.write_comparison(&compared, &check, &text)?;
-        let count = systems[0].entries.len();
+        let count = systems[0].entries.len() - compared[0].left_out.len();
         match self.args.run.output.format {
             Format::Json => print_json(&compared)?,
             Format::Text => print(&format!(
@@ -105,7 +109,8 @@ impl Session<'_> {
             let dir = self.dir.join(format!("{}-{}", 2 * done + turn + 1, ["a", "b"][side]));
             fs::create_dir_all(&dir)?;
             let interrupted = || "interrupted before there was anything to compare".to_owned();
-            let judged = match self.measure([&self.first, second][side], &dir) {
+            let name = format!("round {}, {}", done + 1, ["before", "after"][side]);
+            let judged = match self.measure([&self.first, second][side], &dir, Some(&name)) {
                 Err(_) if self.is_stopped() => return Ok(Some(interrupted())),
                 judged => judged?,
             };
@@ -121,10 +126,20 @@ impl Session<'_> {
                 return Ok(Some(judged.figures.stopped_for_quota.unwrap_or_else(interrupted)));
             }
             let (run, _) = Run::read(&dir).map_err(Failure::Unknown)?;
-            let unmet = judged.objectives.iter().find(|one| one.outcome != Outcome::Met);
-            let miss = unmet.map(|one| format!("{}: {}", one.objective, one.sentence));
-            entries
-                .push((side, Entry::new(run, &dir, &judged.figures, miss.as_deref(), judged.lag.as_ref())));
+            let figures = [Metric::Throughput, Metric::P50, Metric::P99].map(|metric| {
+                format!("{metric} {}", shown::comparison::with_unit(metric, run.value(metric)))
+            });
+            let entry = Entry::of_round(
+                run,
+                &dir,
+                &judged.figures,
+                &judged.objectives,
+                &judged.route_flaws,
+                judged.lag.as_deref(),
+            );
+            let mark = if entry.is_sound() { "" } else { ", INVALID" };
+            let _ = writeln!(secrets::stderr(), "{name}: {}{mark}", figures.join(", "));
+            entries.push((side, entry));
             rounds.systems[side].name = inert_line(&judged.figures.target);
         }
         entries.into_iter().for_each(|(side, entry)| rounds.systems[side].entries.push(entry));
