@@ -4,7 +4,7 @@ use super::data::DataFolders;
 use super::failover::Watched;
 use super::injection::{Active, FaultError, Held, Injection, Scene, Sink, merged};
 use super::shape::minority;
-use super::{Family, Fault, Planned, Trigger, View, target};
+use super::{Detachment, Family, Fault, Planned, Trigger, View, target};
 use crate::NodeIndex;
 use crate::testbed::{Need, Testbed};
 use rand::SeedableRng;
@@ -78,6 +78,7 @@ impl Scene {
             view: view.unwrap_or_default(),
             rng: ChaCha8Rng::seed_from_u64(planned.choice),
             others_active,
+            detachment: Detachment::default(),
             held,
             taken: Vec::new(),
         }

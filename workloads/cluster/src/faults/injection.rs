@@ -1,7 +1,7 @@
 //! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
 
 use super::words::{SINGLE, Word};
-use super::{Family, Target, View, target};
+use super::{Detachment, Family, Target, View, target};
 use crate::task::erased;
 use crate::testbed::{Admin, Members, Need, Testbed};
 use crate::{ClusterError, NodeIndex};
@@ -112,6 +112,7 @@ pub(super) struct Scene {
     /// Random generator, seeded with the number from the plan.
     pub(super) rng: ChaCha8Rng,
     pub(super) others_active: Arc<dyn Fn() -> bool + Send + Sync>,
+    pub(super) detachment: Detachment,
     pub(super) held: Arc<Held>,
     /// The nodes that this fault has reserved.
     pub(super) taken: Vec<NodeIndex>,

@@ -8,6 +8,7 @@
 mod begin;
 mod catalog;
 mod data;
+mod detachment;
 mod failover;
 mod injection;
 mod kinds;
@@ -26,6 +27,7 @@ mod words;
 
 pub use crate::testbed::View;
 pub use catalog::{Fault, UnknownFault};
+pub use detachment::Detachment;
 pub use failover::{FailoverTest, Takeover, Written};
 pub use injection::Sink;
 pub use kinds::admin::Task;

@@ -8,8 +8,8 @@ use super::kinds::partition::Partition;
 use super::ledger::{Entry, Ledger};
 use super::shape::Cut;
 use super::{
-    Change, Family, Fault, FaultRecord, FaultSet, Planned, Result as FaultResult, Sink, Summary, begin,
-    rename, run,
+    Change, Detachment, Family, Fault, FaultRecord, FaultSet, Planned, Result as FaultResult, Sink, Summary,
+    begin, rename, run,
 };
 use crate::testbed::gate::{Handling, Interception};
 use crate::testbed::{Need, Testbed};
@@ -109,6 +109,7 @@ impl Active {
 }
 
 pub struct Nemesis {
+    pub detachment: Detachment,
     ledger: Ledger,
     next_number: AtomicU64,
     active: Arc<Active>,
@@ -120,6 +121,7 @@ impl Nemesis {
     pub async fn new(testbed: &Arc<Testbed>, sink: Sink, faults: FaultSet, first_number: u64) -> Nemesis {
         let data = DataFolders::watch(testbed, faults).await;
         Nemesis {
+            detachment: Detachment::default(),
             ledger: Ledger::new(Arc::clone(testbed), data, sink),
             next_number: first_number.into(),
             active: Arc::default(),
@@ -171,6 +173,7 @@ impl Nemesis {
         let active = Arc::clone(&self.active);
         let others_active = Arc::new(move || !active.is_empty());
         let mut scene = Scene::new(testbed, sink, &planned, view, Arc::new(held), others_active);
+        scene.detachment = self.detachment.clone();
         let injection = match aim {
             Aim::Nodes(_) => fault.inject(&mut scene).await,
             Aim::Links(links, block) => Partition::cut(&scene, cut(&links, block), false).await,

@@ -87,7 +87,11 @@ impl Step {
     }
 
     pub fn restore() -> Step {
-        Step::End(Ending::Restore, ALL.into())
+        Step::End(Ending::Restore { detach: None }, ALL.into())
+    }
+
+    pub fn restore_detached_ms(time: impl Into<Span>) -> Step {
+        Step::End(Ending::Restore { detach: Some(time.into()) }, ALL.into())
     }
 
     pub fn abort(nodes: &str) -> Step {
@@ -175,7 +179,7 @@ impl From<Break> for Step {
 
 impl Break {
     fn new(damage: Damage) -> Break {
-        Break { damage, label: None, lasts: None, is_optional: false }
+        Break { damage, label: None, lasts: None, detach: None, is_optional: false }
     }
 
     /// Without nodes, the fault chooses them. The seed decides its parameters.
@@ -233,6 +237,11 @@ impl Break {
 
     pub fn optional(self) -> Break {
         Break { is_optional: true, ..self }
+    }
+
+    pub fn detached_ms(self, time: impl Into<Span>) -> Break {
+        assert!(self.damage.is_operation(), "{self:?} cannot be detached");
+        Break { detach: Some(time.into()), ..self }
     }
 
     pub fn for_ms(self, time: impl Into<Span>) -> Break {

@@ -75,7 +75,7 @@ impl<'a> Check<'a> {
                 let unknown = names.0.iter().find(|name| known().all(|label| label != *name));
                 unknown.map_or(Ok(()), |name| Err(Mistake::unknown("label", name, known())))
             }
-            Step::End(Ending::Restore, _) if !self.faults.contains(Fault::BACKUP) => {
+            Step::End(Ending::Restore { .. }, _) if !self.faults.contains(Fault::BACKUP) => {
                 Err(Mistake(r#"`restore` needs an earlier step such as { backup = "any" }"#.to_owned()))
             }
             Step::End(_, names) => self

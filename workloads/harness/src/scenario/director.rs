@@ -1,5 +1,6 @@
 //! The state of a scenario while its steps are executed.
 
+use super::detached::Detached;
 use super::nodes::{LEADER, Nodes, Roles};
 use super::outcome::Miss;
 use super::parse::WITHIN;
@@ -49,6 +50,7 @@ pub(super) struct Director<'a> {
 
     pub(super) nemesis: Arc<Nemesis>,
     pub(super) faults: Vec<Applied>,
+    pub(super) detached: Option<Detached>,
     /// The numbers of the faults that the current step has begun.
     pub(super) begun: Vec<u64>,
     /// The ends of faults that have started a server, and wait for its answer.

@@ -23,7 +23,10 @@ const USUAL_LENGTH: Duration = Duration::from_secs(5);
 const LAUNCH_POLL: Duration = Duration::from_millis(1);
 
 impl Director<'_> {
-    pub(super) async fn damage(&mut self, Break { damage, label, lasts, .. }: &Break) -> Result<Value, Miss> {
+    pub(super) async fn damage(
+        &mut self,
+        Break { damage, label, lasts, detach, .. }: &Break,
+    ) -> Result<Value, Miss> {
         self.await_launches().await?;
         let lasts = lasts.map(|span| span.draw_time(&mut self.rng));
         let mut fault = damage.fault(self.testbed.hosts().traffic().is_some());
@@ -43,6 +46,12 @@ impl Director<'_> {
         let seed = if let Damage::Fault { seed, .. } = damage { *seed } else { None };
         let choice = seed.unwrap_or_else(|| self.rng.random());
         let order = |aim| Order { fault, aim, lasts: lasts.unwrap_or(USUAL_LENGTH), choice, at: at.clone() };
+        if let Some(time) = detach {
+            let Ok([aim]) = <[Aim; 1]>::try_from(aims) else {
+                return Err(Miss::Unreached("only one node at a time can leave with `detach`".to_owned()));
+            };
+            return self.detach_start(order(aim), label.clone(), *time).await;
+        }
         let started = join_all(aims.into_iter().map(|aim| self.nemesis.start(order(aim)))).await;
 
         let is_isolation = matches!(damage, Damage::Isolate(_));
@@ -154,6 +163,7 @@ impl Director<'_> {
     /// Whether no server runs before a further step starts it. A fault that is not prompt may do that by itself.
     pub(super) async fn keeps_all_down(&self) -> bool {
         self.starts.is_empty()
+            && self.detached.is_none()
             && self.faults.iter().all(|applied| applied.in_force.fault().is_prompt())
             && self.ended_nodes().await.len() == self.testbed.nodes().len()
     }
@@ -166,7 +176,7 @@ impl Director<'_> {
         ended
     }
 
-    pub(super) async fn end(&mut self, ending: Ending, names: &Nodes) -> Result<(), Miss> {
+    pub(super) async fn end(&mut self, ending: Ending, names: &Nodes) -> Result<Value, Miss> {
         self.await_launches().await?;
         let has_label = |applied: &Applied| {
             names.0.iter().any(|name| name == ALL || applied.label.as_ref() == Some(name))
@@ -195,7 +205,7 @@ impl Director<'_> {
                 Ending::Start => has_ended_server(applied),
                 Ending::Resume => is_pause(applied),
                 Ending::Release => applied.is_hold,
-                Ending::Restore => is_backup(applied),
+                Ending::Restore { .. } => is_backup(applied),
                 Ending::Heal if is_backup(applied) => {
                     applied.label.as_ref().is_some_and(|own| names.0.contains(own))
                 }
@@ -203,9 +213,15 @@ impl Director<'_> {
             };
             is_kind && (has_label(applied) || hit.iter().any(|node| nodes.contains(node)))
         };
+        let had_fault = self.faults.iter().any(is_chosen);
+        match ending {
+            Ending::Heal => self.heal_and_attach(is_chosen).await?,
+            Ending::Restore { .. } => self.heal_and_attach(|_| true).await?,
+            Ending::Start | Ending::Resume | Ending::Release => {}
+        }
         let chosen = self.faults.iter().filter(|applied| is_chosen(applied));
         let numbers: Vec<u64> = chosen.map(|applied| applied.in_force.number()).collect();
-        if numbers.is_empty() && (ending != Ending::Heal || names.0 != [ALL]) {
+        if !had_fault && numbers.is_empty() && (ending != Ending::Heal || names.0 != [ALL]) {
             return Err(Miss::Unreached(format!(
                 "no earlier step has left such a fault on {}",
                 names.0.join(", ")
@@ -229,7 +245,13 @@ impl Director<'_> {
             }
         }
         if ending == Ending::Start {
-            return Ok(());
+            return Ok(json!({}));
+        }
+        if let Ending::Restore { detach: Some(time) } = ending {
+            self.undo_all_but_backup().await?;
+            self.let_go().await;
+            let backup = self.faults.pop().expect("the step has found a backup");
+            return self.detach_restore(backup.in_force, time).await;
         }
         self.undo(is_chosen).await?;
         if ending == Ending::Release && numbers.iter().all(|number| self.nemesis.has_missed(*number)) {
@@ -238,20 +260,23 @@ impl Director<'_> {
                     .to_owned(),
             ));
         }
-        Ok(())
+        Ok(json!({}))
     }
 
-    /// A restore comes after the end of all other faults, which could otherwise start a server in the middle of it.
     pub(super) async fn undo(&mut self, is_chosen: impl Fn(&Applied) -> bool) -> Result<(), Miss> {
         if !self.faults.iter().any(|applied| is_backup(applied) && is_chosen(applied)) {
             return self.undo_together(&is_chosen).await;
         }
-        let others = self.undo_together(&|applied| !is_backup(applied)).await.and(self.await_starts().await);
-        others.and(self.undo_together(&is_backup).await)
+        self.undo_all_but_backup().await.and(self.undo_together(&is_backup).await)
+    }
+
+    /// Precedes a restore, since the end of another fault could start a server in the middle of it.
+    async fn undo_all_but_backup(&mut self) -> Result<(), Miss> {
+        self.undo_together(&|applied| !is_backup(applied)).await.and(self.await_starts().await)
     }
 
     /// Ends some faults at the same time, since a server may answer only when its peers run.
-    async fn undo_together(&mut self, is_chosen: &impl Fn(&Applied) -> bool) -> Result<(), Miss> {
+    pub(super) async fn undo_together(&mut self, is_chosen: &impl Fn(&Applied) -> bool) -> Result<(), Miss> {
         let ended = self.ended_nodes().await;
         let pauses = self.faults.iter().filter(|applied| is_chosen(applied) && is_pause(applied));
         let resumed: Vec<NodeIndex> = pauses.flat_map(|applied| applied.in_force.nodes.clone()).collect();

@@ -10,6 +10,7 @@ mod build;
 mod check;
 mod command;
 mod demand;
+mod detached;
 mod director;
 mod faults;
 mod fields;

@@ -59,7 +59,7 @@ fn read(verb: &'static str, fields: &mut Fields) -> Result<Step, Mistake> {
         "release" => Step::End(Ending::Release, nodes(fields, verb)?),
         "heal" => Step::End(Ending::Heal, nodes(fields, verb)?),
         "restore" => match nodes(fields, verb)? {
-            all if all.0 == [ALL] => Step::End(Ending::Restore, all),
+            all if all.0 == [ALL] => Step::End(Ending::Restore { detach: fields.time("detach")? }, all),
             _ => {
                 return Err(Mistake(
                     r#"a restore replaces the data of all members; write restore = "all""#.to_owned(),
@@ -78,13 +78,21 @@ fn read(verb: &'static str, fields: &mut Fields) -> Result<Step, Mistake> {
         },
         "invoke" => Step::Invoke(invocation(fields)?),
         "complete" => Step::Complete { id: fields.required(verb)?, completion: completion(fields)? },
-        _ => Step::Break(Break {
-            damage: damage(verb, fields)?,
-            label: fields.take("as")?,
-            lasts: fields.time("for")?,
-            is_optional: fields.take("optional")?.unwrap_or(false),
-        }),
+        _ => Step::Break(fault_step(verb, fields)?),
     })
+}
+
+fn fault_step(verb: &'static str, fields: &mut Fields) -> Result<Break, Mistake> {
+    let damage = damage(verb, fields)?;
+    let label = fields.take("as")?;
+    let lasts = fields.time("for")?;
+    let detach = if damage.is_operation() { fields.time("detach")? } else { None };
+    if lasts.is_some() && detach.is_some() {
+        return Err(Mistake(
+            "`for` waits for the operation, and `detach` does not; leave out one of them".to_owned(),
+        ));
+    }
+    Ok(Break { damage, label, lasts, detach, is_optional: fields.take("optional")?.unwrap_or(false) })
 }
 
 /// All nodes if the field is missing.
@@ -330,6 +338,8 @@ mod tests {
             (json!({"request": "write", "expect": "ok", "until": "ok"}), "only one of"),
             (json!({"request": "write", "expect": "fine"}), "no outcome"),
             (json!({"restore": "n1"}), "all members"),
+            (json!({"kill": "a", "detach": "1s"}), "unknown field `detach`"),
+            (json!({"leave": "a", "detach": "1s", "for": "1s"}), "leave out one of them"),
             (json!("kill"), "no step"),
         ] {
             let Mistake(text) = Step::parse(step.clone()).unwrap_err();

@@ -144,6 +144,7 @@ impl Scenario {
             written,
             nemesis: Arc::new(Nemesis::new(testbed, sink, self.faults.clone(), first_fault).await),
             faults: Vec::new(),
+            detached: None,
             begun: Vec::new(),
             starts: JoinSet::new(),
             launching: Default::default(),
@@ -423,6 +424,9 @@ impl Play<'_> {
 
     async fn dispatch(&mut self, step: &Step) -> Result<Value, Miss> {
         let director = &mut self.director;
+        if director.detached.as_ref().is_some_and(|operation| operation.precedes(step)) {
+            director.attach().await?;
+        }
         match step {
             Step::Await(step) => return director.await_event(step).await,
             Step::Answer { at, demand, binding, within } => {
@@ -438,7 +442,7 @@ impl Play<'_> {
                 return director.watch(time).await;
             }
             Step::Break(step) => return director.damage(step).await,
-            Step::End(ending, names) => director.end(*ending, names).await?,
+            Step::End(ending, names) => return director.end(*ending, names).await,
             Step::Request(step) => return director.request(step).await,
             Step::Images(_) if self.played.images.is_empty() => {
                 return Err(Miss::Unreached("the run has no image of its healthy cluster".to_owned()));
@@ -470,12 +474,13 @@ impl Play<'_> {
     async fn tidy_up(&mut self) {
         self.set_all_down(false);
         let director = &mut self.director;
-        if !director.faults.is_empty() {
+        if !director.faults.is_empty() || director.detached.is_some() {
             self.own_client.lock().on_fault();
         }
         director.ahead = None;
         director.let_go().await;
         let _ = director.await_launches().await;
+        let _ = director.heal_and_attach(|_| true).await;
         let _ = director.undo(|_| true).await;
         let _ = director.await_starts().await;
         if let Err(miss) = director.await_open().await {

@@ -64,7 +64,10 @@ impl Table {
             Step::End(Ending::Start, names) => self.nodes("start", names),
             Step::End(Ending::Resume, names) => self.nodes("resume", names),
             Step::End(Ending::Release, names) => self.nodes("release", names),
-            Step::End(Ending::Restore, names) => self.nodes("restore", names),
+            Step::End(Ending::Restore { detach }, names) => {
+                self.nodes("restore", names);
+                detach.iter().for_each(|time| self.time("detach", *time));
+            }
             Step::End(Ending::Heal, names) => self.nodes("heal", names),
             Step::Request(step) => self.request(step),
             Step::Images(step) => {
@@ -134,7 +137,7 @@ impl Table {
         self.set("optional", is_optional.then_some(true));
     }
 
-    fn damage(&mut self, Break { damage, label, lasts, is_optional }: &Break) {
+    fn damage(&mut self, Break { damage, label, lasts, detach, is_optional }: &Break) {
         match damage {
             Damage::Fault { fault, on: Some(on), seed: None }
                 if let Some((verb, _)) = SHORT_FORMS.into_iter().find(|(_, short)| short == fault) =>
@@ -166,6 +169,7 @@ impl Table {
         }
         self.set("as", label.as_deref());
         lasts.iter().for_each(|time| self.time("for", *time));
+        detach.iter().for_each(|time| self.time("detach", *time));
         self.set("optional", is_optional.then_some(true));
     }
 

@@ -87,6 +87,8 @@ pub struct Break {
     pub(super) label: Option<String>,
     /// If it is set, the step waits for this time, and then ends its faults.
     pub(super) lasts: Option<Span>,
+    /// If it is set, the step ends when its operation has run for this time, and the operation goes on.
+    pub(super) detach: Option<Span>,
     /// Whether its faults may miss the store.
     pub(super) is_optional: bool,
 }
@@ -115,6 +117,20 @@ pub(super) const SHORT_FORMS: [(&str, Fault); 7] = [
 ];
 
 impl Damage {
+    /// Whether it is an upgrade, a rollback, a join, a leave or a backup on named nodes.
+    pub(super) fn is_operation(&self) -> bool {
+        matches!(
+            self,
+            Damage::Fault {
+                fault: Fault::Upgrade(Switch::One | Switch::Rollback)
+                    | Fault::Member(Change::Grow | Change::Shrink)
+                    | Fault::Backup(_),
+                on: Some(_),
+                ..
+            }
+        )
+    }
+
     /// Whether its step leaves nothing to heal.
     pub(super) fn ends_with_step(&self) -> bool {
         matches!(self, Damage::Fault { fault: Fault::Upgrade(_), on: Some(_), .. })
@@ -145,8 +161,10 @@ pub enum Ending {
     Resume,
     /// Those of `hold` and `copy`.
     Release,
-    /// That of `backup`.
-    Restore,
+    /// That of `backup`. See [`Break::detach`] for the time.
+    Restore {
+        detach: Option<Span>,
+    },
     /// A backup only if the step has its label.
     Heal,
 }

@@ -7,6 +7,7 @@ use cluster::faults::{Change, Fault, Switch, Target};
 use cluster::testbed::SPARES;
 use harness::scenario::{Await, Break, Request, Step};
 use std::fmt;
+use std::ops::RangeInclusive;
 
 const UPGRADE: Fault = Fault::Upgrade(Switch::One);
 const ROLLBACK: Fault = Fault::Upgrade(Switch::Rollback);
@@ -17,11 +18,52 @@ const REMOVED: &str = "removed";
 /// The time for which a client waits for a node that should have no majority, in moments.
 const OUTSIDER_MOMENTS: u64 = 10;
 
+/// A fault that begins while an operation runs.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Interruption {
+    Crash,
+    Cut,
+}
+
+impl Interruption {
+    /// Those within the store's promise.
+    pub(super) fn all(stage: &Stage<'_>) -> impl Iterator<Item = Interruption> + use<> {
+        let crash = stage.allows("kill-one").then_some(Interruption::Crash);
+        let may_cut = stage.members.len() >= 3 && stage.allows("partition-one");
+        crash.into_iter().chain(may_cut.then_some(Interruption::Cut))
+    }
+
+    /// The time for which the operation runs before the fault.
+    pub(super) fn head_start_ms(stage: &Stage<'_>) -> RangeInclusive<u64> {
+        0..=stage.moment_ms()
+    }
+
+    /// Begins the fault, and waits. The operation meets a new leader in some tries, and the old one again in others.
+    pub(super) fn steps(self, stage: &Stage<'_>, node: &str) -> [Step; 2] {
+        let fault = match self {
+            Interruption::Crash => Break::kill(node),
+            Interruption::Cut => Break::isolate(node),
+        };
+        let longest_ms = if stage.members.len() >= 3 { stage.election_ms() } else { stage.moment_ms() };
+        [fault.named(VICTIM).into(), Step::sleep_ms(stage.moment_ms()..=longest_ms)]
+    }
+}
+
+impl fmt::Display for Interruption {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Interruption::Crash => "a crash",
+            Interruption::Cut => "a partition",
+        })
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Operation {
     /// The leadership moves to the new version, and back.
     MixedFailovers,
-    /// A node of each version misses enough writes for a snapshot, and then all restart.
+    /// A node crashes in its first start of the new version. Then a node of each version misses enough writes for a snapshot,
+    /// and all restart.
     MixedCatchUp,
     /// The new version leads and writes, and then the old one must serve its data.
     Rollback,
@@ -29,6 +71,8 @@ pub(super) enum Operation {
     Growth,
     /// A node is removed while it is down, and comes back without knowing that.
     UnnoticedRemoval { is_leader: bool },
+    /// The leader is lost while a node joins, and again while one leaves.
+    InterruptedChanges(Interruption),
 }
 
 impl Operation {
@@ -42,7 +86,8 @@ impl Operation {
             Operation::UnnoticedRemoval { is_leader: true },
             Operation::UnnoticedRemoval { is_leader: false },
         ];
-        all.into_iter().filter(|operation| operation.fits(stage))
+        let interrupted = Interruption::all(stage).map(Operation::InterruptedChanges);
+        all.into_iter().chain(interrupted).filter(|operation| operation.fits(stage))
     }
 
     fn fits(self, stage: &Stage<'_>) -> bool {
@@ -57,6 +102,7 @@ impl Operation {
                 Operation::UnnoticedRemoval { is_leader } => {
                     stage.has_witnesses() && stage.allows(if is_leader { "pause-one" } else { "kill-one" })
                 }
+                Operation::InterruptedChanges(_) => is_replicated && stage.space.overlap_max > 1,
             }
     }
 
@@ -66,7 +112,7 @@ impl Operation {
             Operation::MixedFailovers | Operation::MixedCatchUp => UPGRADE,
             Operation::Rollback => ROLLBACK,
             Operation::Growth => JOIN,
-            Operation::UnnoticedRemoval { .. } => LEAVE,
+            Operation::UnnoticedRemoval { .. } | Operation::InterruptedChanges(_) => LEAVE,
         }
     }
 
@@ -79,6 +125,7 @@ impl Operation {
             Operation::Rollback => writer.rollback(),
             Operation::Growth => writer.growth(),
             Operation::UnnoticedRemoval { is_leader } => writer.unnoticed_removal(is_leader),
+            Operation::InterruptedChanges(by) => writer.interrupted_changes(by),
         }
         writer.steps
     }
@@ -93,6 +140,7 @@ impl fmt::Display for Operation {
             Operation::Growth => "a split of the larger cluster, and the removal of the leader",
             Operation::UnnoticedRemoval { is_leader: true } => "a leader that is paused meanwhile",
             Operation::UnnoticedRemoval { is_leader: false } => "a follower that is down meanwhile",
+            Operation::InterruptedChanges(by) => return write!(f, "{by} in the middle of each change"),
         })
     }
 }
@@ -133,6 +181,13 @@ impl<'a> Writer<'a> {
     fn operate(&mut self, fault: Fault, node: &str) {
         self.step(Break::fault(fault, Some(node.into()), None));
         self.recover();
+    }
+
+    /// Leaves the fault on `victim` in force.
+    fn interrupt(&mut self, operation: Fault, node: &str, by: Interruption, victim: &str) {
+        let head_start_ms = Interruption::head_start_ms(self.stage);
+        self.step(Break::fault(operation, Some(node.into()), None).detached_ms(head_start_ms));
+        by.steps(self.stage, victim).into_iter().for_each(|step| self.step(step));
     }
 
     /// Writes enough for a snapshot through these nodes.
@@ -190,7 +245,8 @@ impl<'a> Writer<'a> {
 
     fn mixed_catch_up(&mut self) {
         let [a, b, c] = self.cast;
-        self.operate(UPGRADE, b);
+        self.interrupt(UPGRADE, b, Interruption::Crash, b);
+        self.heal_victim();
         self.catch_up(b);
         self.operate(UPGRADE, c);
         self.catch_up(a);
@@ -254,8 +310,9 @@ impl<'a> Writer<'a> {
     fn unnoticed_removal(&mut self, is_leader: bool) {
         let node = self.cast[usize::from(!is_leader)];
         self.fail_over(if is_leader { Break::pause(node) } else { Break::kill(node) });
-        self.step(Break::fault(LEAVE, Some(node.into()), None));
-        self.step(self.stage.write(self.key, "!victim"));
+        // Some stores cannot remove a node that does not answer. The removal then succeeds after the healing.
+        self.step(Break::fault(LEAVE, Some(node.into()), None).detached_ms(self.stage.election_ms()));
+        self.step(self.stage.write(self.key, "!victim").burst());
         // A leader that wakes finds this read before the news of its removal.
         self.step(self.stage.read(self.key, node).left_open().deadline_ms(OPEN_MS));
         self.step(Step::sleep_ms(self.stage.moment_ms()));
@@ -263,6 +320,27 @@ impl<'a> Writer<'a> {
         self.step(Step::sleep_ms(self.stage.catch_up_ms()));
         self.ask_outsider(node);
         self.step(self.stage.read(self.key, "!victim"));
+    }
+
+    fn interrupted_changes(&mut self, by: Interruption) {
+        let stage = self.stage;
+        let [a, b, _] = self.cast;
+        if stage.space.faults.contains(JOIN) {
+            self.interrupted_change(JOIN, &format!("n{}", stage.members.len() + 1), by);
+            if stage.has_leader() {
+                self.step(Await::leader().named(a).other(b).within(patience(stage)));
+            }
+        }
+        self.interrupted_change(LEAVE, b, by);
+    }
+
+    /// No step waits for a successor, since the other members may lack a majority until the change is complete.
+    fn interrupted_change(&mut self, change: Fault, node: &str, by: Interruption) {
+        let deadline_ms = self.stage.moment_ms() * OUTSIDER_MOMENTS;
+        self.interrupt(change, node, by, self.cast[0]);
+        self.step(self.stage.write(self.key, "all").burst().deadline_ms(deadline_ms));
+        self.heal_victim();
+        self.step(self.stage.read(self.key, "all").burst().deadline_ms(deadline_ms));
     }
 
     /// The first node never gets the new version, so every promise of a rollback covers it.

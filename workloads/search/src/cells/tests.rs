@@ -191,13 +191,15 @@ fn each_operation_gets_a_turn_and_a_round_changes_versions_once() {
         for part in ["with failovers", "with catch-ups", "with a rollback", "with a split"] {
             assert!(names.iter().any(|name| name.contains(part)), "{part}: {names:?}");
         }
+        let is_interrupted = names.iter().any(|name| name.contains("in the middle of each change"));
+        assert_eq!(is_interrupted, overlap_max > 1, "{names:?}");
     }
 }
 
 #[test]
 fn backups_keep_to_the_promise_and_to_their_workloads() {
     for (nodes, promise, count) in
-        [(3, "kill-*,partition-*,backup", 5), (1, "kill-one,backup", 2), (3, "backup", 1)]
+        [(3, "kill-*,partition-*,backup", 9), (1, "kill-one,backup", 4), (3, "backup", 1)]
     {
         let mut store = Store::new(Kind { nodes, ..SERVER }, promise, 1);
         assert_eq!(store.round(0, Pace::Backups, Vec::new()), []);

@@ -3,7 +3,7 @@
 //! Proof: the backup has content. Undone when every node has the data of the backup, and answers. The history gets the edges of both,
 //! from which the checker learns the writes that must stay and those that must be gone.
 
-use super::kill::{prove_end, revive_all};
+use super::kill::{expose_start, prove_end, revive_all};
 use crate::faults::Family;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, names};
 use crate::faults::words::words;
@@ -17,8 +17,8 @@ use serde_json::{Map, Value, json};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// Time for which a restore through a running server is tried again, since the store may still be electing a leader.
-const ONLINE_PATIENCE: Duration = Duration::from_secs(15);
+/// Time for which a script that needs a running server is repeated after a fault, since the store may still be electing a leader.
+const PATIENCE: Duration = Duration::from_secs(15);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 words! {
@@ -45,33 +45,55 @@ impl Definition for Backup {
     }
 
     async fn inject(scene: &mut Scene, _: Use) -> Result<Option<Injection>, FaultError> {
-        let mut failures = Vec::new();
-        // A store may allow backups only on its leader, or only on a node that reaches a majority.
-        for node in candidates(scene).await {
-            let act_at = Instant::now();
-            mark(scene, Mark::BackupBegins, node);
-            match backups(scene)?.take(scene.testbed.node(node)).await {
-                Ok(bytes) => {
-                    mark(scene, Mark::BackupEnds, node);
-                    let proof = Ok(json!({node.to_string(): {"backup_bytes": bytes}}));
-                    let detail = json!({"nodes": names(&[node])});
-                    return Ok(Some(Injection { active: Box::new(Taken { node }), detail, act_at, proof }));
+        let detachment = scene.detachment.clone();
+        let mut retries =
+            detachment.retries(if detachment.is_detached() { PATIENCE } else { Duration::ZERO });
+        loop {
+            match take_on_any(scene).await {
+                Ok(Some(injection)) => return Ok(Some(injection)),
+                _ if retries.allow_another() => sleep(RETRY_PAUSE).await,
+                failure => {
+                    backups(scene)?.discard();
+                    return failure;
                 }
-                Err(error) => failures.push(error.to_string()),
             }
         }
-        backups(scene)?.discard();
-        if failures.is_empty() { Ok(None) } else { Err(FaultError::NotProved(failures.join("; "))) }
     }
 }
 
-/// The running members that may take the backup. Those that are cut off come first, since their data may be old.
-async fn candidates(scene: &mut Scene) -> Vec<NodeIndex> {
-    let mut nodes = Vec::new();
-    for node in scene.testbed.current_members() {
-        let runs = matches!(scene.testbed.state(node).await, ProcessState::Running { .. });
-        nodes.extend((runs && (scene.named.is_empty() || scene.named.contains(&node))).then_some(node));
+/// A store may allow backups only on its leader, or only on a node that reaches a majority.
+async fn take_on_any(scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
+    let mut failures = Vec::new();
+    for node in candidates(scene).await {
+        if !matches!(scene.testbed.state(node).await, ProcessState::Running { .. }) {
+            continue;
+        }
+        let act_at = Instant::now();
+        match take(scene, node).await {
+            Ok(bytes) => {
+                let proof = Ok(json!({node.to_string(): {"backup_bytes": bytes}}));
+                let detail = json!({"nodes": names(&[node])});
+                return Ok(Some(Injection { active: Box::new(Taken { node }), detail, act_at, proof }));
+            }
+            Err(error) => failures.push(error.to_string()),
+        }
     }
+    if failures.is_empty() { Ok(None) } else { Err(FaultError::NotProved(failures.join("; "))) }
+}
+
+/// Returns the size of the backup in bytes.
+async fn take(scene: &Scene, node: NodeIndex) -> Result<u64, FaultError> {
+    mark(scene, Mark::BackupBegins, node);
+    scene.detachment.begin_on(node);
+    let bytes = backups(scene)?.take(scene.testbed.node(node)).await?;
+    mark(scene, Mark::BackupEnds, node);
+    Ok(bytes)
+}
+
+/// The members that may take the backup. Those that are cut off come first, since their data may be old.
+async fn candidates(scene: &mut Scene) -> Vec<NodeIndex> {
+    let mut nodes = scene.testbed.current_members();
+    nodes.retain(|node| scene.named.is_empty() || scene.named.contains(node));
     nodes.shuffle(&mut scene.rng);
     let cut_off = scene.testbed.cut_off().await;
     nodes.shared_sort_by_key(|node| !cut_off.contains(node));
@@ -121,6 +143,7 @@ impl Taken {
         let restored: Result<(), _> = join_all(members.iter().map(restore)).await.into_iter().collect();
         restored.map_err(|error| FaultError::NotUndone(error.to_string()))?;
         mark(scene, Mark::RestoreEnds, self.node);
+        expose_start(testbed, &members, &scene.detachment).await?;
         Ok(json!({"killed": killed, "restored": revive_all(scene, &members).await?}))
     }
 
@@ -131,17 +154,26 @@ impl Taken {
         // Requests in the middle of a restore would change the data that it is loading.
         let _held = backups.hold_clients().await;
         self.begin_restore(scene);
-        let begun = Instant::now();
+        let mut retries = scene.detachment.retries(PATIENCE);
         let mut turn = 0;
         loop {
             let node = members[turn % members.len()];
             turn += 1;
-            match backups.restore(scene.testbed.node(node)).await {
+            let is_detached = scene.detachment.is_detached();
+            scene.detachment.begin_on(node);
+            let restored = backups.restore(scene.testbed.node(node)).await;
+            if restored.is_ok() {
+                scene.detachment.await_healing().await;
+            }
+            let has_time = retries.allow_another() || turn < members.len();
+            match restored {
+                // The healing may deliver a part of an attempt that has failed, so the last attempt must follow it.
+                Ok(_) if is_detached && turn > 1 => {}
                 Ok(output) => {
                     mark(scene, Mark::RestoreEnds, self.node);
                     return Ok(json!({"restored": {node.to_string(): {"output": output}}}));
                 }
-                Err(error) if turn >= members.len() && begun.elapsed() > ONLINE_PATIENCE => {
+                Err(error) if !has_time => {
                     return Err(FaultError::NotUndone(error.to_string()));
                 }
                 Err(_) => sleep(RETRY_PAUSE).await,

@@ -9,7 +9,7 @@
 use super::recovery::note_end;
 use crate::backoff::Backoff;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged};
-use crate::faults::{Family, Target};
+use crate::faults::{Detachment, Family, Target};
 use crate::task::erased;
 use crate::testbed::{Port, Testbed, last_lines};
 use crate::{Ended, NodeIndex, ProcessState};
@@ -90,6 +90,24 @@ pub(crate) async fn prove_end(testbed: &Testbed, node: NodeIndex, end: &Ended) -
         break;
     }
     Ok(proof)
+}
+
+/// Starts the servers of a detached operation, and leaves them to the faults of the next steps until those are healed.
+pub(crate) async fn expose_start(
+    testbed: &Testbed,
+    nodes: &[NodeIndex],
+    detachment: &Detachment,
+) -> Result<(), FaultError> {
+    if detachment.is_detached() {
+        for &node in nodes {
+            testbed.start_node(node).await?;
+        }
+        if let [node] = nodes {
+            detachment.begin_on(*node);
+        }
+        detachment.await_healing().await;
+    }
+    Ok(())
 }
 
 /// Restarts the processes, and waits until each node answers itself. While other faults are `active`, it is enough that

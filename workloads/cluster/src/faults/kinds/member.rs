@@ -9,7 +9,7 @@
 //! leader.
 
 use super::kill;
-use super::recovery::note_crash;
+use super::recovery::{note_crash, note_end};
 use crate::faults::injection::{
     Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
 };
@@ -98,12 +98,13 @@ impl<'a> Operator<'a> {
         doing: &str,
         ask: impl Fn(NodeIndex) -> F,
     ) -> Result<T, FaultError> {
-        let start = Instant::now();
-        let limit = CHANGE_TIMEOUT.max(self.scene.testbed.database().limits().start);
+        let scene = self.scene;
+        let mut retries =
+            scene.detachment.retries(CHANGE_TIMEOUT.max(scene.testbed.database().limits().start));
         loop {
             match ask(self.peers[0]).await {
                 Ok(answer) => return Ok(answer),
-                Err(_) if start.elapsed() < limit => self.peers.rotate_left(1),
+                Err(_) if retries.allow_another() => self.peers.rotate_left(1),
                 Err(error) => return Err((self.failure)(format!("{doing} {}: {error}", self.node))),
             }
             sleep(RETRY_PAUSE).await;
@@ -115,6 +116,7 @@ impl<'a> Operator<'a> {
         let Operator { scene, members, node, .. } = *self;
         // A removed member may end by itself.
         scene.testbed.expect_end(node).await;
+        scene.detachment.begin_on(node);
         let removed = self.persist("removing", |by| members.remove(by, node)).await?;
         let is_gone = |by| async move {
             if members.is_member(by, node).await? { Err("it is still a member".to_owned()) } else { Ok(()) }
@@ -137,33 +139,73 @@ impl<'a> Operator<'a> {
             testbed.set_version(node, Version::New).await.map_err(self.failure)?;
         }
         testbed.wipe(node).await?;
+        // A store with an operator's API adds the node before its start, and a script adds it afterwards.
+        let has_admin = testbed.database().admin().is_some();
+        if has_admin {
+            scene.detachment.begin_on(node);
+        }
         self.persist("adding", |by| members.announce(by, node, is_learner)).await?;
-        let proof =
-            if testbed.database().admin().is_some() { self.start_until_known().await? } else { json!({}) };
+        let mut proof = json!({});
+        if scene.detachment.is_detached() {
+            self.admit_beside_faults(&mut proof).await?;
+        }
+        if has_admin {
+            self.start_until_known(&mut proof).await?;
+        }
         testbed.start_node(node).await?;
-        self.persist("adding", |by| members.admit(by, node)).await?;
-        testbed.roster().set(node, Standing::Member);
+        if !testbed.roster().is_member(node) {
+            self.persist("adding", |by| members.admit(by, node)).await?;
+            testbed.roster().set(node, Standing::Member);
+        }
         Ok(proof)
     }
 
+    /// Starts the node, and tries to add it until the faults are healed. Its server may end meanwhile, for lack of a peer.
+    async fn admit_beside_faults(&mut self, proof: &mut Value) -> Result<(), FaultError> {
+        let Operator { scene, members, node, .. } = *self;
+        let start = scene.testbed.start_doubtful(node).await?;
+        scene.detachment.begin_on(node);
+        while scene.detachment.is_detached() {
+            if members.admit(self.peers[0], node).await.is_ok() {
+                scene.testbed.roster().set(node, Standing::Member);
+                break;
+            }
+            self.peers.rotate_left(1);
+            sleep(RETRY_PAUSE).await;
+        }
+        scene.detachment.await_healing().await;
+        if !scene.testbed.is_superseded(&start) {
+            self.note_early_end(proof).await;
+        }
+        Ok(())
+    }
+
     /// A new member asks any peer for the list of members, and ends if that peer lags or no peer answers. An operator would start it again.
-    async fn start_until_known(&self) -> Result<Value, FaultError> {
+    async fn start_until_known(&self, proof: &mut Value) -> Result<(), FaultError> {
         let (testbed, node) = (&self.scene.testbed, self.node);
         let start = Instant::now();
-        let mut proof = json!({});
         testbed.start_doubtful(node).await?;
         while testbed.answers(node).await.is_err() && start.elapsed() < CHANGE_TIMEOUT {
             sleep(RETRY_PAUSE).await;
-            let Some(end) = testbed.expected_end(node).await else { continue };
-            let log = last_lines(&testbed.log_tail(node));
-            if REFUSALS.iter().any(|refusal| end.status.ends_with(refusal)) {
-                proof["refused_to_start"] = log.into();
-            } else {
-                note_crash(&mut proof, &end.status, &log);
+            if self.note_early_end(proof).await {
+                testbed.start_doubtful(node).await?;
             }
-            testbed.start_doubtful(node).await?;
         }
-        Ok(proof)
+        Ok(())
+    }
+
+    /// Returns whether the new member's server has ended. Adds that to the proof, as a refusal or as a crash.
+    async fn note_early_end(&self, proof: &mut Value) -> bool {
+        let testbed = &self.scene.testbed;
+        let Some(end) = testbed.expected_end(self.node).await else { return false };
+        let log = last_lines(&testbed.log_tail(self.node));
+        let has_known_refusals = testbed.database().admin().is_some();
+        if has_known_refusals && !REFUSALS.iter().any(|refusal| end.status.ends_with(refusal)) {
+            note_crash(proof, &end.status, &log);
+        } else if !note_end(proof, &end.status, &log) {
+            proof["refused_to_start"] = log.into();
+        }
+        true
     }
 
     async fn await_answer(&self) -> Result<Value, FaultError> {

@@ -7,7 +7,7 @@
 //! Proof: for each stop, the same as for `stop`; that each node answers again; and after a change of the version, that the
 //! running server shows another version than before.
 
-use super::kill::revive;
+use super::kill::{expose_start, revive};
 use super::stop::stop;
 use crate::NodeIndex;
 use crate::backoff::Backoff;
@@ -16,7 +16,7 @@ use crate::faults::injection::{
 };
 use crate::faults::repeat::Repeating;
 use crate::faults::words::{Word, words};
-use crate::faults::{Family, Target};
+use crate::faults::{Detachment, Family, Target};
 use crate::testbed::{Need, Rollback, Testbed, Version};
 use rand::seq::SliceRandom;
 use serde_json::{Map, Value, json};
@@ -186,7 +186,7 @@ fn go_on(scene: &Scene, first: Stopped, restarts: Vec<Restart>) -> Repeating<Pro
                 Some(stopped) => stopped,
                 None => restart.stop(&testbed).await?,
             };
-            let started = restart.start(&testbed, &stopped, &*others_active).await?;
+            let started = restart.start(&testbed, &stopped, &*others_active, &Detachment::default()).await?;
             let way = if restart.to == Some(Version::Old) { " back" } else { "" };
             proofs.insert(
                 format!("{}{way}", restart.node),
@@ -223,7 +223,7 @@ async fn switch_now(
     for &node in &changing {
         let restart = Restart { node, to: Some(to) };
         let stopped = restart.stop(testbed).await?;
-        let started = restart.start(testbed, &stopped, &*scene.others_active).await?;
+        let started = restart.start(testbed, &stopped, &*scene.others_active, &scene.detachment).await?;
         proof.insert(node.to_string(), merged(stopped.proof, started));
     }
     let detail = json!({"nodes": names(&changing)});
@@ -259,10 +259,12 @@ impl Restart {
         testbed: &Testbed,
         Stopped { shown: before, .. }: &Stopped,
         others_active: &OthersActive,
+        detachment: &Detachment,
     ) -> Result<Value, FaultError> {
         let node = self.node;
         let Some(to) = self.to else { return revive(testbed, node, others_active).await };
         testbed.set_version(node, to).await.map_err(FaultError::NotProved)?;
+        expose_start(testbed, &[node], detachment).await?;
         let started = revive(testbed, node, others_active).await?;
         let after = version(testbed, node).await;
         // A part that is missing on one side may only have failed to answer.

@@ -22,7 +22,7 @@ impl<'a> InForce<'a> {
         match step {
             Step::End(ending, names) => {
                 let has_ended = self.0.extract_if(.., |fault| is_ended(fault, *ending, names)).count() > 0;
-                if has_ended && *ending == Ending::Restore {
+                if has_ended && matches!(ending, Ending::Restore { .. }) {
                     self.0.clear();
                 }
                 has_ended
@@ -49,7 +49,7 @@ fn is_ended(fault: &Break, ending: Ending, names: &Nodes) -> bool {
         Damage::Fault { fault: Fault::Pause(_), .. } => Ending::Resume,
         Damage::Fault { fault: Fault::Backup(_), .. } => {
             let has_label = fault.label.as_ref().is_some_and(|label| names.0.contains(label));
-            return ending == Ending::Restore || ending == Ending::Heal && has_label;
+            return matches!(ending, Ending::Restore { .. }) || ending == Ending::Heal && has_label;
         }
         Damage::Fault { .. } => Ending::Start,
         Damage::Intercept { .. } => Ending::Release,
