@@ -1,10 +1,12 @@
 //! The interface between a phase and each of its loads.
 
+use crate::backup_load::BackupWriter;
 use crate::coverage::Coverage;
 use crate::ordered::{Ordered, Orders};
 use crate::{Clients, Flag, Gap, Load, Sent, Waits};
 use async_trait::async_trait;
 use checker::history::recorder::Recorder;
+use cluster::testbed::BackupLoad;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,6 +68,10 @@ pub trait Job: Send + Sync {
     fn orders(self: Arc<Self>) -> Option<Arc<dyn Orders>> {
         None
     }
+
+    fn backup_load(self: Arc<Self>) -> Option<Arc<dyn BackupLoad>> {
+        None
+    }
 }
 
 #[async_trait]
@@ -109,5 +115,9 @@ impl<L: Load> Job for Clients<L> {
 
     fn orders(self: Arc<Self>) -> Option<Arc<dyn Orders>> {
         Some(Arc::new(Ordered::new(self)))
+    }
+
+    fn backup_load(self: Arc<Self>) -> Option<Arc<dyn BackupLoad>> {
+        (self.settings.rate_per_s > 0).then(|| Arc::new(BackupWriter::new(self)) as _)
     }
 }

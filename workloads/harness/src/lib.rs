@@ -128,6 +128,7 @@
 
 mod adopt;
 mod audit;
+mod backup_load;
 mod clients;
 mod completion;
 mod coverage;

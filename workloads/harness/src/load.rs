@@ -48,6 +48,11 @@ pub trait Load: Send + Sync + Sized + 'static {
         None
     }
 
+    /// A read and a new write of one of the keys that change only around backups, numbered from 0. `None` if the workload has no keys.
+    fn read_and_write_for_backup(&self, _key: usize) -> Option<[Self::Op; 2]> {
+        None
+    }
+
     /// Called for an operation that was drawn and not sent, or whose execution was dropped.
     fn on_abandoned(&self, _op: &Self::Op, _completion: &Completion) {}
 

@@ -7,7 +7,7 @@ use crate::{Driver, Flag, Gap, GapKind, Job, Sent, Show, duration};
 use checker::history::event::What;
 use checker::history::recorder::{Record, Recorder};
 use cluster::faults::{self, Plan, Summary};
-use cluster::testbed::Testbed;
+use cluster::testbed::{BackupLoad, Testbed};
 use cluster::{Crash, ProcessState};
 use futures_util::future::join_all;
 use parking_lot::Mutex as SyncMutex;
@@ -200,6 +200,7 @@ impl Phase<'_> {
             tokio::select! {
                 biased;
                 () = may_begin.cancelled() => {
+                    let _backup_loads = self.lend_backup_loads();
                     let loads = self.jobs.iter().map(|job| tokio::spawn(Arc::clone(job).load(self.duration, may_end.clone())));
                     done = join_all(loads).await;
                 }
@@ -266,6 +267,17 @@ impl Phase<'_> {
         outcome.sent =
             done.into_iter().map(|sent| finished(sent).map_err(|error| errors.push(error)).ok()).collect();
         errors
+    }
+
+    /// Each backup gets these loads until they are dropped.
+    fn lend_backup_loads(&self) -> Vec<Arc<dyn BackupLoad>> {
+        let Some(testbed) = self.driver.testbed().filter(|testbed| testbed.database().backups().is_some())
+        else {
+            return Vec::new();
+        };
+        let loads: Vec<_> = self.jobs.iter().filter_map(|job| Arc::clone(job).backup_load()).collect();
+        testbed.set_backup_loads(&loads);
+        loads
     }
 
     /// Notes the nodes that had not served before the first step.

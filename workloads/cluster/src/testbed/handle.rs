@@ -3,7 +3,8 @@
 use super::shifts::Shifts;
 use super::tracer::TracerSlot;
 use super::{
-    Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Version, VersionChange, Versions,
+    BackupLoad, Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Version, VersionChange,
+    Versions,
 };
 use crate::linux::clocks;
 use crate::linux::disk::work::Storage;
@@ -15,7 +16,7 @@ use parking_lot::Mutex as SyncMutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 use tokio::sync::Mutex;
 
@@ -84,6 +85,7 @@ pub struct Testbed {
     /// The node that was last seen to lead.
     pub(crate) last_leader: SyncMutex<Option<NodeIndex>>,
     restores: SyncMutex<Vec<SystemTime>>,
+    backup_loads: SyncMutex<Vec<Weak<dyn BackupLoad>>>,
     pub(crate) versions: SyncMutex<Versions>,
 }
 
@@ -114,6 +116,7 @@ impl Testbed {
             hits,
             storages,
             restores: SyncMutex::default(),
+            backup_loads: SyncMutex::default(),
             versions: SyncMutex::default(),
         }
     }
@@ -159,6 +162,15 @@ impl Testbed {
 
     pub(crate) fn note_restore(&self) {
         self.restores.lock().push(SystemTime::now());
+    }
+
+    /// The caller keeps them alive for as long as its load runs.
+    pub fn set_backup_loads(&self, loads: &[Arc<dyn BackupLoad>]) {
+        *self.backup_loads.lock() = loads.iter().map(Arc::downgrade).collect();
+    }
+
+    pub(crate) fn backup_loads(&self) -> Vec<Arc<dyn BackupLoad>> {
+        self.backup_loads.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
     pub fn versions(&self) -> Versions {

@@ -24,7 +24,7 @@ mod versions;
 pub use crate::linux::disk::Disk;
 pub use crate::linux::disk::work::Work;
 pub use crate::linux::process::{last_lines, log_arrivals};
-pub use backups::Backups;
+pub use backups::{BackupLoad, Backups};
 pub use child::Process;
 pub(crate) use database::SnapshotParts;
 pub use database::{Admin, Custom, Database, Limits, Members, View};

@@ -225,6 +225,10 @@ impl Load for Requests {
         self.lock().workload.create(wanted)
     }
 
+    fn read_and_write_for_backup(&self, key: usize) -> Option<[Request; 2]> {
+        self.lock().workload.read_and_write_for_backup(key)
+    }
+
     fn on_abandoned(&self, request: &Request, completion: &Completion) {
         self.lock().workload.learn(request, completion);
     }

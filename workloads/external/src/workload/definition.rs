@@ -154,6 +154,11 @@ pub(crate) trait Sender: Send {
         None
     }
 
+    /// See [`Load::read_and_write_for_backup`](harness::Load::read_and_write_for_backup).
+    fn read_and_write_for_backup(&mut self, _key: usize) -> Option<[Request; 2]> {
+        None
+    }
+
     /// Calls one of the next three methods.
     fn learn(&mut self, request: &Request, completion: &Completion) {
         match completion {

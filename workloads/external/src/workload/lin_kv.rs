@@ -23,6 +23,7 @@ pub(super) const LIN_KV: ProtocolWorkload = ProtocolWorkload {
             last: BTreeMap::new(),
             unsealed: None,
             named: BTreeMap::new(),
+            backup_keys: BTreeMap::new(),
         })
     },
 };
@@ -41,6 +42,7 @@ struct LinKv {
     unsealed: Option<(u64, Value)>,
     /// The keys of a scenario, by its names for them.
     named: BTreeMap<String, u64>,
+    backup_keys: BTreeMap<usize, u64>,
 }
 
 impl LinKv {
@@ -129,6 +131,11 @@ impl Sender for LinKv {
                 Err(Impossible(format!("a key of lin-kv takes read, write and cas, but no `{other}`")))
             }
         })
+    }
+
+    fn read_and_write_for_backup(&mut self, number: usize) -> Option<[Request; 2]> {
+        let key = *self.backup_keys.entry(number).or_insert_with(|| self.source.keys.fresh());
+        Some([read(key), write(key, self.value())])
     }
 
     fn on_ok(&mut self, request: &Request, _result: &Value) {

@@ -6,6 +6,7 @@ use generator::{Source, Step};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 pub(super) const LIST_APPEND: ProtocolWorkload = ProtocolWorkload {
     name: "txn-list-append",
@@ -34,10 +35,16 @@ struct Txn {
     mix: Mix,
     /// The kind of step that writes.
     write: &'static str,
+    backup_keys: BTreeMap<usize, u64>,
 }
 
 fn create(mix: &Mix, ProtocolWorkload { weights, .. }: &ProtocolWorkload) -> Box<dyn Sender> {
-    Box::new(Txn { source: Source::new(mix.shape(weights)), mix: mix.clone(), write: weights[0].0 })
+    Box::new(Txn {
+        source: Source::new(mix.shape(weights)),
+        mix: mix.clone(),
+        write: weights[0].0,
+        backup_keys: BTreeMap::new(),
+    })
 }
 
 impl Txn {
@@ -83,6 +90,19 @@ impl Sender for Txn {
 
     fn overwrites(&self) -> bool {
         self.write == RW_REGISTER.weights[0].0
+    }
+
+    /// The write also changes the next key, since a weak level forbids only a backup that has a part of a transaction.
+    fn read_and_write_for_backup(&mut self, number: usize) -> Option<[Request; 2]> {
+        let count = if self.mix.steps == Some(1) { 1 } else { 2 };
+        let mut reads = Vec::new();
+        let mut writes = Vec::new();
+        for number in (number..).take(count) {
+            let key = *self.backup_keys.entry(number).or_insert_with(|| self.source.keys.fresh());
+            reads.push(Step::read(key));
+            writes.push(Step { key, written: Some(self.source.value()) });
+        }
+        Some([self.request(&reads), self.request(&writes)])
     }
 
     fn final_reads(&self) -> Vec<Request> {

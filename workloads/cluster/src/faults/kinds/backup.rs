@@ -8,12 +8,13 @@ use crate::faults::Family;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, names};
 use crate::faults::words::words;
 use crate::testbed::{Backups, Need};
-use crate::{NodeIndex, ProcessState};
+use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::history::restores::Mark;
 use checker::sort::SharedSort;
 use futures_util::future::join_all;
 use rand::seq::SliceRandom;
 use serde_json::{Map, Value, json};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -45,6 +46,9 @@ impl Definition for Backup {
     }
 
     async fn inject(scene: &mut Scene, _: Use) -> Result<Option<Injection>, FaultError> {
+        for load in scene.testbed.backup_loads() {
+            load.prepare().await.map_err(ClusterError::io("recording the writes before a backup"))?;
+        }
         let detachment = scene.detachment.clone();
         let mut retries =
             detachment.retries(if detachment.is_detached() { PATIENCE } else { Duration::ZERO });
@@ -83,11 +87,26 @@ async fn take_on_any(scene: &mut Scene) -> Result<Option<Injection>, FaultError>
 
 /// Returns the size of the backup in bytes.
 async fn take(scene: &Scene, node: NodeIndex) -> Result<u64, FaultError> {
-    mark(scene, Mark::BackupBegins, node);
-    scene.detachment.begin_on(node);
-    let bytes = backups(scene)?.take(scene.testbed.node(node)).await?;
-    mark(scene, Mark::BackupEnds, node);
-    Ok(bytes)
+    let backups = backups(scene)?;
+    let loads = scene.testbed.backup_loads();
+    let is_over = AtomicBool::new(false);
+    let copy = async {
+        mark(scene, Mark::BackupBegins, node);
+        scene.detachment.begin_on(node);
+        let taken = backups.take(scene.testbed.node(node)).await;
+        if taken.is_ok() {
+            mark(scene, Mark::BackupEnds, node);
+        }
+        is_over.store(true, Ordering::Relaxed);
+        taken
+    };
+    let writes = join_all(loads.iter().map(|load| load.write_until(&is_over)));
+    let (taken, written) = tokio::join!(copy, writes);
+    written
+        .into_iter()
+        .collect::<Result<(), _>>()
+        .map_err(ClusterError::io("recording the writes during a backup"))?;
+    Ok(taken?)
 }
 
 /// The members that may take the backup. Those that are cut off come first, since their data may be old.

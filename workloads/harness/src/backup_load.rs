@@ -1,0 +1,94 @@
+//! A further client that writes while a backup is taken.
+//!
+//! A copy key by key is torn only if one key changes behind the copy, and then another one ahead of it. The usual load has too few keys
+//! and writes for that. This client writes its own keys in a random order, each write after the answer to the one before. It leaves them
+//! alone after the backup, so that later reads show what the backup held.
+
+use crate::wait::REFUSED_PAUSE;
+use crate::{Clients, Load, Process, is_service};
+use async_trait::async_trait;
+use checker::history::event::ProcessId;
+use cluster::testbed::BackupLoad;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
+
+/// Above the processes of the load, and below those of a scenario's steps.
+const FIRST_PROCESS: ProcessId = 400_000;
+/// More keys make a quick copy last longer, and cost two requests each before every backup.
+const KEYS: usize = 32;
+/// The pause after a write is the age of the backup, divided by this. So a backup of a minute gets only about a thousand writes.
+const PAUSE_DIVISOR: u32 = 200;
+
+pub(crate) struct BackupWriter<L: Load> {
+    clients: Arc<Clients<L>>,
+    state: Mutex<State<L>>,
+}
+
+struct State<L: Load> {
+    process: Process<L>,
+    rng: ChaCha8Rng,
+}
+
+impl<L: Load> BackupWriter<L> {
+    pub(crate) fn new(clients: Arc<Clients<L>>) -> BackupWriter<L> {
+        let id = clients.settings.first_process + FIRST_PROCESS;
+        let client = clients.load.open(0, id, clients.settings.deadline);
+        let process = Process { id, node: 0, deadline: clients.settings.deadline, client };
+        BackupWriter { clients, state: Mutex::new(State { process, rng: ChaCha8Rng::seed_from_u64(id) }) }
+    }
+
+    /// Returns whether the node has served the operation. Otherwise a new process takes over, on the next node.
+    async fn send(&self, process: &mut Process<L>, op: &L::Op) -> io::Result<bool> {
+        let Clients { load, settings, .. } = &*self.clients;
+        let invoked = self.clients.invoke(process, op)?;
+        let completion = load.execute(op, &mut process.client).await;
+        let is_served = is_service(&completion);
+        self.clients.complete(process, op, invoked, completion)?;
+        if !is_served {
+            process.id += 1;
+            process.node = (process.node + 1) % settings.nodes.len();
+            process.client = load.open(process.node, process.id, process.deadline);
+        }
+        Ok(is_served)
+    }
+}
+
+#[async_trait]
+impl<L: Load> BackupLoad for BackupWriter<L> {
+    /// The reads are the evidence for an earlier restore, which the writes replace.
+    async fn prepare(&self) -> io::Result<()> {
+        let Clients { load, settings, .. } = &*self.clients;
+        let process = &mut self.state.lock().await.process;
+        let mut failures = 0;
+        for key in 0..KEYS {
+            for op in load.read_and_write_for_backup(key).into_iter().flatten() {
+                failures += usize::from(!self.send(process, &op).await?);
+            }
+            // Each failure may have taken a whole deadline.
+            if failures > settings.nodes.len() || settings.stop.is_cancelled() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_until(&self, is_over: &AtomicBool) -> io::Result<()> {
+        let Clients { load, settings, .. } = &*self.clients;
+        let State { process, rng } = &mut *self.state.lock().await;
+        let begun = Instant::now();
+        while !is_over.load(Relaxed)
+            && !settings.stop.is_cancelled()
+            && let Some([_, write]) = load.read_and_write_for_backup(rng.random_range(0..KEYS))
+        {
+            let is_served = self.send(process, &write).await?;
+            sleep(if is_served { begun.elapsed() / PAUSE_DIVISOR } else { REFUSED_PAUSE }).await;
+        }
+        Ok(())
+    }
+}
