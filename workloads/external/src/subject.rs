@@ -134,8 +134,9 @@ impl Subject {
         let (Some(files), Some(table)) = (file.compose_files(), &mut file.compose) else {
             return Err(RunError::Setting("the file has no [compose]".to_owned()));
         };
-        let surveyed = Containers::survey(&files, &table.services(), table.data_folder.as_deref()).await;
-        table.survey = surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
+        let services = [table.services(), table.spares.clone()].concat();
+        let surveyed = Containers::survey(&files, &services, table.data_folder.as_deref()).await;
+        table.set_survey(surveyed.map_err(|error| RunError::Setting(error.to_string()))?);
         let (ids, members) = names_of(&table.survey.replicas, &table.nodes);
         let placement = Placement::ThisMachine(Kind::Compose);
         Subject::new(System { file: Arc::new(file), placement }, path, ids, members)

@@ -35,6 +35,10 @@ impl Form for System {
 
     fn lack(&self, need: Need) -> Option<Lack> {
         let System { file, placement } = self;
+        // No key of the file would help with the clocks of other machines.
+        if let (Need::TimeOfDay | Need::Drift, Some(site)) = (need, placement.site()) {
+            return site.lack(need);
+        }
         foreign_lack(need).or_else(|| file.lack(need)).or_else(|| match (need, placement) {
             (Need::Disks | Need::SlowDisks | Need::DataFiles, Placement::ThisMachine(Kind::Compose)) => {
                 Containers::lack(need).or_else(|| Lack::always(file.no_disk()?))
@@ -103,6 +107,11 @@ impl Form for System {
         let placement = &self.placement;
         let mut file = SystemFile::clone(&self.file);
         file.spares = spares;
+        if spares > 0
+            && let Some(table) = &mut file.compose
+        {
+            table.enlist_spares();
+        }
         let file = &Arc::new(file);
         let mut containers = None;
         let mut sdk_files = None;

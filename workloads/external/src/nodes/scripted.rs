@@ -105,7 +105,9 @@ impl Database for Scripted {
 
     async fn prepare(&self, node: &Node) -> Result<(), String> {
         if let Some(containers) = &self.containers {
-            if !self.scripts.state().joining.contains(&node.index) {
+            // A spare container for `image` has the variable from the start.
+            let is_spare_service = self.file().compose.is_some() && self.scripts.roster.is_spare(node.index);
+            if !is_spare_service && !self.scripts.state().joining.contains(&node.index) {
                 return Ok(());
             }
             let joins = [("JOINS".to_owned(), "yes".to_owned())].into();

@@ -20,6 +20,7 @@ impl SystemFile {
         let mut setup = Setup::new(self.compose_files()?, table.services(), folder.to_owned());
         setup.disks = if has_disks { table.nodes.clone() } else { Vec::new() };
         setup.data.clone_from(&table.data_folder);
+        setup.spares.clone_from(&table.spares);
         Some(setup)
     }
 
@@ -40,6 +41,11 @@ impl SystemFile {
         };
         if table.nodes.is_empty() {
             return Some("`nodes` in [compose] is empty; name the services that get requests".to_owned());
+        }
+        if let Some(service) = table.services().iter().find(|service| table.spares.contains(service)) {
+            return Some(format!(
+                "`spares` in [compose] names `{service}`, which runs from the start; name other services"
+            ));
         }
         if table.data_folder.as_ref().is_some_and(|folder| !folder.starts_with('/')) {
             return Some(
@@ -83,6 +89,7 @@ mod tests {
             ("", "missing field `start`"),
             ("start = 'x'\ncompose.nodes = ['db']", "`start` does not apply"),
             ("compose.nodes = []", "is empty"),
+            ("compose = { nodes = ['db'], spares = ['db'] }", "runs from the start"),
         ] {
             assert!(read(folder.path(), keys).unwrap_err().to_string().contains(say), "{keys}");
         }

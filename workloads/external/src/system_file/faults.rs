@@ -78,9 +78,9 @@ impl SystemFile {
             Need::Backups => add(self.has_backups(), "`backup` and `restore`"),
             Need::Leader => add(self.leader.is_some(), "`leader`"),
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
-            Need::Spares if self.compose.is_some() => Lack::always(
-                "[compose] has a fixed number of containers; for a cluster that grows, name an `image` instead",
-            ),
+            Need::Spares if let Some(table) = &self.compose => {
+                self.lack(Need::Members).or_else(|| table.lack_of_spares())
+            }
             Need::Spares if !self.groups.is_empty() => Lack::always("a store with [groups] cannot grow"),
             Need::Spares => self.lack(Need::Members),
             Need::Upgrade => self.lack_of_upgrade(),

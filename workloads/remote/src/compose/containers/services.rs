@@ -55,6 +55,19 @@ pub(super) fn derive(config: &Config, project: &str, notes: &mut Vec<String>) ->
     Ok(all.into())
 }
 
+/// Keeps the derived services of a `spare` one from starting as dependencies of others. Removes them unless they are nodes.
+pub(super) fn hold_back(services: &mut Value, spare: &str, is_node: bool) {
+    let of_spare = entries(services).filter(|(_, service)| service["labels"][SERVICE] == spare);
+    let names: Vec<String> = of_spare.map(|(name, _)| name.clone()).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    for (_, service) in services.as_object_mut().into_iter().flatten() {
+        remove(&mut service["depends_on"], &names);
+    }
+    if !is_node {
+        remove(services, &names);
+    }
+}
+
 /// Makes a service refer to the derived services. The error is a setting that refers to something else.
 fn redirect(config: &Config, service: &mut Value) -> Result<(), String> {
     let first = |name: &str| config.replica_names(name).into_iter().next().unwrap_or_else(|| name.to_owned());
@@ -162,6 +175,17 @@ mod tests {
             json!({ "db-1": { "condition": "c" }, "db-2": { "condition": "c" } })
         );
         assert_eq!(all["app"]["links"], json!(["db-1:db"]));
+    }
+
+    #[test]
+    fn no_service_depends_on_a_spare_one() {
+        for is_node in [false, true] {
+            let text = "services: {db: {}, new: {scale: 2}, app: {depends_on: {db: {}, new: {}}}}";
+            let mut all = derived(text).unwrap();
+            hold_back(&mut all, "new", is_node);
+            assert_eq!(all["app"]["depends_on"], json!({ "db": {} }));
+            assert_eq!(all.get("new-2").is_some(), is_node);
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::super::engine::Engine;
 use super::super::host::{docker, used_subnets};
-use super::super::labels::PROJECT;
+use super::super::labels::{PROJECT, SERVICE};
 use super::config::{Config, Replica};
 use super::copies::Copies;
 use super::derived::Derived;
@@ -31,6 +31,8 @@ pub struct Setup {
     pub folder: PathBuf,
     /// Whether the files are the user's, so that compose starts the containers. Otherwise no container is started at first.
     pub starts: bool,
+    /// The services that start only when they join the cluster. Those that are not among `services` get no containers.
+    pub spares: Vec<String>,
     /// The services whose containers have their data on disks of their own.
     pub disks: Vec<String>,
     /// The data folder in these containers; `None` for the only writable volume of each.
@@ -42,7 +44,21 @@ pub struct Setup {
 impl Setup {
     /// Starts all services, without disks.
     pub fn new(files: Files, services: Vec<String>, folder: PathBuf) -> Setup {
-        Setup { files, services, folder, starts: true, disks: Vec::new(), data: None, clocks: false }
+        Setup {
+            files,
+            services,
+            folder,
+            starts: true,
+            spares: Vec::new(),
+            disks: Vec::new(),
+            data: None,
+            clocks: false,
+        }
+    }
+
+    /// Whether compose starts the containers of this service at the beginning.
+    pub(super) fn starts_at_first(&self, service: &str) -> bool {
+        self.starts && self.spares.iter().all(|spare| spare != service)
     }
 
     pub(super) fn log(&self, node: &str) -> PathBuf {
@@ -78,6 +94,10 @@ impl Builder<'_> {
         let mut content = config.merged.clone();
         mapping::remove(&mut content, &["name"]);
         content["services"] = services::derive(config, derived.project.name(), &mut own.notes)?;
+        for spare in &self.setup.spares {
+            let is_node = self.setup.services.contains(spare);
+            services::hold_back(&mut content["services"], spare, is_node);
+        }
         let folder = derived.project.copies();
         own.copies = Copies::make(folder, &mounts::written_paths(&content), &mut own.notes).await?;
         mounts::use_copies(&mut content, &own.copies)
@@ -154,7 +174,6 @@ impl Builder<'_> {
     /// Adds the networks, and runs `compose up`.
     async fn up(&self, content: &Value, own: &mut Replacements) -> Result<(), ClusterError> {
         let nodes: Vec<&str> = self.replicas.iter().map(|replica| replica.name.as_str()).collect();
-        let mode = if self.setup.starts { "--detach" } else { "--no-start" };
         starting::report("waiting for `compose up`".to_owned());
         for attempt in 1.. {
             let mut complete = content.clone();
@@ -162,7 +181,7 @@ impl Builder<'_> {
             let moves = networks::derive(&mut complete, &nodes, used_subnets().await?, choice);
             own.moves = moves.map_err(|why| self.config.mistake(why))?;
             self.derived.edit(|content| *content = complete)?;
-            match self.derived.compose(&["up", mode], self.config.up_limit()).await {
+            match self.create_and_start(content).await {
                 Err(error) if error.to_string().contains("overlap") && attempt < ATTEMPTS => {
                     self.derived.project.remove_labelled().await?;
                 }
@@ -173,5 +192,25 @@ impl Builder<'_> {
             }
         }
         unreachable!("the last attempt returns")
+    }
+
+    async fn create_and_start(&self, content: &Value) -> Result<(), ClusterError> {
+        let mut started = Vec::new();
+        let mut idle = Vec::new();
+        for (name, service) in mapping::entries(&content["services"]) {
+            if self.setup.starts_at_first(service["labels"][SERVICE].as_str().unwrap_or_default()) {
+                started.push(name.as_str());
+            } else {
+                idle.push(name.as_str());
+            }
+        }
+        for (command, services) in
+            [(&["up", "--detach"][..], started), (&["up", "--no-start", "--no-deps"], idle)]
+        {
+            if !services.is_empty() {
+                self.derived.compose(&[command, &services].concat(), self.config.up_limit()).await?;
+            }
+        }
+        Ok(())
     }
 }

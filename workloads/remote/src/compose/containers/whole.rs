@@ -120,8 +120,10 @@ impl Containers {
             |container: &Description| Firewall::new(engine.clone(), project.name(), &container.name);
         let links = Arc::new(Links::new(descriptions.iter().map(firewall)));
         check_route(&links).await?;
+        let mut started = descriptions.clone();
+        started.retain(|container| setup.starts_at_first(container.service()));
         let remarks =
-            readiness::settle(&engine, &place, project.name(), &descriptions, survey.start_limit).await?;
+            readiness::settle(&engine, &place, project.name(), &started, survey.start_limit).await?;
         let containers = Containers {
             setup,
             compose,
@@ -170,7 +172,7 @@ impl Containers {
             limit: self.survey.start_limit,
         };
         let mut server = Container::new(self.engine.clone(), container, origin);
-        if self.setup.starts {
+        if self.setup.starts_at_first(&self.replicas()[index.0].service) {
             server.adopt(&node, &what).await?;
         }
         Ok((node, server))
