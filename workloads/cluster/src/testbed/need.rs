@@ -101,6 +101,14 @@ impl Need {
         }
     }
 
+    /// Why SSH hosts and pods have no clock faults.
+    pub fn lack_of_remote_clocks() -> Option<Lack> {
+        Lack::always(
+            "servers on SSH hosts and in pods read the clock of their machine, which Assay never changes; test clocks with a system \
+             file and --cluster netns",
+        )
+    }
+
     /// Why hosts lack [`Need::ClientPackets`]. `kind` is `None` unless they are servers on this machine.
     pub fn lack_of_client_packets(kind: Option<Kind>) -> Option<Lack> {
         match kind {

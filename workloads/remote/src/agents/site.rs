@@ -57,7 +57,8 @@ pub trait Site: Send + Sync + Debug {
                 queues_packets,
                 "every host needs IPv4, NFQUEUE, the capability NET_RAW, and TCP port 9 open to the other nodes",
             ),
-            Need::Syscalls | Need::TimeOfDay | Need::Drift | Need::Uptime => {
+            Need::TimeOfDay | Need::Drift | Need::Uptime => return Need::lack_of_remote_clocks(),
+            Need::Syscalls => {
                 return Lack::of_namespaces("that fault needs nodes on this machine, in network namespaces");
             }
             Need::ClientPackets => return Need::lack_of_client_packets(None),

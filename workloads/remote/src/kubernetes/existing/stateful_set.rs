@@ -3,7 +3,7 @@
 use super::super::Kubectl;
 use super::super::waiting::{items, text, why_waiting};
 use super::status::{container_status, running_container};
-use cluster::faults::{Fault, FaultSet};
+use cluster::faults::{Family, Fault, FaultSet};
 use cluster::testbed::Need;
 use cluster::{ClusterError, Lack, Spec};
 use serde_json::Value;
@@ -136,6 +136,7 @@ impl StatefulSet {
             Need::Pods => None,
             Need::Links => Lack::always(self.no_links?),
             Need::Leader => Lack::always("a StatefulSet does not tell which pod leads"),
+            Need::TimeOfDay | Need::Drift | Need::Uptime => Need::lack_of_remote_clocks(),
             _ => Lack::always(ONLY),
         }
     }
@@ -146,7 +147,11 @@ impl StatefulSet {
             matches!(fault, Fault::Kill(_) | Fault::Delete(_) | Fault::Pause(_) | Fault::Partition(_))
         });
         let (possible, mut left_out) = FaultSet::from_iter(known).possible(|need| self.lack(need));
-        left_out.extend(others.into_iter().filter_map(|fault| Some((fault, Lack::always(ONLY)?))));
+        for fault in others {
+            let is_of_clocks = fault.family() == Family::Clock;
+            let lack = if is_of_clocks { Need::lack_of_remote_clocks() } else { Lack::always(ONLY) };
+            left_out.extend(lack.map(|lack| (fault, lack)));
+        }
         (possible, left_out)
     }
 }
