@@ -197,6 +197,12 @@ pub(super) async fn heal(testbed: &Arc<Testbed>, cuts: bool) -> Vec<String> {
     if let Err(error) = testbed.heal().await {
         errors.push(format!("healing: {error}"));
     }
+    for node in testbed.roster().doubtful() {
+        let name = &testbed.node(node).name;
+        errors.push(format!(
+            "{name} may have left although `leave` failed; let that script succeed if the node is no member any more"
+        ));
+    }
     for node in testbed.indexes() {
         match testbed.state(node).await {
             ProcessState::Running { .. } => {}

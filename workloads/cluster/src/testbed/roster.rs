@@ -2,7 +2,7 @@
 
 use crate::NodeIndex;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// Number of hosts that a run keeps ready if its cluster may grow. With two, three members become five, which need a larger majority.
@@ -24,11 +24,13 @@ pub enum Standing {
 pub struct Roster {
     spares: Range<usize>,
     changed: Mutex<BTreeMap<NodeIndex, Standing>>,
+    /// The nodes whose removal has failed, and may still have taken effect.
+    doubtful: Mutex<BTreeSet<NodeIndex>>,
 }
 
 impl Roster {
-    pub fn with_spares(spares: Range<usize>) -> Roster {
-        Roster { spares, changed: Mutex::default() }
+    pub(super) fn with_spares(spares: Range<usize>) -> Roster {
+        Roster { spares, ..Roster::default() }
     }
 
     pub fn spares(&self) -> impl DoubleEndedIterator<Item = NodeIndex> + ExactSizeIterator + use<> {
@@ -55,6 +57,16 @@ impl Roster {
 
     pub fn set(&self, node: NodeIndex, standing: Standing) {
         self.changed.lock().insert(node, standing);
+        self.doubtful.lock().remove(&node);
+    }
+
+    /// Marks the node's standing as unknown until it is set again.
+    pub(crate) fn doubt(&self, node: NodeIndex) {
+        self.doubtful.lock().insert(node);
+    }
+
+    pub(crate) fn doubtful(&self) -> BTreeSet<NodeIndex> {
+        self.doubtful.lock().clone()
     }
 
     /// The number of idle nodes after the last one that takes part.

@@ -117,6 +117,10 @@ impl<'a> Operator<'a> {
         // A removed member may end by itself.
         scene.testbed.expect_end(node).await;
         scene.detachment.begin_on(node);
+        // Without a list of members, only a success tells whether the node has left.
+        if scene.testbed.database().admin().is_none() {
+            scene.testbed.roster().doubt(node);
+        }
         let removed = self.persist("removing", |by| members.remove(by, node)).await?;
         let is_gone = |by| async move {
             if members.is_member(by, node).await? { Err("it is still a member".to_owned()) } else { Ok(()) }
