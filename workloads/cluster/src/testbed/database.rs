@@ -1,4 +1,4 @@
-//! What the nemesis needs to know of a store.
+//! The interfaces through which the nemesis operates a store.
 
 use super::{Backups, Launch, Rollback, Script, Version};
 use crate::{ClockBounds, ClusterError, Node, NodeIndex};
@@ -11,8 +11,8 @@ use std::pin::Pin;
 use std::time::Duration;
 use tokio_stream::Stream;
 
-/// A store: how its servers start, and what they say about themselves. Only the first two methods are required; each of the
-/// others makes further faults possible. Errors that are texts are meant for the user.
+/// Starts the servers of a store, and queries them. Only the first two methods are required, and each further one enables more
+/// faults. An error of type `String` is shown to the user.
 #[async_trait]
 pub trait Database: Send + Sync + Debug {
     /// The command of a node's server.
@@ -30,7 +30,7 @@ pub trait Database: Send + Sync + Debug {
         Ok(())
     }
 
-    /// Asks the nodes for their roles; `None` if the store cannot tell.
+    /// Asks the nodes for their roles; `None` if the store does not report them.
     async fn view(&self) -> Option<View> {
         None
     }
@@ -45,7 +45,7 @@ pub trait Database: Send + Sync + Debug {
         false
     }
 
-    /// The user's shell command for a node, with the variables that the store's own scripts have.
+    /// Wraps a shell command of the user for a node. It gets the same variables as the store's own scripts.
     fn script(&self, node: &Node, text: &str) -> Script {
         let variables = [("NODE", node.name.clone()), ("DATA", node.data.display().to_string())];
         let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();
@@ -62,17 +62,17 @@ pub trait Database: Send + Sync + Debug {
         true
     }
 
-    /// Whether a file that passes for data may as well hold only the server's messages.
+    /// Whether a file that [`Database::is_data`] accepts might be only the server's text log.
     fn may_be_text_log(&self, _file: &Path) -> bool {
         false
     }
 
-    /// Whether [`Database::repair`] does anything.
+    /// Whether the store implements [`Database::repair`].
     fn can_repair(&self) -> bool {
         false
     }
 
-    /// Repairs the damaged files of a server that does not run, and returns the output; `None` if the store has no way.
+    /// Repairs the damaged files of a stopped server, and returns the tool's output; `None` if the store has no repair tool.
     async fn repair(&self, _node: &Node) -> Option<Result<String, String>> {
         None
     }
@@ -103,12 +103,12 @@ pub trait Database: Send + Sync + Debug {
         Err(format!("{} has no other version", node.name))
     }
 
-    /// Counts only if the store meets [`Need::Rollback`](super::Need::Rollback).
+    /// Applies only if the store meets [`Need::Rollback`](super::Need::Rollback).
     fn rollback(&self) -> Rollback {
         Rollback::WhileMixed
     }
 
-    /// What a running server with these processes shows of its version.
+    /// Evidence of a running server's version, as an object with parts such as `version`, `image` and `program`.
     async fn version(&self, _node: &Node, _pids: &[u32]) -> Value {
         Value::Null
     }
@@ -119,7 +119,7 @@ pub trait Database: Send + Sync + Debug {
     }
 }
 
-/// How long a store's servers may take.
+/// The timeouts of a store's servers, and the policy for restarts.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// From a restart until the server answers. After the kill of a majority, this includes an election.
@@ -128,7 +128,7 @@ pub struct Limits {
     pub stop: Duration,
     /// Whether a server is killed after `stop`, as an init system does. Otherwise the fault fails.
     pub kills_after_stop: bool,
-    /// Whether healing starts a crashed server again. Data that it loses then counts as an anomaly.
+    /// Whether healing restarts a crashed server. A loss of data in that crash then counts as an anomaly.
     pub restarts_crashed: bool,
 }
 
@@ -146,7 +146,7 @@ impl Limits {
     }
 }
 
-/// The basis for the selection of nodes.
+/// The roles by which a fault selects its nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct View {
     /// The leader, if known.
@@ -155,20 +155,20 @@ pub struct View {
     pub lagging: Option<NodeIndex>,
 }
 
-/// Changes of the members. Each is a request to the member `by`, which is repeated after an error.
+/// Membership changes. Each method sends one request to the member `by`, and the caller retries after an error.
 #[async_trait]
 pub trait Members: Send + Sync {
     async fn is_member(&self, by: NodeIndex, node: NodeIndex) -> Result<bool, String>;
 
-    /// Removes a member. Returns what the store said about it.
+    /// Returns the store's response.
     async fn remove(&self, by: NodeIndex, node: NodeIndex) -> Result<Value, String>;
 
-    /// The part of adding a node without data that comes before its start.
+    /// Adds an empty node, for a store that must know of it before its server starts.
     async fn announce(&self, _by: NodeIndex, _node: NodeIndex, _learner: bool) -> Result<(), String> {
         Ok(())
     }
 
-    /// The part that comes after its start.
+    /// Adds an empty node whose server has started.
     async fn admit(&self, _by: NodeIndex, _node: NodeIndex) -> Result<(), String> {
         Ok(())
     }
@@ -178,7 +178,7 @@ pub trait Members: Send + Sync {
         Err(format!("{node} cannot be a learner"))
     }
 
-    /// The number of voters, if the store tells it.
+    /// The number of voters; `None` if the store does not report it.
     async fn voters(&self, _by: NodeIndex) -> Result<Option<usize>, String> {
         Ok(None)
     }
@@ -212,7 +212,7 @@ pub trait Admin: Send + Sync {
 /// A fault of the user's own. Each method runs a script on a node, and returns its output.
 #[async_trait]
 pub trait Custom: Send + Sync {
-    /// The name of the nodes that it hits, such as `leader`.
+    /// Selects the nodes for the fault, such as `leader`.
     fn target(&self) -> &str;
 
     async fn start(&self, node: &Node) -> Result<String, String>;

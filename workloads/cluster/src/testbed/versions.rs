@@ -1,20 +1,20 @@
-//! Which of a store's two versions each node runs.
+//! Tracks the version of the store that each node runs.
 
 use crate::NodeIndex;
 use serde_json::Value;
 use std::time::SystemTime;
 
-/// Every node begins with the old one.
+/// Every node begins with the old version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version {
     Old,
     New,
 }
 
-/// When a store promises that a node can go back to the old version.
+/// The condition under which a store supports a rollback to the old version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rollback {
-    /// Only as long as some member has never run the new version. Such stores change their formats after the last upgrade.
+    /// Only until the last member is upgraded, since the store then changes its formats.
     WhileMixed,
     Always,
 }
@@ -28,14 +28,14 @@ pub struct VersionChange {
 
 #[derive(Clone, Debug, Default)]
 pub struct Versions {
-    /// In their order. A change counts from the moment at which the node's old process has ended.
+    /// Oldest first. Each has the time at which the node's previous process had ended.
     pub changes: Vec<VersionChange>,
-    /// What the servers have shown of the old and of the new version.
+    /// The evidence of the old and of the new version; see [`Database::version`](super::Database::version).
     shown: [Value; 2],
 }
 
 impl Versions {
-    /// The names of the old and of the new version, as far as servers have shown them.
+    /// Names the old and the new version by the first part of their evidence that differs.
     pub fn names(&self) -> [String; 2] {
         let [old, new] = &self.shown;
         let variables = old.as_object().into_iter().flatten().map(|(part, _)| part.as_str());
@@ -54,7 +54,7 @@ impl Versions {
         self.changes.iter().rfind(|change| change.node == node).map_or(Version::Old, |change| change.to)
     }
 
-    /// Remembers the parts that a server has shown of the version that its node runs.
+    /// Adds a server's evidence to the version that its node runs.
     pub(crate) fn note_shown(&mut self, node: NodeIndex, shown: &Value) {
         let version = self.of(node);
         for (part, value) in shown.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null()) {

@@ -1,15 +1,14 @@
 //! Restarts servers one after the other: SIGTERM, start, wait until the node answers, next node. In an upgrade or a rollback,
-//! each starts with the other version, and keeps it when the fault ends.
+//! each server starts in the other version, and keeps that version when the fault ends.
 //!
-//! At most one node is down at a time. A fault on all members goes on beside the load until the last one has restarted,
-//! however long that takes. Changes of the version are spread over its duration, so that the versions are mixed under load.
+//! At most one node is down at a time. A fault on all members lasts until the last one has restarted, even beyond its planned
+//! time. Version changes are spread over the planned time, so that the load meets a mixed cluster.
 //!
-//! Proof: for each stop, the same as for `stop`; that each node answers again; and after a change of the version, that the
-//! running server shows another version than before.
+//! Proof: each server has ended, as for `stop`, and answers again. After a version change, it also reports another version than
+//! before.
 
 use super::kill::{expose_start, revive};
 use super::stop::stop;
-use crate::NodeIndex;
 use crate::backoff::Backoff;
 use crate::faults::injection::{
     Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
@@ -18,12 +17,13 @@ use crate::faults::repeat::Repeating;
 use crate::faults::words::{Word, words};
 use crate::faults::{Detachment, Family, Target};
 use crate::testbed::{Need, Rollback, Testbed, Version};
+use crate::{NodeIndex, ProcessState};
 use rand::seq::SliceRandom;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Time between the first questions for a server's version.
+/// Initial interval between queries for a server's version.
 const VERSION_POLL: Duration = Duration::from_millis(100);
 
 type Proofs = Result<Map<String, Value>, FaultError>;
@@ -74,13 +74,13 @@ impl Definition for Rolling {
 }
 
 words! {
-    /// The change of the versions.
+    /// The kind of version change.
     Switch {
         /// Every member that runs the old version gets the new one.
         Rolling = "rolling",
-        /// One member gets the new version, but never the last of several. Or the named ones get it.
+        /// Upgrades the named members. Without names it upgrades one, but leaves at least one of several in the old version.
         One = "one",
-        /// As many members get the new version as the store's promise allows, and then all go back. Or the named ones go back.
+        /// Rolls the named members back. Without names it first upgrades as many as the store's promise allows.
         Rollback = "rollback",
     }
 }
@@ -121,8 +121,8 @@ impl Definition for Upgrade {
         let upgrade = |node| Restart { node, to: Some(Version::New) };
         let restarts = match switch {
             Switch::One => {
-                let may_go_on = old.len() > 1 || testbed.members() == 1;
-                let node = may_go_on.then(|| old.into_iter().find(|node| scene.take_node(*node))).flatten();
+                let may_upgrade = old.len() > 1 || testbed.members() == 1;
+                let node = may_upgrade.then(|| old.into_iter().find(|node| scene.take_node(*node))).flatten();
                 return switch_now(scene, node.as_slice(), Version::New).await;
             }
             Switch::Rolling => {
@@ -152,7 +152,7 @@ fn take_all(scene: &mut Scene) -> Option<Vec<NodeIndex>> {
     (nodes.len() == members.len()).then_some(nodes)
 }
 
-/// Stops the first node, and does the rest in the background.
+/// Stops the first node as the fault's proof, and continues the restarts in the background.
 async fn roll(scene: &Scene, restarts: Vec<Restart>) -> Option<Injection> {
     let first = *restarts.first()?;
     let mut nodes = Vec::new();
@@ -163,7 +163,7 @@ async fn roll(scene: &Scene, restarts: Vec<Restart>) -> Option<Injection> {
     }
     let act_at = Instant::now();
     let (proof, rest) = match first.stop(&scene.testbed).await {
-        Ok(stopped) => (Ok(stopped.proof.clone()), Some(go_on(scene, stopped, restarts))),
+        Ok(stopped) => (Ok(stopped.proof.clone()), Some(restart_in_background(scene, stopped, restarts))),
         Err(error) => (Err(error), None),
     };
     Some(Injection {
@@ -174,7 +174,7 @@ async fn roll(scene: &Scene, restarts: Vec<Restart>) -> Option<Injection> {
     })
 }
 
-fn go_on(scene: &Scene, first: Stopped, restarts: Vec<Restart>) -> Repeating<Proofs> {
+fn restart_in_background(scene: &Scene, first: Stopped, restarts: Vec<Restart>) -> Repeating<Proofs> {
     let testbed = Arc::clone(&scene.testbed);
     let others_active = Arc::clone(&scene.others_active);
     let pause = scene.lasts.div_f64(restarts.len() as f64);
@@ -200,7 +200,7 @@ fn go_on(scene: &Scene, first: Stopped, restarts: Vec<Restart>) -> Repeating<Pro
     })
 }
 
-/// Returns when all these nodes run the other version.
+/// Restarts these nodes in the version `to`, and waits until each has answered.
 async fn switch_now(
     scene: &Scene,
     nodes: &[NodeIndex],
@@ -244,7 +244,7 @@ struct Restart {
 
 struct Stopped {
     proof: Value,
-    /// What the server showed of its version.
+    /// The evidence of the server's version before its stop.
     shown: Value,
 }
 
@@ -267,7 +267,7 @@ impl Restart {
         expose_start(testbed, &[node], detachment).await?;
         let started = revive(testbed, node, others_active).await?;
         let after = version(testbed, node).await;
-        // A part that is missing on one side may only have failed to answer.
+        // A missing part proves no change, since its query may have failed.
         let differs = |(name, value): (&String, &Value)| {
             !value.is_null() && !before[name].is_null() && *value != before[name]
         };
@@ -281,13 +281,13 @@ impl Restart {
     }
 }
 
-/// What a server shows of its version. One that runs may need the time of a start before it tells.
+/// Collects the evidence of a server's version. Retries for the time limit of a start, since the server may still be starting.
 async fn version(testbed: &Testbed, node: NodeIndex) -> Value {
     let start = Instant::now();
     let backoff = Backoff::new(VERSION_POLL);
     let mut shown = loop {
         let shown = testbed.database().version(testbed.node(node), &testbed.pids(node).await).await;
-        let may_tell = matches!(testbed.state(node).await, crate::ProcessState::Running { .. })
+        let may_tell = matches!(testbed.state(node).await, ProcessState::Running { .. })
             && start.elapsed() < testbed.database().limits().start;
         if shown.get("version") != Some(&Value::Null) || !may_tell {
             break shown;
