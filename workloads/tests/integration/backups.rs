@@ -53,6 +53,46 @@ fn stale_backup_is_found_in_the_run_and_in_its_folder() {
 }
 
 #[test]
+fn copy_key_by_key_is_torn_even_under_a_light_load() {
+    let Some(folder) = store() else { return };
+    folder.write(
+        "steps.toml",
+        r#"rate = 5
+steps = [{ backup = "all" }, { restore = "all" }]"#,
+    );
+    folder.run(&format!("{RUN} --scenario steps.toml --env METHOD=key-by-key")).exits(1).says("torn-backup");
+}
+
+#[test]
+fn scripts_that_a_crash_interrupts_are_no_finding() {
+    let Some(folder) = store() else { return };
+    // The backup fails unless the server runs at its end.
+    let check = r#"sleep 0.3; python3 -c 'import os, socket; socket.create_connection((os.environ["IP"], os.environ["PORT"]))'"#;
+    folder.write("store.toml", &SYSTEM_FILE.replace("esac\n", &format!("esac\n{check}\n")));
+    folder.write(
+        "steps.toml",
+        r#"rate = 50
+steps = [
+  { backup = "all", detach = "0ms", as = "source" },
+  { kill = "source", for = "500ms", optional = true },
+  { wait = "recovery" },
+  { restore = "all", detach = "0ms" },
+  { kill = "n1", for = "100ms", optional = true },
+  { wait = "recovery" },
+]"#,
+    );
+    let run = folder.run(&format!("{RUN} --scenario steps.toml"));
+    assert_no_alarm(run.status, &folder.results("out", &run), &run.text);
+    let history = folder.read("out/history.jsonl");
+    let count = |mark| history.matches(mark).count();
+    assert!(
+        count("backup-begins") > 1 && count("backup-ends") == 1 && count("restore-ends") == 1,
+        "{}",
+        run.text
+    );
+}
+
+#[test]
 fn restore_is_refused_where_it_cannot_be_judged() {
     let Some(folder) = store() else { return };
     for faults in ["--faults backup", "--scenario steps.toml"] {

@@ -7,6 +7,7 @@ mod clocks;
 mod compose;
 mod guest;
 mod load;
+mod operations;
 mod own_server;
 mod patience;
 mod remedies;
