@@ -1,8 +1,8 @@
 # The store of store.toml in containers. $IMAGE only links /bin and /lib to /usr, which is that of this machine.
 x-member: &member
   image: $IMAGE
-  command: [/usr/bin/python3, /store/member.py]
-  volumes: ["/usr:/usr:ro", ".:/store:ro", "/data"]
+  command: [/usr/bin/python3, /assay/tests/operations/member.py]
+  volumes: ["/usr:/usr:ro", "../..:/assay:ro", "/data"]
 x-environment: &environment
   IPS: 10.213.77.11 10.213.77.12 10.213.77.13
   JOINS: "no"

@@ -1,16 +1,15 @@
 //! A further client that writes while a backup is taken.
 //!
 //! A copy key by key is torn only if one key changes behind the copy, and then another one ahead of it. The usual load has too few keys
-//! and writes for that. This client writes its own keys in a random order, each write after the answer to the one before. It leaves them
-//! alone after the backup, so that later reads show what the backup held.
+//! and writes for that. This client alternates between the lowest and the highest quarter of its own keys, and sends each write after the
+//! answer to the one before. So each pair of writes tears a sorted copy that is between those quarters, and many tear one in another
+//! order. The keys stay unchanged after the backup, so later reads show what the backup held.
 
 use crate::wait::REFUSED_PAUSE;
 use crate::{Clients, Load, Process, is_service};
 use async_trait::async_trait;
 use checker::history::event::ProcessId;
 use cluster::testbed::BackupLoad;
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -27,12 +26,7 @@ const PAUSE_DIVISOR: u32 = 200;
 
 pub(crate) struct BackupWriter<L: Load> {
     clients: Arc<Clients<L>>,
-    state: Mutex<State<L>>,
-}
-
-struct State<L: Load> {
-    process: Process<L>,
-    rng: ChaCha8Rng,
+    process: Mutex<Process<L>>,
 }
 
 impl<L: Load> BackupWriter<L> {
@@ -40,7 +34,7 @@ impl<L: Load> BackupWriter<L> {
         let id = clients.settings.first_process + FIRST_PROCESS;
         let client = clients.load.open(0, id, clients.settings.deadline);
         let process = Process { id, node: 0, deadline: clients.settings.deadline, client };
-        BackupWriter { clients, state: Mutex::new(State { process, rng: ChaCha8Rng::seed_from_u64(id) }) }
+        BackupWriter { clients, process: Mutex::new(process) }
     }
 
     /// Returns whether the node has served the operation. Otherwise a new process takes over, on the next node.
@@ -64,7 +58,7 @@ impl<L: Load> BackupLoad for BackupWriter<L> {
     /// The reads are the evidence for an earlier restore, which the writes replace.
     async fn prepare(&self) -> io::Result<()> {
         let Clients { load, settings, .. } = &*self.clients;
-        let process = &mut self.state.lock().await.process;
+        let process = &mut *self.process.lock().await;
         let mut failures = 0;
         for key in 0..KEYS {
             for op in load.read_and_write_for_backup(key).into_iter().flatten() {
@@ -80,11 +74,12 @@ impl<L: Load> BackupLoad for BackupWriter<L> {
 
     async fn write_until(&self, is_over: &AtomicBool) -> io::Result<()> {
         let Clients { load, settings, .. } = &*self.clients;
-        let State { process, rng } = &mut *self.state.lock().await;
+        let process = &mut *self.process.lock().await;
+        let mut keys = (0..KEYS / 4).flat_map(|key| [key, KEYS - 1 - key]).cycle();
         let begun = Instant::now();
         while !is_over.load(Relaxed)
             && !settings.stop.is_cancelled()
-            && let Some([_, write]) = load.read_and_write_for_backup(rng.random_range(0..KEYS))
+            && let Some([_, write]) = keys.next().and_then(|key| load.read_and_write_for_backup(key))
         {
             let is_served = self.send(process, &write).await?;
             sleep(if is_served { begun.elapsed() / PAUSE_DIVISOR } else { REFUSED_PAUSE }).await;

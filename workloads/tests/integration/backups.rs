@@ -83,7 +83,7 @@ steps = [
     );
     let run = folder.run(&format!("{RUN} --scenario steps.toml"));
     assert_no_alarm(run.status, &folder.results("out", &run), &run.text);
-    let history = folder.read("out/history.jsonl");
+    let history = folder.read("out/lin-kv/history.jsonl");
     let count = |mark| history.matches(mark).count();
     assert!(
         count("backup-begins") > 1 && count("backup-ends") == 1 && count("restore-ends") == 1,
