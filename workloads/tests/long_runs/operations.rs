@@ -2,6 +2,7 @@
 
 use crate::support::folder::{Finished, Folder, finish};
 use crate::support::program::without_python;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -55,7 +56,7 @@ fn removal_that_a_cut_prevents_waits_for_the_healing() {
 fn outage_after_a_failed_removal_accuses_no_store() {
     let Some(folder) = folder() else { return };
     let source = store_file("");
-    let text = std::fs::read_to_string(source.join("store.toml")).unwrap();
+    let text = fs::read_to_string(source.join("store.toml")).unwrap();
     let text = text.replace("python3 ", &format!("python3 {}", source.display())).replacen(
         "\"$PEER\"'''",
         "\"$PEER\"; false'''",
@@ -106,5 +107,23 @@ fn spare_services_join_a_cluster_of_compose() {
         { heal = "down" }, { wait = "recovery" }, { leave = "db3" },
         { request = "write", to = "n4", until = "ok" },
     "#;
-    play(&folder, &store_file("compose.toml"), steps, &format!("--env IMAGE={}", image.0)).exits(0);
+    // The daemon may not see the sources.
+    for name in [
+        "compose.toml",
+        "compose.yaml",
+        "member.py",
+        "../../examples/hashicorp-raft/adapter.py",
+        "../../examples/hashicorp-raft/maelstrom.py",
+    ] {
+        let copy = folder.join("sources/tests/operations").join(name);
+        fs::create_dir_all(copy.with_file_name("")).unwrap();
+        fs::copy(store_file(name), copy).unwrap();
+    }
+    play(
+        &folder,
+        &folder.join("sources/tests/operations/compose.toml"),
+        steps,
+        &format!("--env IMAGE={}", image.0),
+    )
+    .exits(0);
 }

@@ -186,7 +186,8 @@ impl<'a> Operator<'a> {
 
     /// A new member asks any peer for the list of members, and ends if that peer lags or no peer answers. An operator would start it again.
     async fn start_until_known(&self, proof: &mut Value) -> Result<(), FaultError> {
-        let (testbed, node) = (&self.scene.testbed, self.node);
+        let testbed = &self.scene.testbed;
+        let node = self.node;
         let start = Instant::now();
         testbed.start_doubtful(node).await?;
         while testbed.answers(node).await.is_err() && start.elapsed() < CHANGE_TIMEOUT {
