@@ -9,7 +9,8 @@ use run::setup::scenario_draft::ScenarioDraft;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Enough for a snapshot, if the store is set to take one soon.
+/// Each is enough for a snapshot, if the store is set to take one soon. A catch-up must have older files to replace.
+const EARLIER_WRITES: u64 = 30;
 const MISSED_WRITES: u64 = 70;
 const SERVED_WRITES: u64 = 40;
 /// The least time for a restarted majority to serve. A store may also wait for all its nodes.
@@ -103,11 +104,11 @@ impl Script<'_> {
 
     fn catch_up(&self) -> Vec<Step> {
         let patience = self.patience();
+        // A store may refuse most writes of a burst, so they follow each other.
         vec![
+            self.write(self.first(), "earlier").count(EARLIER_WRITES).until_ok(patience).into(),
             Break::kill(self.victim()).into(),
-            self.write(self.first(), "missed").until_ok(patience).into(),
-            self.write(self.first(), "missed").count(MISSED_WRITES).burst().into(),
-            self.write(self.first(), "missed").until_ok(patience).into(),
+            self.write(self.first(), "missed").count(MISSED_WRITES).until_ok(patience).into(),
             Step::start(self.victim()),
             self.images("catching up", self.write(self.victim(), "caught up").count(3).until_ok(patience)),
             Step::heal("all"),
@@ -134,13 +135,24 @@ impl Script<'_> {
             if words.is_empty() { vec!["all".to_owned()] } else { words }
         };
         let within = duration::format(self.patience());
-        let write = json!({"request": "write", "to": self.victim(), "until": "ok", "within": within});
+        // A second write to the same key would hide the loss of the first.
+        let write = |key: &str| {
+            let mut step = json!({"request": "write", "to": self.victim(), "until": "ok", "within": within});
+            if self.has_keys {
+                step["key"] = key.into();
+            }
+            step
+        };
         let mut steps = Vec::new();
         if restarts_twice {
             let old_majority = all_but(self.laggards());
-            steps.extend([json!({"start": old_majority}), write.clone(), json!({"kill": old_majority})]);
+            steps.extend([
+                json!({"start": old_majority}),
+                write("old majority"),
+                json!({"kill": old_majority}),
+            ]);
         }
-        steps.extend([json!({"start": all_but(self.other_copies())}), write]);
+        steps.extend([json!({"start": all_but(self.other_copies())}), write("new majority")]);
         steps.push(json!({"request": "read", "to": self.victim()}));
         steps
     }
