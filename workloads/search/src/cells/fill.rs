@@ -32,6 +32,8 @@ const STREAM: u64 = 0x0063_656c_6c73;
 /// Leaves room in a scenario file for the last situation, and for the settings.
 const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
 const WATCHING_MAX: Duration = Duration::from_secs(15);
+/// The tries to watch an episode that does not arise.
+const WATCHES_MAX: u32 = 2;
 const SITUATIONS_MAX: usize = 60;
 /// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
 const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
@@ -93,6 +95,7 @@ impl Cells {
         let Order { space, user, seed, pace, .. } = *order;
         let rng = &mut rng(seed);
         let setup = self.next_setup(space, pace, rng)?;
+        let setup = self.setup_to_watch(order, &setup).unwrap_or(setup);
         let has_workload = |name: &str| name.split([',', '+']).any(|one| one == setup.workload);
         let workload = space.workloads.iter().find(|workload| has_workload(&workload.name))?;
         let mut round = calm(user, workload, Duration::ZERO, seed);
@@ -248,14 +251,7 @@ impl Cells {
         for situation in all {
             let standing = self.standing(&situation, &setup_name, stage, order.each);
             let is_new = standing.is_basic && standing.here.tries + standing.elsewhere.tries == 0;
-            let lacks_events = situation.watches().is_some_and(|episode| {
-                // Settings mostly add the calls of snapshots and compactions.
-                let depends_on_settings = matches!(episode, Of::ManyWrites | Of::CatchUpBySnapshot);
-                let settings = if depends_on_settings { &setup.settings } else { &Settings::default() };
-                let is_watched =
-                    self.ledger.watched.has(settings, episode) || self.is_watching(settings, episode);
-                !is_watched && standing.here.tries < 2 && (depends_on_settings || setup.settings.is_default())
-            });
+            let lacks_events = self.must_watch(&situation, setup);
             scored.push((
                 if lacks_events { 0.0 } else { standing.score() },
                 situation,
@@ -281,6 +277,33 @@ impl Cells {
             }
         }
         queue
+    }
+
+    /// The same setup with the default settings, as long as they have episodes to watch. The cells of all settings need those events.
+    fn setup_to_watch(&self, order: &Order<'_>, drawn: &Setup) -> Option<Setup> {
+        let settings = Settings::default();
+        let setup = Setup { turn: settings.to_string(), settings, ..drawn.clone() };
+        if order.pace != Pace::Short || self.failures.get(&setup.turn).is_some_and(|count| *count > 0) {
+            return None;
+        }
+        let events = Events::new();
+        let stage = self.stage(order.space, order.profile, &setup, &events);
+        let is_due = |situation: &Situation| {
+            self.must_watch(situation, &setup)
+                && Entry::of(situation, &stage, "", &mut rng(order.seed)).is_some()
+        };
+        Situation::of_protocol(&stage, &events).iter().any(is_due).then_some(setup)
+    }
+
+    /// Whether this situation watches an episode whose events the setup lacks.
+    fn must_watch(&self, situation: &Situation, setup: &Setup) -> bool {
+        let Some(episode) = situation.watches() else { return false };
+        // Settings mostly add the calls of snapshots and compactions.
+        let depends_on_settings = matches!(episode, Of::ManyWrites | Of::CatchUpBySnapshot);
+        (depends_on_settings || setup.settings.is_default())
+            && !self.ledger.watched.has(&setup.settings, episode)
+            && !self.is_watching(&setup.settings, episode)
+            && self.ledger.tallies(&situation.to_string(), &setup.name())[0].tries < WATCHES_MAX
     }
 
     fn is_watching(&self, settings: &Settings, episode: Of) -> bool {

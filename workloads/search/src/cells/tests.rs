@@ -12,7 +12,7 @@ use cluster::faults::FaultSet;
 use cluster::testbed::Need;
 use harness::scenario::{Check, Step, Vocabulary};
 use run::request::Request;
-use run::setup::rounds::{Space, Workload};
+use run::setup::rounds::{Choice, Space, Workload};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -233,6 +233,22 @@ fn families_without_a_turn_come_first_and_then_the_watches() {
     let round = Store::new(SERVER, EVERYTHING, 3).round(1, Pace::Short, due.iter().collect());
     let names: Vec<&str> = round.iter().map(|(name, _)| &**name).collect();
     assert_eq!(names[..3], ["file-flip under requests", "pause-all under requests", "a write, watched"]);
+}
+
+#[test]
+fn other_settings_wait_until_the_default_ones_are_watched() {
+    for (is_watched, turns) in [(false, 1), (true, 2)] {
+        let fresh = Store::new(SERVER, EVERYTHING, 3);
+        let mut store = if is_watched { fresh.with_events() } else { fresh };
+        store
+            .space
+            .choices
+            .push(["1", "2"].map(|value| Choice::Variable("SIZE".into(), value.into())).into());
+        for seed in 0..2 {
+            store.round(seed, Pace::Short, Vec::new());
+        }
+        assert_eq!(store.cells.ledger.rounds.len(), turns, "{:?}", store.cells.ledger.rounds);
+    }
 }
 
 #[test]
