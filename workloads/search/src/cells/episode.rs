@@ -150,16 +150,17 @@ impl Episode {
             Episode::CatchUpBySnapshot => catch_up(stage, Work::ManyWrites)?,
             Episode::Election | Episode::Return | Episode::SecondReign if !stage.has_leader() => return None,
             Episode::Election => vec![opening(), elected(Second, Majority, Work::None)],
-            Episode::Return => vec![
-                Act::new(First, All, Work::Burst),
-                Act::new(First, Minority, Work::Assorted),
-                elected(
-                    Second,
-                    Majority,
-                    if stage.space.shows_messages { Work::Burst } else { Work::ManyWrites },
-                ),
-                Act::new(First, All, Work::None),
-            ],
+            Episode::Return => {
+                let stranded = [Act::new(First, All, Work::Burst), Act::new(First, Minority, Work::Assorted)];
+                let meanwhile = if stage.space.shows_messages {
+                    vec![elected(Second, Majority, Work::Burst)]
+                } else {
+                    // After a short cut, TCP delivers the missed messages one by one, and the node needs no catch-up.
+                    let silence = Act::new(Second, Majority, Work::None).after(Mishap::Silence);
+                    vec![elected(Second, Majority, Work::ManyWrites), silence]
+                };
+                [&stranded[..], &meanwhile, &[Act::new(First, All, Work::None)]].concat()
+            }
             Episode::SecondReign => vec![
                 opening(),
                 Act::new(First, Minority, Work::Burst),
