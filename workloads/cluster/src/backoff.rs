@@ -18,6 +18,12 @@ impl Backoff {
         Backoff { begun: Instant::now(), least }
     }
 
+    /// Begins with the pauses of a wait of this length, since earlier questions would mostly be in vain.
+    #[must_use]
+    pub(crate) fn expecting(self, wait: Duration) -> Backoff {
+        Backoff { least: self.least.max((wait / SHARE).min(PAUSE_MAX)), ..self }
+    }
+
     pub async fn pause(&self) {
         sleep((self.begun.elapsed() / SHARE).min(PAUSE_MAX).max(self.least)).await;
     }
@@ -26,6 +32,15 @@ impl Backoff {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn expected_wait_takes_three_pauses() {
+        let backoff = Backoff::new(Duration::from_millis(100)).expecting(Duration::from_millis(1500));
+        for _ in 0..3 {
+            backoff.pause().await;
+        }
+        assert_eq!(backoff.begun.elapsed(), Duration::from_millis(1500));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn pauses_grow_up_to_a_second() {

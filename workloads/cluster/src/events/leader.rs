@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use futures_util::future::select_all;
 use std::future::pending;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Time between two questions that cost next to nothing.
 const POLL: Duration = Duration::from_millis(30);
@@ -32,11 +32,12 @@ pub async fn await_leader(
     {
         return last;
     }
+    let (begun, expected) = (Instant::now(), *testbed.last_election.lock());
     let written = written.shared();
     let leads = |&node: &NodeIndex| {
         let mut written = written.clone().fuse();
         Box::pin(async move {
-            let backoff = Backoff::new(FIRST_PAUSE);
+            let backoff = Backoff::new(FIRST_PAUSE).expecting(expected);
             while !database.leads(node).await {
                 if !database.asks_by_script() {
                     sleep(POLL).await;
@@ -53,5 +54,8 @@ pub async fn await_leader(
     };
     let leader = select_all(candidates.iter().map(leads)).await.0;
     *testbed.last_leader.lock() = Some(leader);
+    if begun.elapsed() > FIRST_PAUSE {
+        *testbed.last_election.lock() = begun.elapsed();
+    }
     leader
 }

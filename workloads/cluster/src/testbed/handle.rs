@@ -84,6 +84,8 @@ pub struct Testbed {
     pub(super) tracers: Vec<TracerSlot>,
     /// The node that was last seen to lead.
     pub(crate) last_leader: SyncMutex<Option<NodeIndex>>,
+    /// The latest wait for a leader that outlasted an election.
+    pub(crate) last_election: SyncMutex<Duration>,
     restores: SyncMutex<Vec<SystemTime>>,
     backup_loads: SyncMutex<Vec<Weak<dyn BackupLoad>>>,
     pub(crate) versions: SyncMutex<Versions>,
@@ -99,6 +101,7 @@ impl Testbed {
         Testbed {
             tracers: nodes.iter().map(|_| TracerSlot::default()).collect(),
             last_leader: SyncMutex::default(),
+            last_election: SyncMutex::default(),
             nodes,
             members,
             roster,
