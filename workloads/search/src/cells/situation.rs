@@ -158,8 +158,12 @@ impl Protocol {
         }
     }
 
-    /// Whether it has this exposure, or the next best where the promise allows no single witness.
+    /// Whether it has this exposure, or the next best where the store allows no chosen candidate or no single witness.
     fn is_exposed_by(&self, exposure: Exposure, stage: &Stage<'_>) -> bool {
+        // A majority of the stale node and the witness may elect either.
+        if exposure == Exposure::StaleCandidate && !exposure.fits(self.disturbance, stage) {
+            return self.is_exposed_by(Exposure::Witness, stage);
+        }
         let needs_witness = matches!(exposure, Exposure::Witness | Exposure::LeadsNext);
         let has_crash = self.disturbance.mishap(stage) != Mishap::None;
         self.exposure
