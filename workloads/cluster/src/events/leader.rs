@@ -32,7 +32,8 @@ pub async fn await_leader(
     {
         return last;
     }
-    let (begun, expected) = (Instant::now(), *testbed.last_election.lock());
+    let begun = Instant::now();
+    let expected = *testbed.last_election.lock();
     let written = written.shared();
     let leads = |&node: &NodeIndex| {
         let mut written = written.clone().fuse();
