@@ -72,7 +72,7 @@ fn run_with_tls_and_user_leaves_the_store_unchanged() {
     write(&store, "theirs");
     let before = seen(&store);
     let endpoint = format!("https://{}", store.address);
-    let run = format!("run --endpoints {endpoint} --workload set,watch --time-limit 3s --seed 3");
+    let run = format!("run --endpoints {endpoint} --workload set,watch --time-limit 12s --rate 75 --seed 3");
     let text = dir.run(&format!("{run} --cacert cert.pem")).exits(0).text;
     assert_eq!(seen(&store), before, "{text}");
     // Errors in the flags are reported before anything runs.
@@ -92,7 +92,7 @@ fn a_run_as_a_user_is_let_in() {
     let dir = Folder::new();
     store.require_root("secret");
     let endpoint = store.address.to_string();
-    let run = format!("run --endpoints {endpoint} --workload set --time-limit 2s");
+    let run = format!("run --endpoints {endpoint} --workload set --time-limit 6s --rate 100");
     let text = dir.run(&format!("{run} --user root:secret")).exits(0).text;
     assert!(text.contains("--user root ") && !text.contains("secret"), "the password is never shown: {text}");
     assert_eq!(seen(&store).0, Vec::<String>::new());
