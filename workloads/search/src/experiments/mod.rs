@@ -17,13 +17,11 @@ use crate::doubt::{NoVerdict, only_crashed};
 use crate::finding::{Finding, Novelty};
 use crate::outcome::Outcome;
 use crate::shrink::Excerpt;
-use checker::sort::SharedSort;
 use cluster::faults::Fault;
 use judge::words::counted;
 use judge::{Acceptance, Results};
 use run::ready_stores::case::{Case, fault_label};
 use run::trial::{self, Order, Pool};
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -73,10 +71,6 @@ impl Experiment {
         self.arms.iter().any(|arm| arm.agrees == Some(false))
     }
 
-    fn is_confirmed(&self) -> bool {
-        self.arms.iter().all(|arm| arm.agrees == Some(true))
-    }
-
     fn due_arm(&self) -> Option<Arm> {
         [Arm::Entry, Arm::Control].into_iter().find(|arm| {
             let Progress { ended, is_running, agrees } = self.arms[*arm as usize];
@@ -98,22 +92,16 @@ impl Experiment {
         };
     }
 
-    /// Why the entry does not explain the anomaly; `None` if it does. An experiment that has had no time relies on `all` others of its entry,
-    /// if they have cleared each of its further faults.
-    fn objection(&self, all: &[Experiment]) -> Option<String> {
+    /// Why the entry does not explain the anomaly; `None` if it does.
+    fn objection(&self) -> Option<String> {
         let name = &self.entry.name;
         let further = self.further.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-        let is_cleared = |fault: &String| {
-            let mut with_fault =
-                all.iter().filter(|other| other.entry == self.entry && other.further.contains(fault));
-            !with_fault.clone().any(Experiment::is_refuted) && with_fault.any(Experiment::is_confirmed)
-        };
         match self.arms.map(|arm| arm.agrees) {
             [_, Some(false)] => Some(format!("its steps also fail without the faults of {name}")),
             [Some(false), _] => {
                 Some(format!("without {further}, its steps did not show {name} in {TRIES} runs"))
             }
-            _ if self.is_confirmed() || self.further.iter().all(is_cleared) => None,
+            [Some(true), Some(true)] => None,
             _ => Some(format!(
                 "no run has decided whether it is {name}, or needs {further}; raise --shrink-time"
             )),
@@ -136,7 +124,7 @@ impl Search {
         conclude(&experiments, outcome)
     }
 
-    /// One for each case. Those with the most faults come first, since they may stand for the others.
+    /// One for each case.
     fn plan_experiments(&self, outcome: &Outcome) -> Vec<(Experiment, Excerpt)> {
         let mut planned: Vec<(Experiment, Excerpt)> = Vec::new();
         for finding in outcome.findings.iter().filter(|finding| finding.novelty() == Novelty::NearAccepted) {
@@ -149,7 +137,6 @@ impl Search {
                 }
             }
         }
-        planned.shared_sort_by_key(|(experiment, _)| Reverse(experiment.further.len()));
         planned
     }
 
@@ -201,7 +188,7 @@ fn conclude(experiments: &[Experiment], outcome: &mut Outcome) -> Vec<String> {
         if own.is_empty() || finding.novelty() != Novelty::NearAccepted {
             return false;
         }
-        finding.objection = own.iter().find_map(|one| one.objection(experiments));
+        finding.objection = own.iter().find_map(|one| one.objection());
         let is_explained = own.len() == cases.len() && finding.objection.is_none();
         if is_explained {
             finding.accepted = own.iter().map(|one| one.entry.clone()).collect();

@@ -48,35 +48,28 @@ fn entry_must_suffice_and_the_further_faults_must_pass_alone() {
         ("a", "f", "its steps also fail without"),
         ("vvvvvv", "v", "without pause, its steps did not show a"),
         ("vv", "v", "no run has decided"),
+        ("uuuuuu", "v", "no run has decided"),
         ("a", "uuuuuu", "no run has decided"),
     ] {
-        let all = [played("kill pause", of_entry, of_control)];
-        let found = all[0].objection(&all).unwrap_or_default();
+        let experiment = played("kill pause", of_entry, of_control);
+        let found = experiment.objection().unwrap_or_default();
         assert!(
             found.starts_with(objection) && found.is_empty() == objection.is_empty(),
             "{of_entry}: {found}"
         );
-        assert_eq!(all[0].due_arm().is_some(), of_entry == "vv", "{of_entry}");
+        assert_eq!(experiment.due_arm().is_some(), of_entry == "vv", "{of_entry}");
     }
 }
 
 #[test]
-fn experiment_without_time_relies_only_on_cleared_faults() {
-    let all = [
-        played("kill pause cpu stop", "a", "v"),
-        played("kill stop", "a", "f"),
-        played("kill pause", "", ""),
-        played("kill pause partition", "", ""),
-        played("kill pause stop", "", ""),
-    ];
-    assert_eq!(all.each_ref().map(|one| one.objection(&all).is_none()), [true, false, true, false, false]);
-}
-
-#[test]
 fn finding_is_accepted_only_if_all_its_cases_are_explained() {
-    for (cases, status) in
-        [(&["kill pause"][..], 0), (&["kill pause", "kill cpu"], 1), (&["kill pause", "cpu"], 1)]
-    {
+    for (cases, status) in [
+        (&["kill pause"][..], 0),
+        (&["kill pause", "kill cpu"], 1),
+        (&["kill pause", "cpu"], 1),
+        (&["kill pause stop"], 1),
+        (&["kill stop"], 1),
+    ] {
         let cases = cases.iter().map(|faults| case(faults).to_string()).collect();
         let proposal = Proposal { name: "b".into(), cases, resembles: ["a".into()].into() };
         let mut outcome = Outcome::default();
@@ -86,8 +79,16 @@ fn finding_is_accepted_only_if_all_its_cases_are_explained() {
             Path::new("round-2"),
             "mixed",
         );
-        let explained =
-            conclude(&[played("kill pause", "a", "v"), played("kill cpu", "a", "f")], &mut outcome);
+        let explained = conclude(
+            &[
+                played("kill pause", "a", "v"),
+                played("kill cpu", "a", "f"),
+                played("kill stop", "", ""),
+                played("kill pause stop", "", ""),
+                played("kill pause stop client", "a", "v"),
+            ],
+            &mut outcome,
+        );
         outcome.conclude();
         assert_eq!(outcome.exit_code(), status);
         assert_eq!([explained.len(), outcome.findings.len()], if status == 0 { [1, 1] } else { [0, 2] });
