@@ -110,7 +110,7 @@ impl Cells {
         }
         round.load.rate = self.rate(order, &setup).and_then(|rate| user.load.rate.or(Rate::new(rate)));
         let entries = self.entries(order, &setup, rng)?;
-        self.take_turn(&setup);
+        self.take_turn(&setup, pace);
         self.begin(&mut round, seed, Playing { setup, entries });
         Some(round)
     }

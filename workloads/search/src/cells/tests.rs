@@ -252,6 +252,40 @@ fn other_settings_wait_until_the_default_ones_are_watched() {
 }
 
 #[test]
+fn long_waits_go_to_locks_first_however_many_short_rounds_they_had() {
+    let mut store = Store::new(SERVER, EVERYTHING, 3);
+    store.space.workloads.push(Workload { name: "lock".into(), ..Workload::default() });
+    let mut turn = |pace| {
+        let setup = store.cells.next_setup(&store.space, pace, &mut fill::rng(1)).unwrap();
+        store.cells.take_turn(&setup, pace);
+        setup.workload
+    };
+    assert_eq!([Pace::Short; 5].map(&mut turn), ["lin-kv", "lock", "lin-kv", "lin-kv", "lock"]);
+    assert_eq!([Pace::Quiet; 3].map(&mut turn), ["lock", "lin-kv", "lock"]);
+}
+
+#[test]
+fn images_get_the_busiest_settings_as_soon_as_these_are_known() {
+    let mut store = Store::new(SERVER, EVERYTHING, 3);
+    store.space.choices.push(["1", "2"].map(|value| Choice::Variable("SIZE".into(), value.into())).into());
+    let [defaults, small] = Settings::groups(&store.space).try_into().unwrap();
+    let user = Request::default();
+    let takes = |store: &mut Store, settings: &Settings| {
+        let [mut taken, mut expected] = [user.clone(), user.clone()];
+        store.cells.apply_busiest_settings(&store.space, &user, &mut taken);
+        settings.apply(&store.space, &user, &mut expected);
+        taken == expected
+    };
+    assert!(takes(&mut store, &defaults));
+    let point = Point::Disk { call: DiskCall::ALL[0], file: "snapshot".into() };
+    let event = Event { point, at: Role::Actor, is_electoral: false };
+    store.cells.ledger.watched.add(small.clone(), Of::ManyWrites, vec![event]);
+    for settings in [&small, &small, &defaults] {
+        assert!(takes(&mut store, settings), "{settings}");
+    }
+}
+
+#[test]
 fn events_of_the_store_add_cells() {
     let aims_at_file =
         |mut store: Store| store.rounds(2).iter().any(|(name, _)| name.contains("`unlink Restart.*`"));

@@ -9,7 +9,6 @@ use super::watched::{Watched, candidacy};
 use crate::acts::{Act, Stage, Variations};
 use crate::episodes::Episode;
 use crate::message_profile::MessageProfile;
-use checker::sort::SharedSort;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use run::request::Request;
@@ -22,6 +21,8 @@ use std::time::Duration;
 
 /// The first of these names that a store has gets the most cells, since its requests have keys or outlast a leader.
 const PREFERRED: [&str; 4] = ["lin-kv", "register", "lock", "lease"];
+/// The same among the cells with long waits, in which the store's timers expire.
+const PREFERRED_FOR_WAITS: [&str; 4] = ["lock", "lease", "lin-kv", "register"];
 /// The shares of rounds: of the default settings, of several changed variables, of one, and of all random mixtures together.
 const SHARE_OF_DEFAULTS: f64 = 4.0;
 const SHARE_OF_GROUP: f64 = 2.0;
@@ -31,7 +32,7 @@ const SHARE_OF_MIXTURES: f64 = 1.0;
 const WITH_NEW_EVENTS: f64 = 2.0;
 const MIXTURES: &str = "mixed settings";
 /// One round in so many has five nodes, if the store runs on them: for a server, and for a program.
-const LARGE_EVERY: [u32; 2] = [8, 3];
+const LARGE_EVERY: [usize; 2] = [8, 3];
 /// Settings get no further round after so many in a row without a verdict.
 pub(super) const FAILURES_MAX: u32 = 4;
 /// A remembered failover lengthens no wait beyond this.
@@ -83,8 +84,10 @@ pub(crate) struct Cells {
     /// The faults of the catalogue that cells have stood for.
     pub(crate) stood_for: BTreeSet<String>,
     pub(crate) has_outlasted_timers: bool,
-    /// The rounds of each workload in this search.
-    rounds: BTreeMap<String, u32>,
+    /// The paces of each workload's rounds in this search.
+    rounds: BTreeMap<String, Vec<Pace>>,
+    /// The rounds of crash images under each group of settings in this search.
+    image_rounds: BTreeMap<Settings, u32>,
 }
 
 impl Setup {
@@ -146,7 +149,7 @@ impl Cells {
         } else {
             self.next_settings(space, rng)?
         };
-        let rounds: u32 = self.rounds.values().sum();
+        let rounds: usize = self.rounds.values().map(Vec::len).sum();
         let is_large = pace == Pace::Short
             && space.sizes.contains(&5)
             && (rounds + 1).is_multiple_of(LARGE_EVERY[usize::from(space.shows_messages)]);
@@ -158,25 +161,24 @@ impl Cells {
         Some(Setup { settings, turn, workload, members })
     }
 
-    pub(super) fn take_turn(&mut self, setup: &Setup) {
-        *self.rounds.entry(setup.workload.clone()).or_default() += 1;
+    pub(super) fn take_turn(&mut self, setup: &Setup, pace: Pace) {
+        self.rounds.entry(setup.workload.clone()).or_default().push(pace);
         let rounds = self.ledger.rounds.entry(setup.turn.clone()).or_default();
         *rounds = rounds.saturating_add(1);
     }
 
-    /// Gives a round the settings that bring the most kinds of calls to the disk. Each further turn gets the next best.
-    pub(crate) fn apply_busiest_settings(
-        &self,
-        space: &Space,
-        user: &Request,
-        turn: usize,
-        round: &mut Request,
-    ) {
-        let mut groups = Settings::groups(space);
-        groups.retain(|settings| settings.is_default() || self.ledger.watched.added_by(settings) > 0);
-        groups
-            .shared_sort_by_key(|settings| (Reverse(self.ledger.watched.added_by(settings)), settings.len()));
-        groups[turn % groups.len()].apply(space, user, round);
+    /// Gives a round of crash images the settings that bring the most kinds of calls to the disk, among those with the fewest such rounds.
+    pub(crate) fn apply_busiest_settings(&mut self, space: &Space, user: &Request, round: &mut Request) {
+        let added = |settings: &Settings| self.ledger.watched.added_by(settings);
+        let groups = Settings::groups(space).into_iter();
+        let busiest = groups
+            .filter(|settings| settings.is_default() || added(settings) > 0)
+            .min_by_key(|settings| {
+                (self.image_rounds.get(settings), Reverse(added(settings)), settings.len())
+            })
+            .unwrap_or_default();
+        busiest.apply(space, user, round);
+        *self.image_rounds.entry(busiest).or_default() += 1;
     }
 
     pub(crate) fn knows_events(&self) -> bool {
@@ -192,11 +194,14 @@ impl Cells {
         let fitting =
             space.workloads.iter().filter(|workload| workload.can_be_restored || pace != Pace::Backups);
         let names = fitting.flat_map(|workload| workload.name.split([',', '+'])).map(str::to_owned);
-        let rank = |name: &String| PREFERRED.iter().position(|first| first == name).unwrap_or(usize::MAX);
+        let preferred = if pace == Pace::Quiet { PREFERRED_FOR_WAITS } else { PREFERRED };
+        let rank = |name: &String| preferred.iter().position(|first| first == name).unwrap_or(usize::MAX);
         let first = names.clone().min_by_key(rank)?;
+        // Each pace has its own turns. Else a rare one would always fall to the same workload.
         names.min_by_key(|name| {
-            let rounds = self.rounds.get(name).copied().unwrap_or(0);
-            (if *name == first { rounds } else { rounds * 2 }, *name != first)
+            let paces = self.rounds.get(name);
+            let rounds = paces.into_iter().flatten().filter(|own| **own == pace).count();
+            (paces.is_some(), if *name == first { rounds } else { rounds * 2 }, *name != first)
         })
     }
 

@@ -33,7 +33,7 @@ impl Schedule<'_> {
         let workload =
             self.space.workloads.iter().find(|one| self.images.is_possible(self.space, &one.name))?;
         let mut base = calm(user, workload, Duration::ZERO, round.seed);
-        self.cells.apply_busiest_settings(self.space, user, self.of_images as usize, &mut base);
+        self.cells.apply_busiest_settings(self.space, user, &mut base);
         let request = self.images.next_round(self.space, base)?;
         self.of_images += 1;
         Some(Order { limit: LENGTH_MAX.min(self.budget.left()), ..self.order(round, request) })
