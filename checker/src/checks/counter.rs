@@ -143,6 +143,10 @@ fn losses<'a>(
     }
     let holders = Holders::of(context);
     let calm_from = calm_from(context);
+    let mut calm_calls: BTreeMap<&str, Vec<&Call<Addition>>> = BTreeMap::new();
+    for call in acknowledged().filter(|call| context.operation(call.id).invoked.i >= calm_from) {
+        calm_calls.entry(&call.op.key).or_default().push(call);
+    }
     for last in last {
         let (least, most) = last.bounds(first);
         losses.excused = sum(losses.excused, most - least);
@@ -151,11 +155,9 @@ fn losses<'a>(
         of_nodes.insert(ending.node.as_deref(), last);
         let operations: Vec<_> = of_nodes.values().map(|read| context.operation(read.call.id)).collect();
         let mut common = of_nodes.values().map(|read| distance(read)).min().unwrap_or(0);
-        let may_be_late = |call: &&Call<Addition>| {
-            let addition = context.operation(call.id);
-            call.op.key == last.call.op.key && addition.invoked.i >= calm_from && is_recent(addition, ending)
-        };
-        if common > 0 && common <= acknowledged().filter(may_be_late).map(size).fold(0, sum) {
+        let of_key = calm_calls.remove(&*last.call.op.key).unwrap_or_default().into_iter();
+        let perhaps_late = of_key.filter(|call| is_recent(context.operation(call.id), ending));
+        if common > 0 && common <= perhaps_late.map(size).fold(0, sum) {
             losses.perhaps_late = losses.perhaps_late.saturating_add(common);
         } else if holders.are_asked_by(&operations) {
             losses.lost = losses.lost.saturating_add(common);
