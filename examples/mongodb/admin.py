@@ -2,11 +2,22 @@
 
 import json
 import os
+from contextlib import suppress
 
 from pymongo import MongoClient
+from pymongo.collection import Collection
+from pymongo.errors import AutoReconnect, WriteConcernError
 
 PORT = int(os.environ["PORT"])
 local: MongoClient = MongoClient(os.environ["IP"], PORT, directConnection=True, serverSelectionTimeoutMS=3000)
+
+
+def create(collection: Collection) -> None:
+    """On a busy machine, the first primary may step down meanwhile. An index creates its collection, and can be asked for again."""
+    while True:
+        with suppress(AutoReconnect, WriteConcernError):
+            collection.create_index("_id")
+            return
 
 
 def setup() -> None:
@@ -20,7 +31,7 @@ def setup() -> None:
     # Waiting for all members ends their initial sync before the first fault.
     client: MongoClient = MongoClient(hosts, replicaSet="assay", w=len(hosts), heartbeatFrequencyMS=500)
     for name in ("registers", "elements", "lists"):
-        client.assay.create_collection(name)
+        create(client.assay[name])
 
 
 setup()
