@@ -280,10 +280,13 @@ impl Cells {
     }
 
     /// The same setup with the default settings, as long as they have episodes to watch. The cells of all settings need those events.
+    ///
+    /// Later searches watch in their first round. Else a series of short ones would never get to other settings.
     fn setup_to_watch(&self, order: &Order<'_>, drawn: &Setup) -> Option<Setup> {
         let settings = Settings::default();
         let setup = Setup { turn: settings.to_string(), settings, ..drawn.clone() };
-        if order.pace != Pace::Short || self.failures.get(&setup.turn).is_some_and(|count| *count > 0) {
+        let has_failed = self.failures.get(&setup.turn).is_some_and(|count| *count > 0);
+        if order.pace != Pace::Short || self.ledger.searches > 1 || has_failed {
             return None;
         }
         let events = Events::new();

@@ -8,7 +8,7 @@ use super::watched::events_of;
 use crate::episode_run::EpisodeRun;
 use crate::message_profile::MessageProfile;
 use harness::scenario::{Reach, Step, shrink};
-use judge::Results;
+use judge::{Fact, Results};
 use run::request::Request;
 use run::setup::rounds::Space;
 use std::path::Path;
@@ -55,6 +55,11 @@ impl Cells {
             // The next round should not be the same.
             let in_vain = Tally { tries: 1, ..Tally::default() };
             entries.iter().for_each(|entry| self.ledger.add(&entry.name, &setup.name(), in_vain));
+        }
+        // The breadth comes first, but a workload that always fails must not take the time of the others.
+        let is_first = self.rounds.get(&setup.workload).is_some_and(|paces| paces.len() == 1);
+        if is_first && self.retried.insert(setup.workload.clone()) {
+            self.rounds.remove(&setup.workload);
         }
         let failures = self.failures.entry(setup.turn).or_default();
         *failures += 1;
@@ -147,13 +152,19 @@ impl Cells {
         self.map.area(place).played.entry(name.to_owned()).or_default().add(tally);
     }
 
+    /// Takes note of a failover in a round of any kind. A store may rightly refuse one, as when no standby is up to date.
+    pub(crate) fn note_failovers(&mut self, facts: &[Fact]) {
+        if facts.iter().any(|fact| matches!(fact, Fact::Failovers { times_ms, .. } if !times_ms.is_empty())) {
+            self.map.has_seen_failover = Some(true);
+        }
+    }
+
     fn note_takeover(&mut self, space: &mut Space, (took_s, result): (f64, Reach)) {
         let has_come = result == Reach::Reached;
         if has_come {
             let took = Duration::from_secs_f64(took_s);
-            let earlier_ms =
-                if self.map.has_seen_failover == Some(true) { self.ledger.failover_ms } else { None };
-            self.ledger.failover_ms = earlier_ms.max(Some(took.as_millis() as u32));
+            self.failover_ms = self.failover_ms.max(Some(took.as_millis() as u32));
+            self.ledger.failover_ms = self.failover_ms;
             space.note_failover(took);
         }
         if has_come || result == Reach::Skipped {

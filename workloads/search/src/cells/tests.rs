@@ -237,9 +237,10 @@ fn families_without_a_turn_come_first_and_then_the_watches() {
 
 #[test]
 fn other_settings_wait_until_the_default_ones_are_watched() {
-    for (is_watched, turns) in [(false, 1), (true, 2)] {
+    for (is_watched, searches, turns) in [(false, 1, 1), (true, 1, 2), (false, 2, 2)] {
         let fresh = Store::new(SERVER, EVERYTHING, 3);
         let mut store = if is_watched { fresh.with_events() } else { fresh };
+        store.cells.ledger.searches = searches;
         store
             .space
             .choices
@@ -282,6 +283,44 @@ fn images_get_the_busiest_settings_as_soon_as_these_are_known() {
     store.cells.ledger.watched.add(small.clone(), Of::ManyWrites, vec![event]);
     for settings in [&small, &small, &defaults] {
         assert!(takes(&mut store, settings), "{settings}");
+    }
+}
+
+#[test]
+fn failover_in_any_round_outweighs_a_vain_wait_for_one() {
+    let mut cells = Cells::default();
+    cells.map.has_seen_failover = Some(false);
+    for (times_ms, has_seen) in [(vec![], false), (vec![900], true), (vec![], true)] {
+        cells.note_failovers(&[judge::Fact::Failovers {
+            faults: Vec::new(),
+            is_leader_known: true,
+            times_ms,
+            stalled: Vec::new(),
+        }]);
+        assert_eq!(cells.map.has_seen_failover, Some(has_seen));
+    }
+}
+
+#[test]
+fn workload_whose_first_round_fails_is_due_once_more() {
+    let Store { space, profile, mut cells, .. } = Store::new(SERVER, EVERYTHING, 3);
+    for (seed, is_due) in [(1, true), (2, false)] {
+        let each = Duration::from_secs(1);
+        let user = &Request::default();
+        let length = [each * 10; 2];
+        let order = Order {
+            space: &space,
+            profile: &profile,
+            user,
+            seed,
+            pace: Pace::Short,
+            length,
+            each,
+            due: Vec::new(),
+        };
+        cells.next_round(&order).unwrap();
+        cells.note_failure(seed, false);
+        assert_eq!(cells.lacks_workload(&space), is_due, "seed {seed}");
     }
 }
 

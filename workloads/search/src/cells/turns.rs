@@ -84,8 +84,12 @@ pub(crate) struct Cells {
     /// The faults of the catalogue that cells have stood for.
     pub(crate) stood_for: BTreeSet<String>,
     pub(crate) has_outlasted_timers: bool,
+    /// The slowest failover in the cells of this search.
+    pub(super) failover_ms: Option<u32>,
     /// The paces of each workload's rounds in this search.
-    rounds: BTreeMap<String, Vec<Pace>>,
+    pub(super) rounds: BTreeMap<String, Vec<Pace>>,
+    /// The workloads whose first round has had no verdict.
+    pub(super) retried: BTreeSet<String>,
     /// The rounds of crash images under each group of settings in this search.
     image_rounds: BTreeMap<Settings, u32>,
 }

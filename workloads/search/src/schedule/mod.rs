@@ -307,6 +307,7 @@ impl<'a> Schedule<'a> {
         };
         self.outcome.time.add_run(kind, request, trial, out);
         self.capacity.learn(&trial.results);
+        self.cells.note_failovers(&trial.results.facts);
         self.space.rate_max = self.capacity.rate_max();
         if !self.space.shows_messages && !request.clock.virtual_time && trial.results.total().ok > 0 {
             let is_first = self.outcome.time.runs.len() == 1 || self.space.start_up.is_zero();
