@@ -309,6 +309,8 @@ impl Shared {
         let mut line = format!("{:7.1}s  {}", self.start.elapsed().as_secs_f64(), state.doing);
         if let Some(left) = state.ends.and_then(|ends| ends.checked_duration_since(now)) {
             line.push_str(&format!(", {} s left", left.as_secs()));
+        } else if state.ends.is_some() && !state.active.is_empty() {
+            line.push_str(", extended until its faults and failovers are done");
         }
         if !state.tallies.is_empty() {
             let sum = state.tallies.iter().fold(Counts::default(), |sum, tally| sum.plus(tally.counts()));
