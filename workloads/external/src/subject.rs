@@ -113,13 +113,15 @@ impl Subject {
             )));
         }
         let surveyed = Containers::survey(&files, &[&served[..], &targets].concat(), data.as_deref()).await;
-        let Survey { replicas, start_limit } =
+        let Survey { replicas, start_limit, has_fixed_addresses } =
             surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
         let (ids, members) = names_of(&replicas, &served);
         let no_disk = replicas[..members].iter().find_map(|replica| replica.no_disk.clone());
-        let name = files.paths.first().cloned().unwrap_or_default();
+        // A folder such as `.` would read badly in a sentence.
+        let named = files.paths.first().filter(|path| path.file_name().is_some()).cloned();
+        let name = named.or_else(|| files.list().ok()?.into_iter().next()).unwrap_or_default();
         Subject::new(
-            Compose { files, served, targets, adapter, data, no_disk, start_limit },
+            Compose { files, served, targets, adapter, data, no_disk, start_limit, has_fixed_addresses },
             &name,
             ids,
             members,
@@ -195,6 +197,11 @@ impl Subject {
     /// The user's own compose files, if the nodes are their containers.
     pub fn compose_files(&self) -> Option<Files> {
         self.form.compose_files()
+    }
+
+    /// Whether several runs of the user's compose files can each have all that the files ask for.
+    pub fn has_movable_containers(&self) -> bool {
+        self.form.has_movable_containers()
     }
 
     pub fn stateful_set(&self) -> Option<&StatefulSet> {

@@ -499,3 +499,21 @@ fn system_file_with_compose_runs_on_a_copy_of_the_data() {
     assert!(results.contains("a copy in place of") && results.contains("--env IMAGE="), "{results}");
     assert_eq!(fs::read_dir(path("data")).unwrap().count(), 0);
 }
+
+#[test]
+fn run_in_a_job_container_joins_and_leaves_the_networks() {
+    let Some(project) = UsersProject::new(7) else { return };
+    let folder = project.folder.path().to_str().unwrap();
+    // The job's image is empty too, and takes its programs from this machine.
+    let script = r#"exec docker run --rm --workdir "$0" --volume "$0:$0" --volume "$1:/assay:ro" --tmpfs /tmp --tmpfs /var/tmp \
+        --volume /usr:/usr:ro --volume /bin:/bin:ro --volume /lib:/lib:ro --volume /lib64:/lib64:ro \
+        --volume /var/run/docker.sock:/var/run/docker.sock --env PATH=/usr/bin:/usr/local/bin --env "IMAGE=$2" --env "SUBNET=$3" "$2" \
+        /assay run --compose-file a.yml --compose-file b.yml --nodes-from db --adapter ./adapter -w lin-kv --faults none \
+        --rate 30 --time-limit 1s --out out"#;
+    let words = ["-c", script, folder, env!("CARGO_BIN_EXE_assay"), &project.image, &project.subnet];
+    let output = Command::new("sh").args(words).output().unwrap();
+    assert!(matches!(output.status.code(), Some(0 | 3)), "{output:?}");
+    assert!(project.read("lin-kv/history.jsonl").contains("\"ok\""), "{output:?}");
+    let results = project.read("results.json");
+    assert!(!results.contains("may be left"), "{results}");
+}

@@ -150,7 +150,5 @@ pub fn no_loop_devices() -> Option<String> {
 }
 
 pub fn on_path(program: &str) -> bool {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let usual = ["/usr/sbin", "/sbin"].map(std::path::PathBuf::from);
-    env::split_paths(&path).chain(usual).any(|folder| folder.join(program).is_file())
+    env::split_paths(&crate::linux::tool::tool_path()).any(|folder| folder.join(program).is_file())
 }

@@ -2,10 +2,22 @@
 
 use crate::linux::place::Place;
 use crate::{ClusterError, Tool};
-use std::io;
+use std::ffi::OsString;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::{env, io};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Child;
+
+/// Folders of the network tools, which are often missing in an ordinary user's search path.
+const TOOL_DIRS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
+
+/// The caller's search path, extended by the folders of the network tools.
+pub fn tool_path() -> OsString {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let dirs = env::split_paths(&path).chain(TOOL_DIRS.iter().map(PathBuf::from));
+    env::join_paths(dirs).unwrap_or(path)
+}
 
 /// Runs a program with `input`, and returns its output.
 pub async fn run(command: &mut Command, input: &str) -> Result<String, ClusterError> {

@@ -25,6 +25,7 @@ pub(crate) struct Compose {
     pub(crate) no_disk: Option<String>,
     /// Time limit for a container to be healthy, and for an adapter to answer `init`.
     pub(crate) start_limit: Duration,
+    pub(crate) has_fixed_addresses: bool,
 }
 
 #[async_trait]
@@ -62,6 +63,10 @@ impl Form for Compose {
 
     fn compose_files(&self) -> Option<Files> {
         Some(self.files.clone())
+    }
+
+    fn has_movable_containers(&self) -> bool {
+        !self.has_fixed_addresses
     }
 
     async fn create(&self, ground: &Ground<'_>, _: &mut JoinSet<()>) -> Result<Parts, RunError> {

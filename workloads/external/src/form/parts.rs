@@ -53,6 +53,11 @@ pub(crate) trait Form: Debug + Send + Sync {
         self.system_file()?.0.compose_files()
     }
 
+    fn has_movable_containers(&self) -> bool {
+        let table = self.system_file().and_then(|(file, _)| file.compose.as_ref());
+        table.is_some_and(|table| !table.survey.has_fixed_addresses)
+    }
+
     fn stateful_set(&self) -> Option<&StatefulSet> {
         None
     }

@@ -1,11 +1,20 @@
-//! Whether the docker daemon shares its processes and files with this process.
+//! The place of this process relative to the docker daemon: beside it, in one of its containers, or outside its namespaces.
 
-use nix::sys::socket::getsockopt;
+use super::host::socket;
+use cluster::ClusterError;
+use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::sockopt::PeerCredentials;
+use nix::sys::socket::{UnixCredentials, getsockopt};
 use nix::unistd::geteuid;
-use std::env;
+use std::fs::{self, File};
 use std::os::unix::net::UnixStream;
 use std::sync::LazyLock;
+use std::{env, io};
+
+/// The process that listens on a socket.
+fn listener(socket: &str) -> Option<UnixCredentials> {
+    getsockopt(&UnixStream::connect(socket).ok()?, PeerCredentials).ok()
+}
 
 /// Whether the daemon is outside this process's container, as in a CI job with the daemon's socket mounted. The process ids and
 /// paths that the daemon uses then mean nothing here.
@@ -13,11 +22,8 @@ pub(super) fn is_outside() -> bool {
     static IS_OUTSIDE: LazyLock<bool> = LazyLock::new(|| {
         let of_client = || Some(env::var("DOCKER_HOST").ok()?.strip_prefix("unix://")?.to_owned());
         let socket = env::var("DOCKER_SOCKET").ok().or_else(of_client);
-        let Ok(stream) = UnixStream::connect(socket.as_deref().unwrap_or("/var/run/docker.sock")) else {
-            return false;
-        };
         // The kernel reports 0 for a peer that has no id in this namespace. Source: Linux, net/core/sock.c, `cred_to_ucred`.
-        getsockopt(&stream, PeerCredentials).is_ok_and(|peer| peer.pid() == 0)
+        listener(socket.as_deref().unwrap_or("/var/run/docker.sock")).is_some_and(|peer| peer.pid() == 0)
     });
     *IS_OUTSIDE
 }
@@ -25,4 +31,60 @@ pub(super) fn is_outside() -> bool {
 /// Whether this process can enter the namespaces of containers, and signal their processes.
 pub(super) fn can_enter() -> bool {
     geteuid().is_root() && !is_outside()
+}
+
+/// Moves this process into the namespaces of the user's rootless daemon, if there is one. The containers' addresses exist only there.
+/// Source: Docker's manual, "Rootless mode", known limitations.
+///
+/// Must be called before any thread starts.
+///
+/// # Errors
+/// The kernel's refusal.
+pub async fn join_rootless_daemon() -> Result<(), ClusterError> {
+    if geteuid().is_root() {
+        return Ok(());
+    }
+    // The first use of docker reports a daemon that does not answer.
+    let peer = socket().await.ok().as_deref().and_then(listener);
+    let Some(daemon) = peer.filter(|peer| peer.uid() == geteuid().as_raw()) else { return Ok(()) };
+    let [user, network] = ["user", "net"].map(|kind| format!("/proc/{}/ns/{kind}", daemon.pid()));
+    let own = fs::read_link("/proc/self/ns/net").ok();
+    if !fs::read_link(&network).is_ok_and(|other| Some(other) != own) {
+        return Ok(());
+    }
+    let join = || -> io::Result<()> {
+        setns(File::open(user)?, CloneFlags::CLONE_NEWUSER)?;
+        Ok(setns(File::open(network)?, CloneFlags::CLONE_NEWNET)?)
+    };
+    join().map_err(ClusterError::io("entering the network of the rootless docker daemon"))
+}
+
+/// The id of the container whose network this process has, if the daemon is outside.
+pub(super) fn own_container() -> Option<String> {
+    let mounts = is_outside().then(|| fs::read_to_string("/proc/self/mountinfo").ok())??;
+    owner_of_network(&mounts).map(str::to_owned)
+}
+
+/// The daemon mounts the file `hosts` from the folder of that container. Source: moby, daemon/container_operations.go.
+fn owner_of_network(mounts: &str) -> Option<&str> {
+    let is_id = |part: &&str| part.len() == 64 && part.bytes().all(|digit| digit.is_ascii_hexdigit());
+    mounts.lines().find_map(|line| {
+        let [source, target] = line.split(' ').skip(3).take(2).collect::<Vec<_>>().try_into().ok()?;
+        (target == "/etc/hosts").then(|| source.rsplit('/').find(is_id))?
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn own_container_is_not_mistaken_for_a_volume() {
+        let [volume, container] = ["a", "b"].map(|digit| digit.repeat(64));
+        let of_volume = format!("7 1 8:1 /docker/volumes/{volume}/_data /data rw - ext4 /dev/sda rw\n");
+        let of_hosts =
+            format!("8 1 8:1 /docker/containers/{container}/hosts /etc/hosts rw - ext4 /dev/sda rw\n");
+        assert_eq!(owner_of_network(&of_volume), None);
+        assert_eq!(owner_of_network(&(of_volume + &of_hosts)), Some(&*container));
+    }
 }

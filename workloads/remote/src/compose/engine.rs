@@ -68,6 +68,11 @@ impl EngineError {
             EngineError::Unreachable(message) => {
                 (message, "see that the docker daemon runs, and that its socket is mounted into the harness")
             }
+            // The text is runc's.
+            EngineError::Refused { message, .. } if message.contains("cgroups not configured") => (
+                message,
+                "a rootless daemon needs cgroup v2 and systemd for that; leave this fault out of --faults",
+            ),
             EngineError::Refused { message, .. } => (message, "see what the docker daemon logs"),
         };
         ClusterError::Docker { doing: doing.into(), message, remedy: remedy.to_owned() }

@@ -26,6 +26,7 @@ mod machine;
 mod server;
 
 pub use containers::{Containers, Files, Likely, Replica, Setup, Survey, Variables};
+pub use daemon::join_rootless_daemon;
 pub(crate) use fleet::Fleet;
 pub use fleet::NODES_MAX;
 pub use host::sweep;

@@ -24,6 +24,8 @@ const OVERLAP_MAX: usize = 3;
 const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
 /// Memory of a node that does not state its need, and of the harness.
 const PROCESS_BYTES: u64 = 100 << 20;
+/// The same for a container, which may hold a virtual machine of Java or Erlang.
+const CONTAINER_BYTES: u64 = 1 << 30;
 
 /// `values` are separated by spaces.
 pub fn latencies(values: &str) -> Vec<Choice> {
@@ -271,7 +273,7 @@ fn remove_faults(names: &str, tested: &dyn StoreKind, space: &mut Space) -> Resu
 
 /// Rounds run side by side only if each has its own network.
 pub fn width(request: &Request, tested: &dyn StoreKind, jobs: Option<usize>) -> Result<Width, Failure> {
-    let Properties { file, runs_side_by_side, is_routed, .. } = tested.properties();
+    let Properties { file, runs_side_by_side, is_routed, is_of_compose_files, .. } = tested.properties();
     let node_bytes = file.and_then(|file| file.node_memory_bytes());
     if jobs > Some(1)
         && (request.pods.statefulset.is_some()
@@ -280,8 +282,13 @@ pub fn width(request: &Request, tested: &dyn StoreKind, jobs: Option<usize>) -> 
     {
         return Err(Failure::Usage("--jobs: the rounds would share their hosts; leave it out".to_owned()));
     }
-    let bytes_each = PROCESS_BYTES + node_bytes.unwrap_or(PROCESS_BYTES) * tested.members() as u64;
-    let width =
-        Width { runs: jobs.or((!runs_side_by_side).then_some(1)), bytes_each, has_servers: !is_routed };
+    let usual_bytes = if is_of_compose_files { CONTAINER_BYTES } else { PROCESS_BYTES };
+    let bytes_each = PROCESS_BYTES + node_bytes.unwrap_or(usual_bytes) * tested.members() as u64;
+    let width = Width {
+        runs: jobs.or((!runs_side_by_side).then_some(1)),
+        bytes_each,
+        has_servers: !is_routed,
+        has_containers: is_of_compose_files,
+    };
     Ok(if request.clock.virtual_time { width.on_virtual_time() } else { width })
 }

@@ -88,6 +88,8 @@ pub struct Properties<'a> {
     pub takes_heavy_load: bool,
     /// Whether each run has its own network.
     pub runs_side_by_side: bool,
+    /// Whether the nodes are containers of the user's compose files.
+    pub is_of_compose_files: bool,
 }
 
 /// Where the default faults of a store come from.

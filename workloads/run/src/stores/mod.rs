@@ -9,4 +9,7 @@ pub mod open;
 pub use self::etcd::{Deployment, Member, remove_keys};
 pub(crate) use self::etcd::{EtcdStore, QuotaGuard};
 pub use access::greet;
-pub use open::{fresh_seed, kind, open, open_here, open_on, own_prefix, program_of, set_variables, system};
+pub use open::{
+    fresh_seed, join_rootless_daemon, kind, open, open_here, open_on, own_prefix, program_of, set_variables,
+    system,
+};

@@ -140,6 +140,7 @@ pub fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, 
     }
     let subject = match (&store.adapter, program_of(request)) {
         (Some(adapter), _) if !store.compose_file.is_empty() => {
+            join_rootless_daemon()?;
             let survey = Subject::compose(
                 Files { paths: store.compose_file.clone(), variables: store.env.iter().cloned().collect() },
                 store.nodes_from.clone(),
@@ -237,9 +238,20 @@ pub fn system(
     } else {
         kind(cluster, notes)?
     };
+    if kind == Kind::Compose {
+        join_rootless_daemon()?;
+    }
     let nodes = nodes.unwrap_or(file.nodes());
     Subject::system(name, file, kind, nodes)
         .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
+}
+
+/// Must be called before any thread starts.
+pub fn join_rootless_daemon() -> Result<(), Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime
+        .wait_for(remote::compose::join_rootless_daemon())
+        .map_err(|error| Failure::Usage(error.to_string()))
 }
 
 fn system_in_compose(file: SystemFile, name: &Path, nodes: Option<usize>) -> Result<Subject, Failure> {
@@ -247,6 +259,7 @@ fn system_in_compose(file: SystemFile, name: &Path, nodes: Option<usize>) -> Res
     if virtual_time::is_chosen() {
         return Err(usage(&"--virtual-time does not reach into the containers of [compose]; leave it out"));
     }
+    join_rootless_daemon()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let subject = runtime.wait_for(Subject::system_in_compose(name, file)).map_err(|error| usage(&error))?;
     if nodes.is_some_and(|nodes| nodes != subject.members()) {

@@ -39,10 +39,12 @@ pub struct Width {
     pub(crate) bytes_each: u64,
     /// Whether the nodes are servers on real time, and no programs.
     pub has_servers: bool,
+    /// Whether the nodes are processes of a daemon, and not of their run.
+    pub(crate) has_containers: bool,
 }
 
 impl Width {
-    pub const ONE: Width = Width { runs: Some(1), bytes_each: 0, has_servers: false };
+    pub const ONE: Width = Width { runs: Some(1), bytes_each: 0, has_servers: false, has_containers: false };
 
     /// Such a run never waits, so it takes a whole core.
     pub fn on_virtual_time(self) -> Width {
@@ -123,10 +125,13 @@ impl Machine {
         }
         let before = std::mem::replace(&mut self.reading, Reading::of(&self.cores));
         let elapsed = self.reading.at - before.at;
+        let idle = self.reading.idle.saturating_sub(before.idle).div_duration_f64(elapsed);
+        let own = std::mem::take(&mut self.spent).div_duration_f64(elapsed);
         let latest = Usage {
             runs: runs as f64,
-            taken: std::mem::take(&mut self.spent).div_duration_f64(elapsed),
-            idle: self.reading.idle.saturating_sub(before.idle).div_duration_f64(elapsed),
+            // Any busy time may be that of a container.
+            taken: if self.width.has_containers { own.max(self.cores.worth - idle) } else { own },
+            idle,
             wait: self.reading.waits.mean_since(before.waits).as_secs_f64(),
         };
         self.add_usage(latest, elapsed);

@@ -149,6 +149,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             keeps_going: args.keep_going,
             tries_virtual_time: !request.clock.virtual_time
                 && tested.properties().runs_side_by_side
+                && !tested.properties().is_of_compose_files
                 && cluster::netns::allows_virtual_time(),
             width,
             out: out.clone(),

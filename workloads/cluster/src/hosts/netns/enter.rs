@@ -9,6 +9,7 @@
 use super::Why;
 use super::run_folders::Folders;
 use crate::linux::disk::Throttle;
+use crate::linux::tool::tool_path;
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
@@ -17,10 +18,9 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getegid, geteuid};
-use std::ffi::OsString;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio, exit};
 use std::sync::OnceLock;
 use std::{env, fmt, fs};
@@ -32,9 +32,6 @@ const PART: &str = "ASSAY_NETNS";
 const TRIED: &str = "tried";
 /// Environment variable with the id of the outermost process.
 const OUTER: &str = "ASSAY_OUTER_PID";
-
-/// Folders of the network tools, which are often missing in an ordinary user's search path.
-const TOOL_DIRS: [&str; 3] = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 
 static AVAILABLE: OnceLock<Result<(), Why>> = OnceLock::new();
 
@@ -150,13 +147,6 @@ fn visible() -> Result<(), Why> {
         }
     }
     Ok(())
-}
-
-/// The caller's search path, extended by the folders of the network tools.
-fn tool_path() -> OsString {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let dirs = env::split_paths(&path).chain(TOOL_DIRS.iter().map(PathBuf::from));
-    env::join_paths(dirs).unwrap_or(path)
 }
 
 /// Moves this program into its own namespaces. The program starts again there, with the same arguments and working

@@ -4,7 +4,7 @@ use super::super::host::{Compose, docker};
 use super::files::Files;
 use super::mapping::entries;
 use super::mounts::Mount;
-use super::volume;
+use super::{networks, volume};
 use cluster::ClusterError;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -35,6 +35,8 @@ pub struct Survey {
     pub replicas: Vec<Replica>,
     /// Time limit for a node to come up.
     pub start_limit: Duration,
+    /// Whether the files name subnets or addresses, which only one run at a time can have.
+    pub has_fixed_addresses: bool,
 }
 
 /// The merged files, with variables replaced, and with only the services that run.
@@ -77,6 +79,11 @@ impl Config {
             );
         }
         Ok(config)
+    }
+
+    pub(super) fn survey(&self, replicas: Vec<Replica>) -> Survey {
+        let has_fixed_addresses = networks::has_fixed_addresses(&self.merged);
+        Survey { replicas, start_limit: self.start_limit(), has_fixed_addresses }
     }
 
     async fn resolve(

@@ -1,6 +1,8 @@
 //! Copies of the folders and files of this machine that the services may write to.
 
 use super::super::daemon;
+use super::addresses;
+use super::networks::Move;
 use cluster::ClusterError;
 use cluster::linux::tool::run;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +12,8 @@ use std::{fs, io};
 
 /// Maximum size of a copy, in bytes. Each run makes its own.
 const BYTES_MAX: u64 = 1 << 30;
+/// A larger folder that no service writes to is not searched for addresses.
+const SETTINGS_BYTES_MAX: u64 = 16 << 20;
 /// Minimum size that a file counts with, in bytes. It bounds the number of files.
 const BLOCK_BYTES: u64 = 4096;
 /// These hold interfaces of the kernel, and no data.
@@ -102,8 +106,12 @@ impl Copies {
         Ok(Source::Copy(copy))
     }
 
+    pub(super) fn move_addresses(&self, moves: &[Move]) -> Result<(), ClusterError> {
+        self.copies.iter().try_for_each(|(original, copy)| move_addresses(original, copy, moves))
+    }
+
     /// Gives a folder in a copy its first content again. Other paths stay as they are.
-    pub(super) async fn renew(&self, path: &Path) -> Result<(), ClusterError> {
+    pub(super) async fn renew(&self, path: &Path, moves: &[Move]) -> Result<(), ClusterError> {
         let original =
             |(original, copy): (&PathBuf, &PathBuf)| Some(original.join(path.strip_prefix(copy).ok()?));
         let Some(original) = self.copies.iter().find_map(original) else { return Ok(()) };
@@ -111,10 +119,28 @@ impl Copies {
         fs::remove_dir_all(path).map_err(clearing())?;
         let mut budget = BYTES_MAX;
         match spend(&original, &mut budget) {
-            Ok(_) => duplicate(&original, path).await,
+            Ok(_) => duplicate(&original, path).await.and_then(|()| move_addresses(&original, path, moves)),
             Err(_) => fs::create_dir(path).map_err(clearing()),
         }
     }
+}
+
+/// Whether a path that no service writes to needs a copy anyway, since it has addresses with these prefixes.
+pub(super) fn has_addresses(path: &str, prefixes: &[String]) -> bool {
+    let path = resolved(Path::new(path));
+    let mut budget = SETTINGS_BYTES_MAX;
+    !prefixes.is_empty()
+        && OF_KERNEL.iter().all(|top| !path.starts_with(top))
+        && spend(&path, &mut budget).is_ok_and(|fits| fits)
+        && addresses::are_in(&path, prefixes)
+}
+
+fn move_addresses(original: &Path, copy: &Path, moves: &[Move]) -> Result<(), ClusterError> {
+    if moves.is_empty() {
+        return Ok(());
+    }
+    let changing = ClusterError::io(format!("changing the addresses in the copy of {}", original.display()));
+    addresses::change(original, copy, moves).map_err(changing)
 }
 
 /// The path without links, as far as it exists.
@@ -182,7 +208,7 @@ mod tests {
         let copy = top.join("copies/1/one");
         assert_eq!(source("data/one"), Source::Copy(copy.clone()));
         fs::write(copy.join("file"), "of the run").unwrap();
-        copies.renew(&copy).await.unwrap();
+        copies.renew(&copy, &[]).await.unwrap();
         assert_eq!(fs::read_to_string(copy.join("file")).unwrap(), "mine");
     }
 }

@@ -6,6 +6,7 @@ use cluster::Kind;
 use cluster::Lack;
 use cluster::hosts::preflight::{no_loop_devices, on_path};
 use cluster::linux::disk::Throttle;
+use cluster::linux::tool::tool_path;
 use cluster::testbed::Need;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -74,6 +75,6 @@ fn no_iptables() -> Option<String> {
 /// Tries a rule in a new network namespace, which ends with the command.
 fn no_payload() -> Option<String> {
     let rule = ["iptables", "-w", "-A", "INPUT", "-m", "bpf", "--bytecode", "1,6 0 0 0"];
-    (!succeeds(Command::new("unshare").arg("--net").args(rule)))
+    (!succeeds(Command::new("unshare").env("PATH", tool_path()).arg("--net").args(rule)))
         .then(|| "iptables cannot match payload; it needs the kernel module xt_bpf".to_owned())
 }

@@ -4,6 +4,7 @@
 //! network, volume, folder or image with the user's own. Compose creates and starts the containers of that project. The faults act
 //! on them through the engine.
 
+mod addresses;
 mod builds;
 mod clocks;
 mod config;
@@ -21,6 +22,7 @@ mod namespace;
 mod networks;
 mod others;
 mod readiness;
+mod route;
 mod scripts;
 mod services;
 mod setup;

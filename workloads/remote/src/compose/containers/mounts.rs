@@ -1,9 +1,13 @@
 //! Derives the volumes and mounted folders of a run, so that it writes to none of the user's.
 
-use super::copies::{Copies, Source};
+use super::copies::{Copies, Source, has_addresses};
 use super::mapping::entries;
+use super::networks;
 use serde_json::{Map, Value, json};
 use std::path::Path;
+
+/// The sections whose entries may name a `file` of this machine.
+const FILE_SECTIONS: [&str; 2] = ["configs", "secrets"];
 
 /// An entry in `volumes` of a service.
 #[derive(Clone, Debug)]
@@ -59,9 +63,19 @@ fn all(project: &Value) -> impl Iterator<Item = Mount> {
     entries(&project["services"]).flat_map(|(_, service)| Mount::all_of(service))
 }
 
-/// The paths of this machine that services may write to.
-pub(super) fn written_paths(project: &Value) -> Vec<String> {
-    all(project).filter(|mount| mount.is_writable).filter_map(|mount| mount.path()).collect()
+/// The paths of this machine that services may write to, and those with addresses that may have to change.
+pub(super) fn paths_to_copy(project: &Value) -> Vec<String> {
+    let prefixes = networks::fixed_prefixes(project);
+    let mounted = all(project).filter_map(|mount| Some((mount.path()?, mount.is_writable)));
+    let of_files = FILE_SECTIONS.iter().flat_map(|section| entries(&project[section]));
+    let named = of_files.filter_map(|(_, entry)| Some((file_of(entry)?, false)));
+    let needed =
+        mounted.chain(named).filter(|(path, is_written)| *is_written || has_addresses(path, &prefixes));
+    needed.map(|(path, _)| path).collect()
+}
+
+fn file_of(entry: &Value) -> Option<String> {
+    Some(entry["file"].as_str()?.replace("$$", "$"))
 }
 
 /// Makes every volume an empty one of the project, except those from elsewhere that no service can write to.
@@ -103,6 +117,15 @@ pub(super) fn use_copies(project: &mut Value, copies: &Copies) -> std::io::Resul
                     *entry = format!("{}:{}:ro", mount.source.unwrap_or_default(), mount.target).into()
                 }
                 Source::Unchanged => {}
+            }
+        }
+    }
+    for section in FILE_SECTIONS {
+        for (_, entry) in project.get_mut(section).and_then(Value::as_object_mut).into_iter().flatten() {
+            // Compose reports a missing file.
+            let Some(file) = file_of(entry).filter(|file| Path::new(file).exists()) else { continue };
+            if let Source::Copy(copy) = copies.source(Path::new(&file))? {
+                entry["file"] = copy.to_string_lossy().replace('$', "$$").into();
             }
         }
     }

@@ -7,7 +7,7 @@ use super::super::labels::PROJECT;
 use cluster::linux::iptables::PROBE_PORTS;
 use cluster::linux::place::Place;
 use cluster::linux::probe::{ACCEPT_RETRY, Responder};
-use cluster::linux::tool::{run, run_in};
+use cluster::linux::tool::{run, run_in, tool_path};
 use cluster::{ClusterError, Probe};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -64,7 +64,9 @@ impl Namespace {
         input: &str,
     ) -> Result<String, ClusterError> {
         match self {
-            Namespace::Thread(place) => run_in(place, Command::new(program).args(words), input).await,
+            Namespace::Thread(place) => {
+                run_in(place, Command::new(program).env("PATH", tool_path()).args(words), input).await
+            }
             Namespace::Sidecar(id) => {
                 run(Command::new("docker").args(["exec", "--interactive", id, program]).args(words), input)
                     .await

@@ -20,13 +20,18 @@ impl Move {
     pub(super) fn note(&self) -> String {
         let Move { old, new, .. } = self;
         format!(
-            "the subnet {old} is in use, so the run has {new}; addresses are changed in the compose files, but not in mounted files"
+            "the subnet {old} is in use, so the run has {new}; addresses are changed in the compose files and in mounted texts, but not in images"
         )
     }
 
     /// Changes the addresses in all texts.
     pub(super) fn apply(&self, settings: &mut Value) {
-        let text = settings.to_string().replace(&self.old.to_string(), &self.new.to_string());
+        let moved = self.apply_to_text(&settings.to_string());
+        *settings = serde_json::from_str(&moved).expect("only digits in texts have changed");
+    }
+
+    pub(super) fn apply_to_text(&self, text: &str) -> String {
+        let text = text.replace(&self.old.to_string(), &self.new.to_string());
         let old = format!("{}.", self.prefix);
         let mut moved = String::new();
         for (at, part) in text.split(&old).enumerate() {
@@ -36,7 +41,7 @@ impl Move {
             }
             moved += part;
         }
-        *settings = serde_json::from_str(&moved).expect("only digits in texts have changed");
+        moved
     }
 }
 
@@ -89,6 +94,18 @@ pub(super) fn derive(
     }
     project["networks"] = networks.into();
     Ok(moves)
+}
+
+pub(super) fn has_fixed_addresses(project: &Value) -> bool {
+    entries(&project["networks"]).any(|(key, _)| {
+        wanted_subnet(project, key).is_some() || fixed(project, key, "ipv6_address").next().is_some()
+    })
+}
+
+/// The first three numbers of the IPv4 addresses that would change if their subnet is in use.
+pub(super) fn fixed_prefixes(project: &Value) -> Vec<String> {
+    let prefix = |key: &str| common_prefix(project, key, wanted_subnet(project, key)?).ok();
+    entries(&project["networks"]).filter_map(|(key, _)| prefix(key)).collect()
 }
 
 /// The settings of a network that tie it to nothing outside the project.

@@ -51,7 +51,9 @@ pub(super) async fn check(
     if let Some(command) = scripts::health_check(container) {
         let script = Script { limit: HEALTH_TIMEOUT, ..Script::default() };
         let output = script.run_as(command, |command| place.spawn(command)).await;
-        return output.map(|_| Evidence::Serves).map_err(|error| format!("its health check fails: {error}"));
+        return output.map(|_| Evidence::Serves).map_err(|error| {
+            format!("its health check, which `ready` in a system file can replace, fails: {error}")
+        });
     }
     if daemon::is_outside() {
         return Ok(Evidence::Runs);
@@ -84,12 +86,13 @@ pub(super) async fn settle(
 ) -> Result<Vec<String>, ClusterError> {
     let mut remarks = Vec::new();
     let mut has_failed = false;
+    let deadline = Instant::now() + limit;
     for node in nodes {
         if !node.has_restart_policy {
             continue;
         }
         if !has_failed {
-            let why = wait_until_up(engine, place, project, node, limit).await?;
+            let why = wait_until_up(engine, place, project, node, deadline).await?;
             remarks.extend(why.map(|why| format!("{} did not come up in time: {why}", node.service())));
         }
         let found = end_restarts(engine, &node.name).await;
@@ -103,19 +106,18 @@ pub(super) async fn settle(
     Ok(remarks.into_iter().map(|remark| format!("before the load, {remark}")).collect())
 }
 
-/// Also returns if waiting longer is of no use. At the limit, it returns why the node is not up.
+/// Also returns if waiting longer is of no use. At the deadline, it returns why the node is not up.
 async fn wait_until_up(
     engine: &Engine,
     place: &Place,
     project: &str,
     node: &Description,
-    limit: Duration,
+    deadline: Instant,
 ) -> Result<Option<String>, ClusterError> {
-    let begun = Instant::now();
     let (mut surveyed, mut latest) = (Instant::now(), (0, Instant::now()));
     loop {
         let answer = check(engine, place, node, true).await;
-        if answer == Ok(Evidence::Serves) || begun.elapsed() >= limit {
+        if answer == Ok(Evidence::Serves) || Instant::now() >= deadline {
             return Ok(answer.err());
         }
         let found = engine.inspect(&node.name).await;

@@ -99,7 +99,7 @@ impl Builder<'_> {
             services::hold_back(&mut content["services"], spare, is_node);
         }
         let folder = derived.project.copies();
-        own.copies = Copies::make(folder, &mounts::written_paths(&content), &mut own.notes).await?;
+        own.copies = Copies::make(folder, &mounts::paths_to_copy(&content), &mut own.notes).await?;
         mounts::use_copies(&mut content, &own.copies)
             .map_err(ClusterError::io("preparing the mounted folders"))?;
         for (node, replica) in self.replicas.iter().enumerate() {
@@ -180,6 +180,7 @@ impl Builder<'_> {
             let choice = u64::from(std::process::id()) * attempt;
             let moves = networks::derive(&mut complete, &nodes, used_subnets().await?, choice);
             own.moves = moves.map_err(|why| self.config.mistake(why))?;
+            own.copies.move_addresses(&own.moves)?;
             self.derived.edit(|content| *content = complete)?;
             match self.create_and_start(content).await {
                 Err(error) if error.to_string().contains("overlap") && attempt < ATTEMPTS => {

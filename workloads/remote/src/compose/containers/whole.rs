@@ -1,9 +1,8 @@
 //! A compose project from its creation to its removal.
 
 use super::super::container::Container;
-use super::super::daemon;
 use super::super::engine::Engine;
-use super::super::host::{Compose, Project, Watchdog, is_routed, socket};
+use super::super::host::{Compose, Project, Watchdog, socket};
 use super::config::{Config, Replica, Survey};
 use super::derived::Derived;
 use super::description::Description;
@@ -15,7 +14,7 @@ use super::services::{self, container_name};
 use super::setup::{Builder, Replacements, Setup};
 use super::shaping::Purpose;
 use super::starter::Starter;
-use super::{clocks, lack, mapping, others, readiness, scripts, volume};
+use super::{clocks, lack, mapping, others, readiness, route, scripts, volume};
 use async_trait::async_trait;
 use cluster::linux::disk::Disk;
 use cluster::linux::place::Place;
@@ -73,7 +72,7 @@ impl Containers {
             *no_disk =
                 config.data_folder(service, config.service(service)["image"].as_str(), data).await.err();
         }
-        Ok(Survey { replicas, start_limit: config.start_limit() })
+        Ok(config.survey(replicas))
     }
 
     /// Why containers on this machine cannot meet a need; `None` if they can, or if it is up to the store. Disks and data
@@ -95,8 +94,7 @@ impl Containers {
         let project = Project::new(compose);
         let engine = Engine::at(socket().await?.into());
         let config = Config::read(compose, &setup.files, &setup.services).await?;
-        let survey =
-            Survey { replicas: config.replicas(&setup.services)?, start_limit: config.start_limit() };
+        let survey = config.survey(config.replicas(&setup.services)?);
         let watchdog = Mutex::new(Some(Watchdog::post(&project)?));
         if setup.folder.as_os_str().is_empty() {
             setup.folder = project.make_folder()?;
@@ -119,7 +117,7 @@ impl Containers {
         let firewall =
             |container: &Description| Firewall::new(engine.clone(), project.name(), &container.name);
         let links = Arc::new(Links::new(descriptions.iter().map(firewall)));
-        check_route(&links).await?;
+        route::provide(&project, &links).await?;
         let mut started = descriptions.clone();
         started.retain(|container| setup.starts_at_first(container.service()));
         let remarks =
@@ -291,7 +289,7 @@ impl Containers {
         let shared: Vec<&str> = mounts.filter_map(|mount| mount["Source"].as_str()).collect();
         for source in volume::writable(container).filter_map(|mount| mount["Source"].as_str()) {
             if shared.iter().all(|other| !Path::new(other).starts_with(source)) {
-                self.own.copies.renew(Path::new(source)).await?;
+                self.own.copies.renew(Path::new(source), &self.own.moves).await?;
             }
         }
         volume::remove_named(self.project().name(), container).await
@@ -429,24 +427,5 @@ impl Hosts for Containers {
             ));
         }
         remarks
-    }
-}
-
-/// Fails if the containers' addresses exist only in a network of the daemon.
-async fn check_route(links: &Links) -> Result<(), ClusterError> {
-    links.is_up(NodeIndex(0)).await?;
-    match links.address(NodeIndex(0)) {
-        Some(IpAddr::V4(address)) if !is_routed(address) => Err(ClusterError::Docker {
-            doing: "connecting to the containers".to_owned(),
-            message: format!("there is no route to {address}, so adapters cannot reach them"),
-            remedy: if daemon::is_outside() {
-                "the daemon runs outside Assay's container or machine; start Assay's container with `--network host`"
-            } else {
-                "rootless Docker, rootless Podman and Docker Desktop hide the addresses of containers; use a daemon of root on \
-                 this machine"
-            }
-            .to_owned(),
-        }),
-        Some(_) | None => Ok(()),
     }
 }

@@ -1,5 +1,6 @@
 //! The compose project of one run on this host's docker.
 
+use super::super::daemon;
 use super::super::labels::{COMPOSE_PROJECT, PROJECT};
 use super::docker::{Compose, docker};
 use super::owner::Owner;
@@ -185,17 +186,29 @@ impl Project {
         }
     }
 
-    /// Removes what has compose's label of this project. Volumes and networks that existed before have another one.
-    pub(in super::super) async fn remove_labelled(&self) -> Result<(), ClusterError> {
+    /// The ids that a listing of docker has with compose's label of this project. Volumes and networks that existed before have
+    /// another one.
+    pub(in super::super) async fn labelled(&self, list: &[&str]) -> Result<Vec<String>, ClusterError> {
         let filter = format!("label={COMPOSE_PROJECT}={}", self.name);
+        let found = docker(list.iter().chain(&["--quiet", "--filter", &filter])).await?;
+        Ok(found.split_whitespace().map(str::to_owned).collect())
+    }
+
+    pub(in super::super) async fn remove_labelled(&self) -> Result<(), ClusterError> {
+        if let Some(own) = daemon::own_container() {
+            for network in self.labelled(&["network", "ls"]).await? {
+                // An error means that it has not joined. Otherwise the removal of the network reports it.
+                let _ = docker(["network", "disconnect", "--force", &network, &own]).await;
+            }
+        }
         for (list, remove) in [
             (&["ps", "--all"][..], &["rm", "--force", "--volumes"][..]),
             (&["network", "ls"], &["network", "rm"]),
             (&["volume", "ls"], &["volume", "rm"]),
         ] {
-            let found = docker(list.iter().chain(&["--quiet", "--filter", &filter])).await?;
+            let found = self.labelled(list).await?;
             if !found.is_empty() {
-                docker(remove.iter().copied().chain(found.split_whitespace())).await?;
+                docker(remove.iter().copied().chain(found.iter().map(String::as_str))).await?;
             }
         }
         Ok(())

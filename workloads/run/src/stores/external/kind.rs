@@ -62,7 +62,9 @@ impl StoreKind for Subject {
             fault_time: self.default_fault_time(),
             plans_by_turns: true,
             takes_heavy_load: false,
-            runs_side_by_side: self.placement().map_or(is_routed, |hosts| hosts.is(Kind::Netns)),
+            runs_side_by_side: self.has_movable_containers()
+                || self.placement().map_or(is_routed, |hosts| hosts.is(Kind::Netns)),
+            is_of_compose_files: self.compose_files().is_some(),
         }
     }
 
