@@ -234,8 +234,9 @@ async fn await_answer(
                 return Ok(json!({"pid": pid, "serves": "not yet, beside another fault"}));
             }
             Err(said) if start.elapsed() > testbed.database().limits().start => {
+                let log = last_lines(&testbed.log_tail(node));
                 return Err(FaultError::NotUndone(format!(
-                    "{node} does not answer after its start {after_ms} ms ago: {said}"
+                    "{node} does not answer after its start {after_ms} ms ago: {said}; the server's log ends: {log}"
                 )));
             }
             Err(_) => backoff.pause().await,
