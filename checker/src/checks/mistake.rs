@@ -169,7 +169,11 @@ impl<'a> Case<'a> {
     /// Whether no later answer has the write, and the final reads of several nodes agree on the older value.
     fn is_lost(&self, write: &Operation) -> bool {
         let (Some(old), Some((_, new))) = (found(self.failing), writes(write).pop()) else { return false };
-        let later = || self.of_key().filter(|one| one.invoked.i >= self.failing.invoked.i);
+        // The failing read may itself be a final one, and follow that of a node which has the write.
+        let is_later = |one: &&Operation| {
+            one.invoked.i >= self.failing.invoked.i || self.history.is_final(one) && precedes(write, one)
+        };
+        let later = || self.of_key().filter(is_later);
         let mut finals = later().filter(|one| self.history.is_final(one) && one.is_ok()).peekable();
         let first_node = finals.peek().map(|read| &read.node);
         let finals: Vec<&Operation> = finals.collect();

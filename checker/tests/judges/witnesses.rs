@@ -211,6 +211,14 @@ fn first_sentence_names_the_mistake() {
         ),
         (
             sentence(&|script| {
+                script.write(0, "k", 2, 0).phase("final");
+                read(script, 3, 2);
+                (1..3).for_each(|process| read(script, process, 1));
+            }),
+            "stale read of key k",
+        ),
+        (
+            sentence(&|script| {
                 read(script.invoke(3, "write", "k", json!(2)).info(3), 1, 2);
                 read(script.write(0, "k", 3, 0), 1, 2);
             }),
