@@ -125,12 +125,17 @@ async fn wait_until_up(
         if state.pid == 0 || state.pid != latest.0 {
             latest = (state.pid, Instant::now());
         }
-        if !state.running || latest.1.elapsed() > STEADY && scripts::health_check(node).is_none() {
+        let is_steady = latest.1.elapsed() > STEADY;
+        if !state.running || is_steady && scripts::health_check(node).is_none() {
             break;
         }
         if surveyed.elapsed() >= starting::SURVEY_EVERY {
             let all = others::describe_all(engine, project).await?;
-            if is_stuck(&all) {
+            // Compose ignores a wrong check on which no service depends, so many files have one.
+            let is_unhealthy = |found: &Value| {
+                Description::of(found).name == node.name && found["State"]["Health"]["Status"] == "unhealthy"
+            };
+            if is_stuck(&all) || is_steady && all.iter().any(is_unhealthy) {
                 break;
             }
             let troubles = others::troubles(&all).await;
