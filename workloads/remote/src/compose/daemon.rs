@@ -1,18 +1,14 @@
-//! The place of this process relative to the docker daemon: beside it, in one of its containers, or outside its namespaces.
+//! The place of this process relative to the docker daemon: beside it, or in one of its containers.
 
-use super::host::socket;
-use cluster::ClusterError;
-use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::sockopt::PeerCredentials;
 use nix::sys::socket::{UnixCredentials, getsockopt};
 use nix::unistd::geteuid;
-use std::fs::{self, File};
 use std::os::unix::net::UnixStream;
 use std::sync::LazyLock;
-use std::{env, io};
+use std::{env, fs};
 
 /// The process that listens on a socket.
-fn listener(socket: &str) -> Option<UnixCredentials> {
+pub(super) fn listener(socket: &str) -> Option<UnixCredentials> {
     getsockopt(&UnixStream::connect(socket).ok()?, PeerCredentials).ok()
 }
 
@@ -31,32 +27,6 @@ pub(super) fn is_outside() -> bool {
 /// Whether this process can enter the namespaces of containers, and signal their processes.
 pub(super) fn can_enter() -> bool {
     geteuid().is_root() && !is_outside()
-}
-
-/// Moves this process into the namespaces of the user's rootless daemon, if there is one. The containers' addresses exist only there.
-/// Source: Docker's manual, "Rootless mode", known limitations.
-///
-/// Must be called before any thread starts.
-///
-/// # Errors
-/// The kernel's refusal.
-pub async fn join_rootless_daemon() -> Result<(), ClusterError> {
-    if geteuid().is_root() {
-        return Ok(());
-    }
-    // The first use of docker reports a daemon that does not answer.
-    let peer = socket().await.ok().as_deref().and_then(listener);
-    let Some(daemon) = peer.filter(|peer| peer.uid() == geteuid().as_raw()) else { return Ok(()) };
-    let [user, network] = ["user", "net"].map(|kind| format!("/proc/{}/ns/{kind}", daemon.pid()));
-    let own = fs::read_link("/proc/self/ns/net").ok();
-    if !fs::read_link(&network).is_ok_and(|other| Some(other) != own) {
-        return Ok(());
-    }
-    let join = || -> io::Result<()> {
-        setns(File::open(user)?, CloneFlags::CLONE_NEWUSER)?;
-        Ok(setns(File::open(network)?, CloneFlags::CLONE_NEWNET)?)
-    };
-    join().map_err(ClusterError::io("entering the network of the rootless docker daemon"))
 }
 
 /// The id of the container whose network this process has, if the daemon is outside.

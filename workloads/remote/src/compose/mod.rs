@@ -26,11 +26,10 @@ mod machine;
 mod server;
 
 pub use containers::{Containers, Files, Likely, Replica, Setup, Survey, Variables};
-pub use daemon::join_rootless_daemon;
 pub(crate) use fleet::Fleet;
 pub use fleet::NODES_MAX;
 pub use host::sweep;
-pub use host::{Front, WATCHDOG, free_subnet, watch};
+pub use host::{Front, WATCHDOG, free_subnet, join_rootless_daemon, watch};
 pub use images::server_image;
 pub use inside::{PROGRAM, inside, leave};
 pub use machine::machine;
