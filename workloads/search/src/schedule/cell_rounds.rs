@@ -31,15 +31,14 @@ const TRIAL_SITUATIONS: u32 = 4;
 const BACKUPS_EVERY: u64 = 3;
 
 impl Schedule<'_> {
-    /// Whether the first cluster is still starting. Its start tells how long the rounds should be.
-    pub(super) fn awaits_first_start(&mut self) -> bool {
+    /// The start of the first cluster tells how long the rounds should be.
+    pub(super) fn notice_first_start(&mut self) {
         if let Some((_, begun)) = self.first_start.take_if(|(out, _)| trial::has_started(out)) {
             let start_up = begun.elapsed();
             announce(&format!("the store has started in {} s; its faults begin now", start_up.as_secs()));
             self.note_start_up(start_up);
             self.check_breadth();
         }
-        self.first_start.is_some()
     }
 
     /// A round on virtual time never waits, so two on one core would only delay each other.

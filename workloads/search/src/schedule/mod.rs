@@ -219,6 +219,8 @@ impl<'a> Schedule<'a> {
             if !self.owes_round() && !self.running.iter().any(|job| matches!(job, Job::Probe(_))) {
                 pool.wind_up_at(start + time_limit.mul_f64(1.0 + OVERTIME));
             }
+            // A pool without room asks for no order.
+            self.notice_first_start();
             status.show_steadily(&self.progress());
             if self.failure.is_some()
                 || self.unknown_in_a_row == UNKNOWN_MAX
@@ -354,7 +356,8 @@ impl<'a> Schedule<'a> {
     }
 
     fn next_order(&mut self) -> Option<Order<Job>> {
-        if self.awaits_first_start() {
+        self.notice_first_start();
+        if self.first_start.is_some() {
             return None;
         }
         let order = self.unconfirmed.pop().or_else(|| self.opening()).or_else(|| self.next_in_turn())?;
