@@ -1,4 +1,4 @@
-"""Defines the guarantees of docs/ready-models.md by brute force, and shares no check with the models.
+"""Defines the guarantees of docs/models.md by brute force, and shares no check with the models.
 
 Each definition searches for an order in which a single node gives the answers, and then compares the final states.
 """
