@@ -39,7 +39,8 @@ macro_rules! files {
 stores! {
     "consul": "stale-mode.scenario.toml";
     "dqlite": "build.sh" "cluster.py" "confirm_exec_twice.py" "confirm_open_transaction.go"
-        "confirm_open_transaction.sh" "confirm_shifted_answers.go" "confirm_shifted_answers.sh"
+        "confirm_open_transaction.sh" "confirm_overlapping_segments.py"
+        "confirm_shifted_answers.go" "confirm_shifted_answers.sh"
         "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go"
         "exec-twice.scenario.toml" "stale-segments.scenario.toml";
     "galera": "confirm_garbled_log.sh" "schema.sql" "start.sh" "garbled-log.scenario.toml";
@@ -57,7 +58,8 @@ stores! {
         "hidden-put.scenario.toml" "stale-listing.scenario.toml";
     "mongodb": "admin.py" "leader.py";
     "mysql": "my.cnf" "schema.sql";
-    "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py" "leader.py"
+    "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py"
+        "confirm_shifted_sequence.py" "leader.py"
         "rejected-write.scenario.toml" "repeated-write.scenario.toml";
     "nomad": "confirm_locks.py"
         "endless-lock.scenario.toml" "forgotten-ttl.scenario.toml"
