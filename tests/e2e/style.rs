@@ -38,3 +38,18 @@ fn poor_habits_do_not_spread() {
         );
     }
 }
+
+/// Packages share files through links, and no build of Rust notices a moved target.
+#[test]
+fn no_link_is_dangling() {
+    let mut folders =
+        ["checker", "examples", "server", "tests", "workloads"].map(|name| root().join(name)).to_vec();
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder).expect("a readable folder").map(|entry| entry.expect("an entry")) {
+            assert!(entry.path().exists(), "{} leads nowhere", entry.path().display());
+            if entry.file_type().expect("a type").is_dir() && entry.file_name() != "target" {
+                folders.push(entry.path());
+            }
+        }
+    }
+}

@@ -1,1 +1,1 @@
-../../program/models/assay_model.py
+../../../examples/models/assay_model.py
