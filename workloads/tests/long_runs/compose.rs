@@ -403,6 +403,20 @@ fn partition_of_a_users_file_cuts_ipv6_between_replicas() {
     assert_eq!(parts_of(run.0.id()), Vec::<String>::new());
 }
 
+/// With `docker pause`, Docker 20.10 hangs for good at about every fourth pause of this container.
+#[test]
+fn pauses_of_a_container_survive_its_health_checks() {
+    let Some(project) = UsersProject::new(8) else { return };
+    let db = "{init: true, volumes: [/data], healthcheck: {test: [CMD, /usr/bin/true], interval: 100ms}}";
+    fs::write(project.folder.path().join("b.yml"), format!("services: {{db: {db}, peer: {{scale: 0}}}}"))
+        .unwrap();
+    let mut run = project.run("--faults cpu --fault-time 3s --time-limit 5s");
+    assert!(matches!(run.0.wait().unwrap().code(), Some(0 | 3)));
+    let history = checker::History::load(&project.folder.path().join("out/lin-kv/history.jsonl")).unwrap();
+    let faults = history.faults();
+    assert!(!faults.is_empty() && faults.iter().all(|fault| fault.end.is_some()), "{faults:?}");
+}
+
 #[test]
 fn service_that_dies_at_each_restart_is_named_with_its_log() {
     let Some(project) = UsersProject::new(5) else { return };
@@ -504,16 +518,21 @@ fn system_file_with_compose_runs_on_a_copy_of_the_data() {
 fn run_in_a_job_container_joins_and_leaves_the_networks() {
     let Some(project) = UsersProject::new(7) else { return };
     let folder = project.folder.path().to_str().unwrap();
+    // The server is a child of the first process, so a script in the container must stop it.
+    let db = "{init: true, volumes: [/data, '/bin:/bin:ro']}";
+    fs::write(project.folder.path().join("b.yml"), format!("services: {{db: {db}}}")).unwrap();
     // The job's image is empty too, and takes its programs from this machine.
     let script = r#"exec docker run --rm --workdir "$0" --volume "$0:$0" --volume "$1:/assay:ro" --tmpfs /tmp --tmpfs /var/tmp \
         --volume /usr:/usr:ro --volume /bin:/bin:ro --volume /lib:/lib:ro --volume /lib64:/lib64:ro \
         --volume /var/run/docker.sock:/var/run/docker.sock --env PATH=/usr/bin:/usr/local/bin --env "IMAGE=$2" --env "SUBNET=$3" "$2" \
-        /assay run --compose-file a.yml --compose-file b.yml --nodes-from db --adapter ./adapter -w lin-kv --faults none \
-        --rate 30 --time-limit 1s --out out"#;
+        /assay run --compose-file a.yml --compose-file b.yml --nodes-from db --adapter ./adapter -w lin-kv --faults pause-all \
+        --fault-time 500ms --rate 30 --time-limit 2s --out out"#;
     let words = ["-c", script, folder, env!("CARGO_BIN_EXE_assay"), &project.image, &project.subnet];
     let output = Command::new("sh").args(words).output().unwrap();
     assert!(matches!(output.status.code(), Some(0 | 3)), "{output:?}");
-    assert!(project.read("lin-kv/history.jsonl").contains("\"ok\""), "{output:?}");
+    let history = checker::History::load(&project.folder.path().join("out/lin-kv/history.jsonl")).unwrap();
+    assert!(history.operations().iter().any(|operation| operation.is_ok()), "{output:?}");
+    assert!(history.faults().first().is_some_and(|fault| fault.end.is_some()), "{output:?}");
     let results = project.read("results.json");
     assert!(!results.contains("may be left"), "{results}");
 }

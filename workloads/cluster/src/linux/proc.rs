@@ -29,6 +29,20 @@ pub fn threads(pid: impl Display) -> Vec<u32> {
     numbers_in(&format!("/proc/{pid}/task"))
 }
 
+/// A process and its descendants, parents first. `visit` gets each one before its children are listed.
+pub fn family(first: u32, mut visit: impl FnMut(u32)) -> Vec<u32> {
+    let (mut all, mut at) = (vec![first], 0);
+    while let Some(&pid) = all.get(at) {
+        visit(pid);
+        for thread in threads(pid) {
+            let children = text(pid, &format!("task/{thread}/children"));
+            all.extend(children.split_whitespace().filter_map(|child| child.parse::<u32>().ok()));
+        }
+        at += 1;
+    }
+    all
+}
+
 /// The counters and the state of a process. The id of a thread gives that thread's state.
 pub fn stat(pid: impl Display) -> Option<Stat> {
     Stat::from_file(format!("/proc/{pid}/stat")).ok()

@@ -1,8 +1,8 @@
 //! A container as the server of a node.
 
-use super::daemon;
 use super::engine::{Engine, EngineError, Inspection, State};
 use super::follower::Follower;
+use super::{daemon, pause};
 use async_trait::async_trait;
 use cluster::linux::proc;
 use cluster::linux::process::log_tail;
@@ -11,14 +11,10 @@ use cluster::{ClusterError, Crash, Ended, MemoryLimit, Node, ProcessState};
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 /// Time limit for a container to end after SIGKILL.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Time limit for freezing a container, and delay between attempts.
-const FREEZE_TIMEOUT: Duration = Duration::from_secs(5);
-const FREEZE_PAUSE: Duration = Duration::from_millis(50);
 
 /// Minimum memory limit that docker accepts, in bytes. Source: docker run's reference.
 const MEMORY_MIN: u64 = 6 << 20;
@@ -62,6 +58,8 @@ pub(super) struct Container {
     pid: u32,
     /// Whether its end is expected.
     killed: bool,
+    /// Whether a fault has stopped its processes. Docker then still calls it running.
+    paused: bool,
     starts: u32,
     /// Copies its output to the node's log.
     follower: Option<Follower>,
@@ -81,6 +79,7 @@ impl Container {
             origin: Box::new(origin),
             pid: 0,
             killed: true,
+            paused: false,
             starts: 0,
             follower: None,
             noted: false,
@@ -96,7 +95,8 @@ impl Container {
 
     /// Copies the output of a new start, which came after `since` (from 1970).
     async fn follow(&mut self, node: &Node, what: &str, since: Duration) -> Result<(), ClusterError> {
-        (self.killed, self.noted, self.starts) = (false, false, self.starts + 1);
+        (self.killed, self.paused, self.noted) = (false, false, false);
+        self.starts += 1;
         let found = self.inspect("looking at").await?;
         self.pid = found.state.pid;
         let heading = format!("--- start {} of {}: {what}", self.starts, node.name);
@@ -155,6 +155,21 @@ impl Container {
         Ok(Some(ended(pid, &state)))
     }
 
+    async fn set_paused(&mut self, paused: bool) -> Result<ProcessState, ClusterError> {
+        let mut outcome = Ok(());
+        if let ProcessState::Running { pid } | ProcessState::Paused { pid } = self.state().await {
+            // After an error, some processes may be stopped.
+            self.paused = true;
+            outcome = pause::set(&self.engine, &self.name, pid, paused).await;
+            self.paused = paused || outcome.is_err();
+        }
+        match self.state().await {
+            // That explains an error.
+            ended @ (ProcessState::Killed | ProcessState::Exited { .. }) => Ok(ended),
+            state => outcome.map(|()| state),
+        }
+    }
+
     async fn note_crash(&mut self, node: &Node) {
         if self.noted {
             return;
@@ -198,7 +213,7 @@ impl Server for Container {
             }
         };
         self.pid = state.pid;
-        match (state.running, state.paused) {
+        match (state.running, state.paused || self.paused) {
             (true, true) => ProcessState::Paused { pid: state.pid },
             (true, false) => ProcessState::Running { pid: state.pid },
             (false, _) if self.killed => ProcessState::Killed,
@@ -220,19 +235,7 @@ impl Server for Container {
 
     /// The first process and its descendants. Orphans are among them, because it adopts them.
     fn pids(&self) -> Vec<u32> {
-        // A harness in a container has other process ids than the engine.
-        if self.pid == 0 || !daemon::can_enter() || super::inside() {
-            return Vec::new();
-        }
-        let (mut all, mut at) = (vec![self.pid], 0);
-        while let Some(&pid) = all.get(at) {
-            for thread in proc::threads(pid) {
-                let children = proc::text(pid, &format!("task/{thread}/children"));
-                all.extend(children.split_whitespace().filter_map(|child| child.parse::<u32>().ok()));
-            }
-            at += 1;
-        }
-        all
+        if self.pid == 0 || !daemon::can_signal() { Vec::new() } else { proc::family(self.pid, drop) }
     }
 
     async fn kill(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError> {
@@ -245,26 +248,12 @@ impl Server for Container {
         self.signal(node, own.as_deref().filter(|own| !own.is_empty()).unwrap_or("TERM"), limit).await
     }
 
-    /// A process that waits for its disk cannot be frozen, and docker gives up after a fraction of a second.
     async fn pause(&mut self) -> Result<ProcessState, ClusterError> {
-        let begun = Instant::now();
-        loop {
-            match self.engine.pause(&self.name).await {
-                Err(error) if error.cannot_freeze() && begun.elapsed() < FREEZE_TIMEOUT => {
-                    sleep(FREEZE_PAUSE).await
-                }
-                // After a conflict the container is already paused, or does not run. Its state shows which.
-                Err(error) if !error.is_conflict() => return Err(self.failed("pausing")(error)),
-                Ok(()) | Err(_) => return Ok(self.state().await),
-            }
-        }
+        self.set_paused(true).await
     }
 
     async fn resume(&mut self) -> Result<ProcessState, ClusterError> {
-        if let ProcessState::Paused { .. } = self.state().await {
-            self.engine.unpause(&self.name).await.map_err(self.failed("resuming"))?;
-        }
-        Ok(self.state().await)
+        if self.paused { self.set_paused(false).await } else { Ok(self.state().await) }
     }
 
     fn expect_end(&mut self) {

@@ -24,9 +24,14 @@ pub(super) fn is_outside() -> bool {
     *IS_OUTSIDE
 }
 
-/// Whether this process can enter the namespaces of containers, and signal their processes.
+/// Whether this process can enter the namespaces of containers.
 pub(super) fn can_enter() -> bool {
     geteuid().is_root() && !is_outside()
+}
+
+/// Whether this process can signal the processes of containers. A harness in a container has other process ids than the daemon.
+pub(super) fn can_signal() -> bool {
+    can_enter() && !super::inside()
 }
 
 /// The id of the container whose network this process has, if the daemon is outside.

@@ -52,16 +52,6 @@ impl EngineError {
         matches!(self, EngineError::Refused { status: StatusCode::NOT_FOUND, .. })
     }
 
-    /// Whether the container's state made the request pointless, such as killing a container that has ended.
-    pub(super) fn is_conflict(&self) -> bool {
-        matches!(self, EngineError::Refused { status: StatusCode::CONFLICT, .. })
-    }
-
-    /// Whether the container could temporarily not be frozen. The text is runc's.
-    pub(super) fn cannot_freeze(&self) -> bool {
-        matches!(self, EngineError::Refused { message, .. } if message.contains("unable to freeze"))
-    }
-
     /// Converts the error, with a description of the action that failed.
     pub(super) fn during(self, doing: impl Into<String>) -> ClusterError {
         let (message, remedy) = match self {
@@ -131,6 +121,9 @@ pub(super) struct HostConfig {
     /// Limit for memory and swap together in bytes; -1 for none.
     #[serde(default)]
     pub(super) memory_swap: i64,
+    /// Empty if the container has a namespace of process ids to itself.
+    #[serde(default)]
+    pub(super) pid_mode: String,
 }
 
 /// The relevant resource usage of a container.
@@ -200,6 +193,12 @@ struct WithId {
 }
 
 #[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Top {
+    processes: Option<Vec<Vec<String>>>,
+}
+
+#[derive(Debug, Deserialize)]
 struct Complaint {
     message: String,
 }
@@ -260,14 +259,14 @@ impl Engine {
         self.post(&format!("/containers/{container}/kill?signal={signal}")).await
     }
 
-    /// Freezes every process of a container.
-    pub(super) async fn pause(&self, container: &str) -> Result<(), EngineError> {
-        self.post(&format!("/containers/{container}/pause")).await
-    }
-
-    /// Resumes a frozen container.
-    pub(super) async fn unpause(&self, container: &str) -> Result<(), EngineError> {
-        self.post(&format!("/containers/{container}/unpause")).await
+    /// These columns of `ps` for each process of a container. The ids are those on the engine's machine.
+    pub(super) async fn processes(
+        &self,
+        container: &str,
+        columns: &str,
+    ) -> Result<Vec<Vec<String>>, EngineError> {
+        let path = format!("/containers/{container}/top?ps_args={}", escaped(&format!("-o {columns}")));
+        Ok(self.get::<Top>(&path).await?.processes.unwrap_or_default())
     }
 
     /// Memory in use by a container, in bytes, that the kernel can reclaim only by killing processes.
@@ -515,7 +514,7 @@ mod tests {
     async fn a_refusal_keeps_the_engines_words() {
         let (engine, _asked, _dir) = answering("409 Conflict", r#"{"message":"is not running"}"#).await;
         let error = engine.kill("n1", "KILL").await.unwrap_err();
-        assert!(error.is_conflict() && !error.is_missing(), "{error:?}");
+        assert!(!error.is_missing(), "{error:?}");
         assert!(error.during("killing n1").to_string().contains("killing n1: is not running"));
     }
 

@@ -23,6 +23,7 @@ mod images;
 mod inside;
 mod labels;
 mod machine;
+mod pause;
 mod server;
 
 pub use containers::{Containers, Files, Likely, Replica, Setup, Survey, Variables};

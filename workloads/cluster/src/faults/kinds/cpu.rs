@@ -2,7 +2,7 @@
 //!
 //! For the process, the machine is slow, as if shared with a busy neighbour. It answers late, and a leader's heartbeats
 //! barely arrive in time. Alternating SIGSTOP and SIGCONT has the same effect as a quota of the kernel's scheduler, and
-//! only requires that we own the process. In a `compose` cluster, docker freezes the container repeatedly.
+//! only requires that we own the process.
 //!
 //! Proof: how often and how long the process was seen stopped. Undone when it runs again.
 

@@ -4,10 +4,7 @@
 //! the pause it does not know that time has passed. If the pause is longer than an election timeout, a leader resumes
 //! without knowing that it has been replaced. This only requires that we own the processes.
 //!
-//! In a `compose` cluster, docker freezes the container instead, which has the same effect.
-//!
-//! Proof: the state in /proc/PID/stat, `T` while stopped and a different one afterwards; for a container, the state
-//! according to docker.
+//! Proof: the state in /proc/PID/stat, `T` while stopped and a different one afterwards.
 
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing};
 use crate::faults::{Family, Target};

@@ -22,5 +22,6 @@ pub(crate) use stack::is_fatal;
 pub(crate) use stack::is_panic;
 pub use stack::last_words;
 pub use state::{Crash, Ended, ProcessState};
+pub use tree::pause_with_descendants;
 pub(crate) use tree::{SIGNAL_TIMEOUT, Tree, state};
 pub use watchdog::mark_prefix;

@@ -100,28 +100,7 @@ impl Tree {
             check_proc()?;
         }
         let all = if pause { self.stop_all() } else { self.signal_all(Signal::SIGCONT) };
-        let begun = Instant::now();
-        // A parent of `vfork` waits in the state `D` for its child, which is stopped too.
-        let fits_thread = |pid: Pid, thread: Pid| match state(thread) {
-            None | Some('Z' | 'X') => true,
-            Some('D') if pause => {
-                all.iter().any(|child| proc::stat(*child).is_some_and(|stat| stat.ppid == pid.as_raw()))
-            }
-            // A tracer holds the thread. It stops as soon as it is released.
-            Some('t') => true,
-            Some(state) => (state == 'T') == pause,
-        };
-        // A thread stops only after its system call, such as a sync.
-        let fits =
-            |pid: Pid| proc::threads(pid).into_iter().map(to_pid).all(|thread| fits_thread(pid, thread));
-        while let Some(other) = all.iter().find(|pid| !fits(**pid)) {
-            if begun.elapsed() > SIGNAL_TIMEOUT {
-                let text = format!("process {other} stays in the state {}", state(*other).unwrap_or('?'));
-                return Err(io::Error::new(io::ErrorKind::TimedOut, text));
-            }
-            sleep(POLL).await;
-        }
-        Ok(())
+        await_pause(&all, pause).await
     }
 
     /// The ids of all living processes, the first one first.
@@ -195,6 +174,48 @@ impl Drop for Tree {
             self.kill_all();
         }
     }
+}
+
+/// Stops or continues a process that another program has started, with its descendants, and waits for the effect.
+///
+/// # Errors
+/// If a process keeps its state.
+pub async fn pause_with_descendants(first: u32, pause: bool) -> io::Result<()> {
+    check_proc()?;
+    // A parent such as `su` stops itself when it sees a stopped child. So parents stop first, and continue last.
+    let all = if pause {
+        proc::family(first, |pid| send(to_pid(pid), Signal::SIGSTOP))
+    } else {
+        let all = proc::family(first, drop);
+        all.iter().rev().for_each(|pid| send(to_pid(*pid), Signal::SIGCONT));
+        all
+    };
+    await_pause(&all.into_iter().map(to_pid).collect(), pause).await
+}
+
+/// Waits until all processes are stopped, or none is.
+async fn await_pause(all: &BTreeSet<Pid>, pause: bool) -> io::Result<()> {
+    let begun = Instant::now();
+    // A parent of `vfork` waits in the state `D` for its child, which is stopped too.
+    let fits_thread = |pid: Pid, thread: Pid| match state(thread) {
+        None | Some('Z' | 'X') => true,
+        Some('D') if pause => {
+            all.iter().any(|child| proc::stat(*child).is_some_and(|stat| stat.ppid == pid.as_raw()))
+        }
+        // A tracer holds the thread. It stops as soon as it is released.
+        Some('t') => true,
+        Some(state) => (state == 'T') == pause,
+    };
+    // A thread stops only after its system call, such as a sync.
+    let fits = |pid: Pid| proc::threads(pid).into_iter().map(to_pid).all(|thread| fits_thread(pid, thread));
+    while let Some(other) = all.iter().find(|pid| !fits(**pid)) {
+        if begun.elapsed() > SIGNAL_TIMEOUT {
+            let text = format!("process {other} stays in the state {}", state(*other).unwrap_or('?'));
+            return Err(io::Error::new(io::ErrorKind::TimedOut, text));
+        }
+        sleep(POLL).await;
+    }
+    Ok(())
 }
 
 /// Fails if the processes cannot be listed. That takes two file descriptors.
