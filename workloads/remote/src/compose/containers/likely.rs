@@ -1,6 +1,6 @@
 //! Guesses which services of a compose file are the store.
 
-use super::super::host::Compose;
+use super::super::host::{Compose, docker};
 use super::config::{Config, count};
 use super::files::Files;
 use super::mapping::entries;
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 pub struct Likely {
     /// The services that are the store.
     pub nodes: Vec<String>,
-    /// The first port that one of them publishes or exposes, in its container.
+    /// The first port that one of them publishes or exposes, in its container; else the lowest one that their image exposes.
     pub port: Option<u16>,
 }
 
@@ -22,7 +22,17 @@ impl Likely {
     /// If docker or compose is missing, or the files have a mistake or no server.
     pub async fn in_files(files: &Files) -> Result<Likely, ClusterError> {
         let config = Config::read(Compose::find().await?, files, &[]).await?;
-        Likely::of(&config).ok_or_else(|| config.mistake("no service can be a node; add one with a network"))
+        let mut likely = Likely::of(&config)
+            .ok_or_else(|| config.mistake("no service can be a node; add one with a network"))?;
+        if likely.port.is_none()
+            && let Some(image) = config.service(&likely.nodes[0])["image"].as_str()
+        {
+            let format = "{{range $port, $_ := .Config.ExposedPorts}}{{println $port}}{{end}}";
+            // The image may not have been pulled or built yet.
+            let exposed = docker(["image", "inspect", "--format", format, image]).await.unwrap_or_default();
+            likely.port = exposed.lines().filter_map(|port| inner_port(&port.into())).min();
+        }
+        Ok(likely)
     }
 
     /// Takes the services of the image with the most containers. Among equals, it prefers those on which others depend, and
