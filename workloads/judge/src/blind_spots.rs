@@ -5,7 +5,7 @@ use super::{Case, Checked, Conclusion, FaultResult, early_timeout};
 use crate::words::cut;
 use checker::history::{Operation, Outcome};
 use checker::{AnomalyKind, History};
-use cluster::faults::{Fault, Target};
+use cluster::faults::{Family, Fault, Target};
 use std::collections::BTreeSet;
 
 /// The families whose faults end a server and start it again.
@@ -125,7 +125,16 @@ pub(super) fn of_faults(Case { observed, faults, workloads, .. }: &Case<'_>, fin
         let members = if terms.has_failover { &[][..] } else { &observed.nodes };
         let spared = [members, &observed.other_nodes].map(|nodes| never_killed(faults, nodes)).concat();
         if !spared.is_empty() {
-            findings.untested.push(format!("a kill of {}; raise --time-limit", spared.join(", ")));
+            let can_hit_any = |fault: Fault| {
+                fault.family() == Family::Kill
+                    && !matches!(fault, Fault::Kill(Target::Leader | Target::Follower))
+            };
+            let remedy = if terms.faults.iter().any(can_hit_any) {
+                "raise --time-limit"
+            } else {
+                "add `kill-one` to the faults"
+            };
+            findings.untested.push(format!("a kill of {}; {remedy}", spared.join(", ")));
         }
     }
     if terms.store.kills_some && !terms.faults.contains(Fault::Kill(Target::All)) && observed.nodes.len() > 1

@@ -68,7 +68,10 @@ pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut F
     let stalled = BTreeSet::from_iter(unknown_leaders.flat_map(|one| one.takeover.nodes.clone()));
     let stalled: Vec<_> = stalled.into_iter().collect();
     let failovers = failovers(&tried, &stalled);
-    if !tried.is_empty() {
+    // An anomaly may have ended the run before any fault had the time for a failover.
+    let has_anomaly = case.workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly);
+    let has_had_time = |one: &Tried<'_>| !has_anomaly || one.fault.is_added;
+    if !failovers.is_empty() || tried.iter().any(|one| is_leader_known || has_had_time(one)) {
         let faults = if is_leader_known || failovers.is_empty() {
             families(tried.iter().filter(|one| stalled.is_empty() || one.is_vain()))
         } else {
@@ -91,11 +94,9 @@ pub(super) fn are_told(case @ Case { observed, .. }: &Case<'_>, findings: &mut F
             && tried.iter().any(|one| one.fault.fault.family() == family && one.takeover.after.is_some())
     };
     let vain = || tried.iter().filter(|one| one.is_vain() && !has_outlasted(one.fault.fault.family()));
-    // An anomaly may have ended the run before any fault had the time for a failover.
-    let has_anomaly = case.workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly);
     if let Some(longest) = vain().map(|one| one.lasted).max()
         && observed.terms.has_failover
-        && (!has_anomaly || vain().any(|one| one.fault.is_added))
+        && vain().any(has_had_time)
     {
         let what = if failovers.is_empty() {
             findings.facts.push(Fact::NoFailover);

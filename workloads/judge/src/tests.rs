@@ -523,6 +523,15 @@ fn writes_during_a_fault_on_a_follower_are_no_failover() {
 }
 
 #[test]
+fn fault_that_an_anomaly_has_cut_short_says_nothing_of_failovers() {
+    let results = judged(|run| {
+        run.checked = Some(Conclusion::Anomaly);
+        run.depose(None).is_leader_known = false;
+    });
+    assert!(!results.notes.iter().any(|note| note.starts_with("failovers")), "{results:?}");
+}
+
+#[test]
 fn slow_failover_is_no_lack_of_service() {
     let mut run = Run::sound();
     run.fails = |request| FAULT_MS.contains(&request.ms);
@@ -578,8 +587,15 @@ fn faults_without_a_turn_are_no_doubt_beside_an_anomaly() {
 
 #[test]
 fn valid_names_its_blind_spots() {
-    let cases: [(Change, &str); 7] = [
-        (|run| run.observed.other_nodes.push("db".into()), "a kill of db"),
+    let cases: [(Change, &str); 8] = [
+        (|run| run.observed.other_nodes.push("db".into()), "a kill of db; raise"),
+        (
+            |run| {
+                run.terms().has_failover = false;
+                run.terms().faults = [fault("kill-leader")].into_iter().collect();
+            },
+            "a kill of n2, n3; add `kill-one`",
+        ),
         (|run| run.phase().has_sole_server = true, "the data of followers"),
         (|run| run.terms().has_failover = false, "a kill of n2, n3"),
         (|run| run.terms().store.kills_some = true, "never hits all nodes"),

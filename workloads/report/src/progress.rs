@@ -310,7 +310,7 @@ impl Shared {
         if let Some(left) = state.ends.and_then(|ends| ends.checked_duration_since(now)) {
             line.push_str(&format!(", {} s left", left.as_secs()));
         } else if state.ends.is_some() && !state.active.is_empty() {
-            line.push_str(", extended until its faults and failovers are done");
+            line.push_str(", waiting for the end of its faults");
         }
         if !state.tallies.is_empty() {
             let sum = state.tallies.iter().fold(Counts::default(), |sum, tally| sum.plus(tally.counts()));

@@ -144,7 +144,9 @@ fn failovers(faults: &str, is_leader_known: bool, times_ms: &[u64], stalled: &[S
         }
         (false, None) => format!("no leader is known; during {faults}, no other node took a write"),
         (false, Some([_, most])) => {
-            format!("no leader is known; during {faults}, the other nodes took writes after at most {most}")
+            format!(
+                "none is proved, since no leader is known; during {faults}, the other nodes took some writes after at most {most}"
+            )
         }
     }
 }
