@@ -39,6 +39,9 @@ pub(super) fn text(space: &Space, members: &[String], workload: &str) -> String 
         lagging: if may_lag { minority } else { 0 },
     };
     let mut paragraphs = Vec::new();
+    if script.lagging == 0 {
+        paragraphs.push(script.restart(&members[0]));
+    }
     if has_leader {
         let leader = Await::leader().named(script.first());
         paragraphs.push(vec![script.cast[1..].iter().fold(leader, |event, role| event.other(role)).into()]);
@@ -100,6 +103,17 @@ impl Script<'_> {
             losses: self.losses(),
             request,
         })
+    }
+
+    /// Without a catch-up, this gives the images older files, and the round the fault that its verdict needs.
+    fn restart(&self, member: &str) -> Vec<Step> {
+        let write = |key: &str| self.write(member, key).until_ok(self.patience());
+        vec![
+            write("earlier").count(EARLIER_WRITES).into(),
+            Break::kill("all").into(),
+            Step::heal("all"),
+            write("restarted").into(),
+        ]
     }
 
     fn catch_up(&self) -> Vec<Step> {
@@ -207,7 +221,8 @@ mod tests {
             let (found, text) = script(promise, overlap_max, members);
             assert_eq!(found.join(" "), losses, "{text}");
             assert_eq!(text.contains('!'), lags, "{text}");
-            assert_eq!(text.contains("  { kill"), lags, "{text}");
+            assert!(text.contains("  { kill"), "a round without a fault has no verdict: {text}");
+            assert_eq!(text.contains(r#"  { kill = "all""#), !lags, "{text}");
         }
     }
 }
