@@ -78,11 +78,18 @@ impl EpisodeRun {
     /// witness, it is the last episode that has begun.
     pub(crate) fn of_anomaly(all: &[EpisodeRun], results: &Results) -> Option<usize> {
         let (.., anomaly) = results.clearest_anomaly()?;
-        let during = |time_s: f64| {
-            all.iter().position(|episode_run| episode_run.has_begun() && episode_run.end_s >= time_s)
-        };
+        let during = |time_s: f64| EpisodeRun::at(all, time_s);
         let of_witness = anomaly.span_s.and_then(|[from_s, to_s]| during(to_s).or_else(|| during(from_s)));
         of_witness.or_else(|| all.iter().rposition(EpisodeRun::has_begun))
+    }
+
+    /// The episode in which the witness of the anomaly begins.
+    pub(crate) fn of_witness(all: &[EpisodeRun], results: &Results) -> Option<usize> {
+        EpisodeRun::at(all, results.clearest_anomaly()?.2.span_s?[0])
+    }
+
+    fn at(all: &[EpisodeRun], time_s: f64) -> Option<usize> {
+        all.iter().position(|episode_run| episode_run.has_begun() && episode_run.end_s >= time_s)
     }
 }
 
@@ -111,13 +118,17 @@ mod tests {
             .map(|one| [one.has_begun(), one.is_complete(), one.has_reached(0) && one.has_reached(1)])
             .collect();
         assert_eq!(states, [[true; 3], [true, true, false], [true, false, false], [false; 3]]);
-        for (span_s, episode) in
-            [(Some([1.5, 3.5]), 1), (Some([1.5, 9.0]), 0), (Some([8.0, 9.0]), 2), (None, 2)]
-        {
+        for (span_s, first, episode) in [
+            (Some([1.5, 3.5]), Some(0), 1),
+            (Some([1.5, 9.0]), Some(0), 0),
+            (Some([8.0, 9.0]), None, 2),
+            (None, None, 2),
+        ] {
             let anomalies = vec![Anomaly { span_s, ..Anomaly::default() }];
             let results =
                 Results { checks: vec![Check { anomalies, ..Check::default() }], ..Results::default() };
             assert_eq!(EpisodeRun::of_anomaly(&all, &results), Some(episode), "{span_s:?}");
+            assert_eq!(EpisodeRun::of_witness(&all, &results), first, "{span_s:?}");
         }
     }
 }

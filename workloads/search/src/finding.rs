@@ -163,7 +163,7 @@ impl Finding {
                 );
             }
             None if self.check.is_empty() => {}
-            None => all.push(format!("the store must pass the check `{}`", self.check)),
+            None => all.push(format!("the store must pass the check `{}` of its workload", self.check)),
         }
         let unusual =
             UNUSUAL_FAULTS.iter().filter(|(fault, _)| self.faults.iter().any(|other| other == fault));

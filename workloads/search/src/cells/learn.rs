@@ -82,7 +82,9 @@ impl Cells {
         self.failures.remove(&setup.turn);
         let runs = EpisodeRun::all(round, folder);
         // The first episode only waits for the store, and the last one ends the open requests.
-        let at_anomaly = EpisodeRun::of_anomaly(&runs, results).map(|at| at.clamp(1, entries.len()) - 1);
+        let entry_of = |episode: usize| episode.clamp(1, entries.len()) - 1;
+        let at_anomaly = EpisodeRun::of_anomaly(&runs, results).map(entry_of);
+        let at_witness = EpisodeRun::of_witness(&runs, results).map(entry_of);
         for (at, (entry, run)) in entries.iter().zip(runs.iter().skip(1)).enumerate() {
             let is_finding = at_anomaly == Some(at);
             if !is_finding && !run.is_complete() {
@@ -100,7 +102,11 @@ impl Cells {
             lesson.played += 1;
             lesson.arose += u64::from(arose);
             if is_finding {
-                lesson.at_anomaly = Some(entry.name.clone());
+                // A write may be lost long before a request misses it.
+                lesson.at_anomaly = Some(match at_witness.filter(|first| *first < at) {
+                    Some(first) => format!("{}; or a later one, up to {}", entries[first].name, entry.name),
+                    None => entry.name.clone(),
+                });
                 *self.findings.entry(setup.turn.clone()).or_default() += 1;
             }
             tracing::debug!(
