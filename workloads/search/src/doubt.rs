@@ -6,6 +6,8 @@ use run::request::Request;
 use run::runner::ASSERTIONS;
 use run::setup::rounds::VALUE_BYTES;
 
+/// Requests per second that overload no store. Most workloads of servers need them beside the steps of cells for their verdict.
+pub(super) const LIGHT_RATE: u64 = 5;
 /// Far below the time limit of a check.
 const QUICK_MS: u64 = 5000;
 /// The store did not recover, and the machine was too busy to blame it. No gentler run can tell more.
@@ -38,10 +40,7 @@ impl NoVerdict {
                     may_repeat: false,
                 });
             }
-            // A store that is stuck does not answer at all.
-            _ if may_be_slow && results.facts.iter().any(|fact| matches!(fact, Fact::MostlyLate { .. })) => {
-                "overloaded-store"
-            }
+            _ if may_be_slow && may_be_overloaded(request, results) => "overloaded-store",
             Conclusion::Anomaly => return None,
             // The search itself has ended the run, since one that the user interrupts does not count.
             Conclusion::Unknown if find(DoubtKind::Interrupted).is_some() => {
@@ -63,6 +62,13 @@ impl NoVerdict {
         };
         Some(NoVerdict { kind, sentence: results.sentence(), may_repeat: true })
     }
+}
+
+/// Late answers also come from a stuck store whose clients time out. They point to the load only if that was more than light.
+fn may_be_overloaded(request: &Request, results: &Results) -> bool {
+    let is_light =
+        request.has_steps() && (request.load.rate.is_none() || results.run.rate_per_s <= LIGHT_RATE);
+    !is_light && results.facts.iter().any(|fact| matches!(fact, Fact::MostlyLate { .. }))
 }
 
 /// Whether nothing is wrong with a run but that a check has seen too little. One that has run out of time would not profit from more.
@@ -111,6 +117,8 @@ pub(super) fn malformed(results: &Results) -> Option<(&'static str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::episodes::{Episode, set_episodes};
+    use harness::scenario::Step;
     use judge::{Anomaly, Check, Doubt};
 
     #[test]
@@ -135,6 +143,8 @@ mod tests {
         results.doubt(Doubt::new(DoubtKind::NotSettled, "n1 did not serve"));
         results.facts.push(Fact::MostlyLate { late: 3360, answers: 4724, deadline: "500ms".into() });
         assert!(NoVerdict::of(&Request::default(), &results, false).is_some_and(|doubt| doubt.may_repeat));
+        let cells = Request::default().with(|round| set_episodes(round, &[Episode::of(Step::sleep_ms(1))]));
+        assert!(NoVerdict::of(&cells, &results, false).is_some_and(|doubt| !doubt.may_repeat));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use super::situation::{Events, Situation};
 use super::turns::{Cells, Entry, Playing, Setup};
 use crate::acts::Stage;
 use crate::coverage::Coverage;
+use crate::doubt::LIGHT_RATE;
 use crate::episodes::{Episode, set_episodes};
 use crate::message_profile::MessageProfile;
 use crate::point::{Event, Point};
@@ -39,8 +40,6 @@ const SITUATIONS_MAX: usize = 60;
 const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
 /// A narrow promise rules out most variations.
 const DRAWS_MAX: usize = 8;
-/// Most workloads of servers need a light load beside the steps for their verdict.
-const LIGHT_RATE: u64 = 5;
 const RATE: u64 = 30;
 const BACKUP_RATE: u64 = 200;
 /// Some rounds have long values, so that a catch-up takes several messages.
