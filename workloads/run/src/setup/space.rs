@@ -22,6 +22,7 @@ const DEADLINES_MS: [u64; 3] = [500, 1000, 3000];
 const NO_VARIABLES: &str = "--vary is for the variables of a --program, a --system-file or a ready store";
 const OVERLAP_MAX: usize = 3;
 const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
+const WITHOUT: &str = "left out by --without";
 /// Memory of a node that does not state its need, and of the harness.
 const PROCESS_BYTES: u64 = 100 << 20;
 /// The same for a container, which may hold a virtual machine of Java or Erlang.
@@ -235,7 +236,8 @@ fn add_faults(
     let lacking =
         lacking.map(|(fault, lack)| (*fault, explain(request, tested, *fault, lack))).collect::<Vec<_>>();
     let lacking = lacking.iter().map(|(fault, why)| (*fault, why.as_str()));
-    let unpromised = possible.iter().filter(|fault| !promised.contains(*fault));
+    let is_tested = |fault: Fault| promised.contains(fault) || fault == FULL_DISK && space.may_fill_disk;
+    let unpromised = possible.iter().filter(|fault| !is_tested(*fault));
     let left_out: Vec<(Fault, &str)> = unpromised.map(|fault| (fault, beyond)).chain(lacking).collect();
     let is_whole = |family: Family, why| {
         all.iter()
@@ -264,9 +266,12 @@ fn remove_faults(names: &str, tested: &dyn StoreKind, space: &mut Space) -> Resu
     unwanted.extend(
         space.faults.iter().chain(space.virtual_faults.iter()).chain([FULL_DISK]).filter(is_of_named_family),
     );
-    space.remove_faults(|fault| unwanted.contains(&fault), "left out by --without");
+    space.remove_faults(|fault| unwanted.contains(&fault), WITHOUT);
     space.virtual_faults = space.virtual_faults.iter().filter(|fault| !unwanted.contains(fault)).collect();
-    space.may_fill_disk &= !unwanted.contains(&FULL_DISK) && space.allows("kill-one");
+    if space.may_fill_disk && (unwanted.contains(&FULL_DISK) || !space.allows("kill-one")) {
+        space.may_fill_disk = false;
+        space.leave_out(FULL_DISK, WITHOUT);
+    }
     space.named_faults.retain(|_, named| !named.iter().all(|fault| unwanted.contains(&fault)));
     Ok(())
 }
