@@ -1,6 +1,7 @@
 //! Starts a store: `prepare`, the servers, `setup`, and then the adapters.
 
 use crate::nodes::adapter::{Adapter, AdapterStart};
+use crate::nodes::scripts::Scripts;
 use crate::store::crash_text;
 use crate::{ComplaintKind, RunError, Store};
 use checker::sort::SharedSort;
@@ -9,7 +10,7 @@ use cluster::starting::{self, Excerpt};
 use cluster::testbed::Port;
 use cluster::{ClusterError, Crash, Kind, Node, NodeIndex, ProcessState};
 use futures_util::future::join_all;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -99,6 +100,7 @@ impl Store {
             findings.retain(|finding| finding.log.error().is_none_or(|error| !why.contains(error)));
             return Err(failed(with_findings(why, &findings)));
         }
+        self.wait_for_port().await.map_err(failed)?;
         self.start_adapters().await?;
         let is_ready = self.subject.has_own_client || self.wait_for_connections().await;
         // A power loss must not undo the setup.
@@ -240,6 +242,39 @@ impl Store {
         Ok(())
     }
 
+    /// A container is ready by its health check, which says nothing of the file's `port`. One listener is enough, since the services of
+    /// a compose file may each have a port of their own.
+    async fn wait_for_port(&self) -> Result<(), String> {
+        let Some(Scripts { file, .. }) = self.scripts.as_deref() else { return Ok(()) };
+        if file.compose.is_none() || file.ready.is_some() {
+            return Ok(());
+        }
+        let members = &self.testbed.nodes()[..self.subject.members];
+        let (begun, backoff) = (Instant::now(), Backoff::new(POLL));
+        loop {
+            let ports = join_all(members.iter().map(|node| self.testbed.hosts().knock(node))).await;
+            if ports.iter().any(|port| *port != Port::Refuses) {
+                return Ok(());
+            }
+            let addresses = self.testbed.other_addresses(NodeIndex(0)).await;
+            let ports: BTreeSet<String> =
+                addresses.iter().map(|address| address.port().to_string()).collect();
+            let mut why = format!("no node listens on port {}", file.port);
+            if !ports.is_empty() {
+                why += &format!(
+                    ", and {} listens on {}",
+                    members[0].name,
+                    starting::names(ports.iter().map(String::as_str))
+                );
+            }
+            if begun.elapsed() > file.start_limit() {
+                return Err(why + "; change `port`, or set `ready` if clients use no TCP");
+            }
+            starting::report(format!("waiting, since {why}"));
+            backoff.pause().await;
+        }
+    }
+
     /// The names of those `nodes` that are not ready now, with the reasons.
     async fn not_ready<'a>(&self, nodes: &'a [Node]) -> Vec<(&'a str, String)> {
         let answers = join_all(nodes.iter().map(|node| self.testbed.database().answers(node))).await;
@@ -322,12 +357,19 @@ impl Store {
         let (begun, Some(text)) = (Instant::now(), &scripts.file.leader) else { return Ok(()) };
         starting::report("waiting for a node on which `leader` succeeds".to_owned());
         let backoff = Backoff::new(4 * POLL);
+        let mut surveyed = begun;
         while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {
             if begun.elapsed() > scripts.file.start_limit() {
                 let failure = scripts.look(first, "leader", text).await.err();
                 let why =
                     failure.as_deref().unwrap_or("`start` in [time-limits] gives the election more time");
                 return Err(format!("no node leads after {} s; {why}", begun.elapsed().as_secs()));
+            }
+            if surveyed.elapsed() >= starting::SURVEY_EVERY
+                && let Err(why) = scripts.look(first, "leader", text).await
+            {
+                starting::report(format!("waiting for a leader; {why}"));
+                surveyed = Instant::now();
             }
             backoff.pause().await;
         }

@@ -27,9 +27,25 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path, remedy: &str) -> Result<T, 
     // A carriage return would become a part of the scripts.
     let text = text.replace("\r\n", "\n");
     toml::from_str(&text).map_err(|why| {
-        let invisible = text_file::invisible_character(&text, why.span().unwrap_or_default().start);
-        error(format!("{}{}{invisible}", why.to_string().trim_end(), suggestion(why.message())))
+        let at = why.span().unwrap_or_default().start;
+        let invisible = text_file::invisible_character(&text, at);
+        let mut hint = suggestion(why.message());
+        if hint.is_empty() && why.message().starts_with("unknown field") {
+            hint = table_above(&text, at).map_or(hint, |table| {
+                format!(
+                    "; the key is below {table}, and a key of the whole file must be above the first table"
+                )
+            });
+        }
+        error(format!("{}{hint}{invisible}", why.to_string().trim_end()))
     })
+}
+
+/// The header of the table that has the key at this offset, if the key begins its line.
+fn table_above(text: &str, at: usize) -> Option<&str> {
+    let before = text.get(..at).filter(|before| before.ends_with('\n'))?;
+    // Scripts have lines such as `[ -e file ]`.
+    before.lines().rev().map(str::trim_end).find(|line| line.starts_with('[') && !line.contains(' '))
 }
 
 /// Formats an error in serde's words for unknown fields.
@@ -49,5 +65,20 @@ pub fn suggestion(text: &str) -> String {
     match similar.max_by(|(one, _), (other, _)| one.total_cmp(other)) {
         Some((similarity, known)) if similarity >= SIMILAR => format!("; did you mean `{known}`?"),
         Some(_) | None => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn misplaced_key_is_told_its_table() {
+        let text = "port = 1\n[workloads.lin-kv]\nready = '''\n[ -e file ]\n'''\nfaults = []\n";
+        let above = |key: &str| table_above(text, text.find(key).unwrap());
+        assert_eq!(
+            [above("faults"), above("port"), above("lin-kv")],
+            [Some("[workloads.lin-kv]"), None, None]
+        );
     }
 }
