@@ -8,6 +8,7 @@ use report::rfc3339;
 use ring::digest::{SHA256, digest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -96,12 +97,15 @@ fn setting(name: &str, value: &str) -> String {
     format!("{name}={}", if may_be_secret(name, value) { "<hidden>" } else { value })
 }
 
-/// Only paths and short, plain values are safe to show, since URLs and lists of options may hold passwords.
+/// Only paths, addresses and short, plain values are safe to show, since URLs and lists of options may hold passwords.
 pub fn may_be_secret(name: &str, value: &str) -> bool {
     let is_plain = value.len() <= VALUE_CHARS_MAX
         && !value.contains("--")
         && value.chars().all(|letter| letter.is_ascii_alphanumeric() || " .,_-+".contains(letter));
-    (!is_plain || SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part)))
+    let are_addresses = value
+        .split([' ', ','])
+        .all(|word| word.parse::<IpAddr>().is_ok() || word.parse::<SocketAddr>().is_ok());
+    (!is_plain && !are_addresses || SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part)))
         && !secrets::recognise::is_path(value)
 }
 
@@ -113,6 +117,7 @@ mod tests {
     fn values_that_may_be_secrets_are_hidden() {
         assert_eq!(setting("ISOLATION", "repeatable read"), "ISOLATION=repeatable read");
         assert_eq!(setting("TLS_KEY", "/etc/db/key.pem"), "TLS_KEY=/etc/db/key.pem");
+        assert!(!may_be_secret("PEERS", "172.29.77.11 172.29.77.12:7000,[::1]:7000"));
         for (name, value) in [
             ("Root_Password", "a"),
             ("URL", "db://a:b@c"),
