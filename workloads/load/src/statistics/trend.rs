@@ -1,7 +1,7 @@
 //! Finds the runs of a series at which a figure has changed.
 //!
 //! Each run starts as a level of its own. The two neighbouring levels that differ least are merged, until all differences are both
-//! relevant and unlikely by chance.
+//! relevant and unlikely by chance. A single run that stands out from both its neighbours is an outlier, and no level.
 
 use super::compare::Rules;
 use super::correlation::{correlation_time, mean, variance};
@@ -105,8 +105,8 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
     if points.len() < 2 {
         return Vec::new();
     }
-    let values: Vec<f64> = points.iter().map(|runs| figure.value(runs)).collect();
-    let logs: Vec<f64> = values.iter().map(|value| figure.log(*value)).collect();
+    let mut values: Vec<f64> = points.iter().map(|runs| figure.value(runs)).collect();
+    let mut logs: Vec<f64> = values.iter().map(|value| figure.log(*value)).collect();
     // The few real steps hardly move the median of all steps. It is worth half as many degrees of freedom as their mean square.
     let between = median(logs.windows(2).map(|pair| (pair[1] - pair[0]).abs())) / MEDIAN_DISTANCE;
     let assumed = median(points.iter().copied().flatten().map(|run| figure.error(run))).max(NOISE_ASSUMED);
@@ -117,8 +117,32 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
     let chances = 2 * Figure::ALL.len() * (points.len() - 1);
     let least = student::quantile(rules.alpha / chances as f64, degrees) * (squares / degrees as f64).sqrt();
 
-    // The starts of the levels, and the end of the last one.
-    let mut borders: Vec<usize> = (0..=points.len()).collect();
+    let mut borders = levels(&logs, least, rules);
+    let is_outlier = |four: &&[usize]| {
+        let [before, own, after] = [0, 1, 2].map(|level| mean(&logs[four[level]..four[level + 1]]));
+        four[2] - four[1] == 1 && (own > before) == (own > after)
+    };
+    let outliers: Vec<usize> = borders.windows(4).filter(is_outlier).map(|four| four[1]).collect();
+    if !outliers.is_empty() {
+        for at in outliers {
+            logs[at] = logs[at - 1];
+            values[at] = values[at - 1];
+        }
+        borders = levels(&logs, least, rules);
+    }
+    let change = |three: &[usize]| Change {
+        figure,
+        at: three[1],
+        before: mean(&values[three[0]..three[1]]),
+        after: mean(&values[three[1]..three[2]]),
+    };
+    borders.windows(3).map(change).collect()
+}
+
+/// The starts of the levels, and the end of the last one. `least` is the smallest step between single runs that is unlikely by chance,
+/// divided by the root of 2.
+fn levels(logs: &[f64], least: f64, rules: Rules) -> Vec<usize> {
+    let mut borders: Vec<usize> = (0..=logs.len()).collect();
     loop {
         // A step is a change from a strength of 1 on.
         let strengths = borders.windows(3).map(|three| {
@@ -128,16 +152,9 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
         });
         match strengths.enumerate().min_by(|(_, one), (_, other)| one.total_cmp(other)) {
             Some((at, strength)) if strength < 1.0 => borders.remove(at + 1),
-            Some(_) | None => break,
+            Some(_) | None => return borders,
         };
     }
-    let change = |three: &[usize]| Change {
-        figure,
-        at: three[1],
-        before: mean(&values[three[0]..three[1]]),
-        after: mean(&values[three[1]..three[2]]),
-    };
-    borders.windows(3).map(change).collect()
 }
 
 /// The lower one of two middle values; 0 if there are none.
@@ -172,6 +189,7 @@ mod tests {
             (vec![1.0, 1.0, 2.0], vec![2]),
             ([[1.0; 6], [1.2; 6]].concat(), vec![6]),
             ([[1.0; 4], [1.5; 4], [1.0; 4]].concat(), vec![4, 8]),
+            ([&[1.0, 1.0, 2.0, 1.0][..], &[1.3; 4]].concat(), vec![4]),
         ] {
             let right = (0..200).filter(|seed| found(*seed, &levels, 0.03) == at).count();
             assert!(right >= 180, "{levels:?}: {right} of 200");
