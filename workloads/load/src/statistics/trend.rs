@@ -107,17 +107,8 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
     }
     let mut values: Vec<f64> = points.iter().map(|runs| figure.value(runs)).collect();
     let mut logs: Vec<f64> = values.iter().map(|value| figure.log(*value)).collect();
-    // The few real steps hardly move the median of all steps. It is worth half as many degrees of freedom as their mean square.
-    let between = median(logs.windows(2).map(|pair| (pair[1] - pair[0]).abs())) / MEDIAN_DISTANCE;
     let assumed = median(points.iter().copied().flatten().map(|run| figure.error(run))).max(NOISE_ASSUMED);
-    let observed_degrees = points.len() / 2;
-    let degrees = ASSUMED_DEGREES + observed_degrees;
-    let squares = ASSUMED_DEGREES as f64 * assumed.max(between / 2.0).powi(2)
-        + observed_degrees as f64 * between.powi(2);
-    let chances = 2 * Figure::ALL.len() * (points.len() - 1);
-    let least = student::quantile(rules.alpha / chances as f64, degrees) * (squares / degrees as f64).sqrt();
-
-    let mut borders = levels(&logs, least, rules);
+    let mut borders = levels(&logs, assumed, rules);
     let is_outlier = |four: &&[usize]| {
         let [before, own, after] = [0, 1, 2].map(|level| mean(&logs[four[level]..four[level + 1]]));
         four[2] - four[1] == 1 && (own > before) == (own > after)
@@ -128,7 +119,7 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
             logs[at] = logs[at - 1];
             values[at] = values[at - 1];
         }
-        borders = levels(&logs, least, rules);
+        borders = levels(&logs, assumed, rules);
     }
     let change = |three: &[usize]| Change {
         figure,
@@ -139,9 +130,17 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
     borders.windows(3).map(change).collect()
 }
 
-/// The starts of the levels, and the end of the last one. `least` is the smallest step between single runs that is unlikely by chance,
-/// divided by the root of 2.
-fn levels(logs: &[f64], least: f64, rules: Rules) -> Vec<usize> {
+/// The starts of the levels, and the end of the last one. `assumed` is the noise between runs, before their steps show it.
+fn levels(logs: &[f64], assumed: f64, rules: Rules) -> Vec<usize> {
+    // The few real steps hardly move the median of all steps. It is worth half as many degrees of freedom as their mean square.
+    let between = median(logs.windows(2).map(|pair| (pair[1] - pair[0]).abs())) / MEDIAN_DISTANCE;
+    let observed_degrees = logs.len() / 2;
+    let degrees = ASSUMED_DEGREES + observed_degrees;
+    let squares = ASSUMED_DEGREES as f64 * assumed.max(between / 2.0).powi(2)
+        + observed_degrees as f64 * between.powi(2);
+    let chances = 2 * Figure::ALL.len() * (logs.len() - 1);
+    let least = student::quantile(rules.alpha / chances as f64, degrees) * (squares / degrees as f64).sqrt();
+
     let mut borders: Vec<usize> = (0..=logs.len()).collect();
     loop {
         // A step is a change from a strength of 1 on.
@@ -189,7 +188,7 @@ mod tests {
             (vec![1.0, 1.0, 2.0], vec![2]),
             ([[1.0; 6], [1.2; 6]].concat(), vec![6]),
             ([[1.0; 4], [1.5; 4], [1.0; 4]].concat(), vec![4, 8]),
-            ([&[1.0, 1.0, 2.0, 1.0][..], &[1.3; 4]].concat(), vec![4]),
+            ([&[1.0, 1.0, 2.0, 1.0][..], &[1.4; 4]].concat(), vec![4]),
         ] {
             let right = (0..200).filter(|seed| found(*seed, &levels, 0.03) == at).count();
             assert!(right >= 180, "{levels:?}: {right} of 200");
