@@ -14,7 +14,7 @@ fn cpu_of(client: Client, clients: usize, puts: u64) -> Duration {
     let workload = Workload { preload: false, ..Workload::named("put").expect("it is known") };
     let load = Load::Closed { clients, operations_max: Some(puts) };
     let plan = Plan::new(vec![endpoint], workload, load, Duration::from_secs(3600));
-    let bench = Bench { plan, warmup: Duration::ZERO, client, watched: Vec::new() };
+    let bench = Bench { plan, client, watched: Vec::new() };
     let results = bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {});
     let (results, sum) = results.expect("nothing is written");
     assert_eq!((sum.ok(), sum.failed()), (puts, 0), "{:?}", results.error);

@@ -26,7 +26,7 @@ fn measure(behaviour: Behaviour, per_s: f64, duration: Duration, in_flight_max: 
         plan.in_flight_max = in_flight_max;
         // Late responses must be measured, and not count as timeouts.
         plan.deadline = Duration::from_secs(60);
-        let bench = Bench { plan, warmup: Duration::ZERO, client: Client::Raw, watched: Vec::new() };
+        let bench = Bench { plan, client: Client::Raw, watched: Vec::new() };
         let (results, _) = bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap();
         tries += 1;
         let lag_ms = results.generator.lag.p99_ms;
@@ -65,7 +65,7 @@ fn both_clients_measure_the_wait_in_a_queue() {
             let load = Load::Closed { clients: 10, operations_max: Some(500) };
             let plan =
                 Plan::new(vec![endpoint], Workload::named("put").unwrap(), load, Duration::from_secs(60));
-            let bench = Bench { plan, warmup: Duration::ZERO, client, watched: Vec::new() };
+            let bench = Bench { plan, client, watched: Vec::new() };
             bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap().0
         });
         let undisturbed = runs.by_ref().take(TRIES - 1).find(|results| results.per_s > 490.0);

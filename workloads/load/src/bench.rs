@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Instant, SystemTime};
 use std::{fmt, io};
 
 pub(super) const EVENT: &str = "watch-event";
@@ -45,10 +45,7 @@ impl fmt::Display for Client {
 /// Configuration of a benchmark run.
 #[derive(Clone, Debug)]
 pub struct Bench {
-    /// The load, including the warm-up.
     pub plan: Plan,
-    /// Duration of the warm-up, which is excluded from the results.
-    pub warmup: Duration,
     /// The client that sends the requests.
     pub client: Client,
     /// Servers whose resource usage is recorded.
@@ -108,7 +105,7 @@ impl Bench {
         let mut prepared = self.clone();
         prepared.prepare_through(adapters, stop)?;
         prepared.measure(adapters, dir, results, (end, stop), each, |due_events, take| match adapters {
-            Some(adapters) => adapters.measure(&prepared.plan, prepared.warmup, end, stop, take),
+            Some(adapters) => adapters.measure(&prepared.plan, end, stop, take),
             None => prepared.drive(due_events, end, stop, take),
         })
     }
@@ -199,7 +196,7 @@ impl Bench {
 
     fn collector(&self, names: Vec<&'static str>) -> Collected {
         let length_s = self.plan.interval.as_secs_f64();
-        let first = (self.warmup.as_secs_f64() / length_s).ceil() as u64;
+        let first = (self.plan.warmup.as_secs_f64() / length_s).ceil() as u64;
         let end = (self.plan.duration.as_secs_f64() / length_s) as u64;
         Collected::new(names, length_s, first, end, self.plan.workers)
     }
@@ -258,7 +255,7 @@ impl Bench {
         results.partial = stop.load(Ordering::Relaxed) || results.stopped_for_quota.is_some();
         results.target_per_s = match &self.plan.load {
             Load::Open { shape, .. } => {
-                let from = self.warmup.as_secs_f64();
+                let from = self.plan.warmup.as_secs_f64();
                 let to = end.seconds();
                 Some((shape.count_at(to) - shape.count_at(from)) / (to - from).max(f64::EPSILON))
             }

@@ -64,6 +64,8 @@ pub struct Plan {
     pub load: Load,
     /// Time during which operations start, including the warm-up.
     pub duration: Duration,
+    /// Duration of the warm-up, which is excluded from the results.
+    pub warmup: Duration,
     /// Maximum time until an operation is sent, and timeout of each of its calls.
     pub deadline: Duration,
     /// Length of a measurement interval.
@@ -95,6 +97,7 @@ impl Plan {
             load,
             duration,
             deadline: Duration::from_secs(5),
+            warmup: Duration::ZERO,
             interval: Duration::from_secs(1),
             connections: 8,
             workers: 1,
@@ -109,6 +112,15 @@ impl Plan {
 
     pub(super) fn end(&self) -> End {
         End::at(self.duration)
+    }
+
+    pub(super) fn warmup_ns(&self) -> u64 {
+        u64::try_from(self.warmup.as_nanos()).unwrap_or(u64::MAX)
+    }
+
+    /// The due time from which operations count. A closed loop has no later operations that would show a stall of its warm-up.
+    pub(super) fn first_due_ns(&self) -> u64 {
+        if matches!(self.load, Load::Open { .. }) { self.warmup_ns() } else { 0 }
     }
 
     /// Why the budget has ended the load, if it has.
@@ -241,6 +253,7 @@ impl Plan {
             interval_ns: ns(self.interval).max(1),
             end: end.clone(),
             deadline_ns: ns(self.deadline),
+            first_due_ns: self.first_due_ns(),
             in_flight_max: share(self.in_flight_max).max(1),
             budget: self.budget.clone(),
             sweep: self.sweep.clone(),

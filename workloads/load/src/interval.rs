@@ -2,6 +2,7 @@
 
 use super::http2::{Answer, Failure};
 use super::node_times::NodeTimes;
+use super::source::Token;
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
 
@@ -229,6 +230,23 @@ impl Interval {
         all
     }
 
+    /// Records the outcome of an operation that was sent. A success that was due before `first_due_ns` and ends after it is counted
+    /// without its times: only the slow operations of a warm-up outlast it, so they would be a biased sample.
+    pub(super) fn record_call(
+        &mut self,
+        token: &Token,
+        first_due_ns: u64,
+        now_ns: u64,
+        outcome: &Result<Answer, Failure>,
+    ) {
+        if outcome.is_ok() && token.due_ns < first_due_ns && now_ns >= first_due_ns {
+            self.ensure_tallies(usize::from(token.op) + 1);
+            self.tallies[usize::from(token.op)].ok += 1;
+        } else {
+            self.record(token.op, token.due_ns, Some(token.sent_ns), now_ns, outcome);
+        }
+    }
+
     /// Records the outcome of an operation. `sent_ns` is `None` if it was never sent.
     pub(super) fn record(
         &mut self,
@@ -264,6 +282,18 @@ impl Interval {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn success_that_outlasts_the_warm_up_has_no_response_time() {
+        let mut interval = Interval::new(1, 1);
+        for (due_ns, outcome) in
+            [(100, Ok(Answer::default())), (1000, Ok(Answer::default())), (900, Err(Failure::Deadline))]
+        {
+            interval.record_call(&Token::first(0, 0, due_ns, due_ns), 1000, 1100, &outcome);
+        }
+        assert_eq!((interval.ok(), interval.failed()), (2, 1));
+        assert_eq!((interval.all().response.len(), interval.all().response.max()), (2, 200));
+    }
 
     #[test]
     fn times_of_failures_travel_between_workers_and_add_up() {

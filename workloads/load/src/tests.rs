@@ -48,7 +48,7 @@ fn spent_budget_ends_the_load_before_the_next_write() {
         let budget = std::sync::Arc::<crate::WriteBudget>::default();
         budget.limit(20_000, "full".to_owned());
         let plan = Plan { budget: Some(budget), ..plan(&server, "put", load, Duration::from_secs(600)) };
-        let mut bench = Bench { plan, warmup: Duration::ZERO, client, watched: Vec::new() };
+        let mut bench = Bench { plan, client, watched: Vec::new() };
         std::sync::Arc::make_mut(&mut bench.plan.workload).preload = false;
         let (results, _) = bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap();
         assert!(results.partial && results.stopped_for_quota.as_deref() == Some("full"), "{results:?}");
@@ -172,7 +172,7 @@ fn raw_client_and_tonic_client_agree() {
         let load = Load::Closed { clients: 10, operations_max: Some(500) };
         let mut plan = plan(&server, "get=1,put=1", load, Duration::from_secs(60));
         plan.workload = std::sync::Arc::new(Workload { preload: false, ..(*plan.workload).clone() });
-        let bench = Bench { plan, warmup: Duration::ZERO, client, watched: Vec::new() };
+        let bench = Bench { plan, client, watched: Vec::new() };
         let (results, sum) =
             bench.run(None, BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap();
         assert_eq!((sum.ok(), sum.failed(), server.calls()), (500, 0, 500), "{client}: {:?}", sum.error);
@@ -193,7 +193,7 @@ fn run_ends_if_the_store_dies_during_preload() {
     let mut plan = Plan::new(vec![endpoint(&server)], workload, load, Duration::from_secs(60));
     plan.interval = Duration::from_millis(100);
     plan.deadline = Duration::from_millis(200);
-    let mut bench = Bench { plan, warmup: Duration::ZERO, client: Client::Raw, watched: Vec::new() };
+    let mut bench = Bench { plan, client: Client::Raw, watched: Vec::new() };
     let error = bench.prepare(&AtomicBool::new(false)).unwrap_err().to_string();
     assert!(error.contains("before the load"), "{error}");
 }
@@ -207,7 +207,7 @@ fn results_are_reported_even_if_files_cannot_be_written() {
     let load = Load::Closed { clients: 2, operations_max: Some(100) };
     let workload = Workload::named("put").unwrap();
     let plan = Plan::new(vec![endpoint(&server)], workload, load, Duration::from_secs(60));
-    let bench = Bench { plan, warmup: Duration::ZERO, client: Client::Raw, watched: Vec::new() };
+    let bench = Bench { plan, client: Client::Raw, watched: Vec::new() };
     let outcome = bench.run(Some(dir.path()), BenchResults::default(), &AtomicBool::new(false), |_| {});
     let (results, _) = outcome.unwrap();
     assert_eq!(results.all.ok, 100);
@@ -219,7 +219,11 @@ fn a_run_leaves_files_that_can_be_compared() {
     let server = NullServer::start(Behaviour::Echo).unwrap();
     let mut plan = plan(&server, "get=1,put=1", open(500.0), Duration::from_secs(4));
     plan.workload = std::sync::Arc::new(Workload { key_count: 100, ..(*plan.workload).clone() });
-    let bench = Bench { plan, warmup: Duration::from_secs(1), client: Client::Raw, watched: Vec::new() };
+    let bench = Bench {
+        plan: Plan { warmup: Duration::from_secs(1), ..plan },
+        client: Client::Raw,
+        watched: Vec::new(),
+    };
     let dir = tempfile::tempdir().unwrap();
     let (results, _) =
         bench.run(Some(dir.path()), BenchResults::default(), &AtomicBool::new(false), |_| {}).unwrap();

@@ -78,6 +78,8 @@ pub(super) struct Ledger {
     /// The start time on the clock that all threads share.
     pub start_ns: u64,
     pub deadline_ns: u64,
+    /// See [`Interval::record_call`].
+    pub first_due_ns: u64,
     pub pace: Pace,
     pub turn: Turn,
     pub in_flight: usize,
@@ -92,7 +94,7 @@ impl Ledger {
     }
 
     pub(super) fn end(&mut self, token: &Token, now: u64, outcome: &Result<Answer, Failure>) {
-        self.interval.record(token.op, token.due_ns, Some(token.sent_ns), now, outcome);
+        self.interval.record_call(token, self.first_due_ns, now, outcome);
         self.in_flight -= 1;
         if let Pace::Closed { idle, .. } = &mut self.pace {
             *idle += 1;

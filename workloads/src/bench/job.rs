@@ -301,7 +301,7 @@ impl Job for BenchJob {
         while self.generator.bench.plan.began.get().is_none() {
             sleep(BEGUN_POLL).await;
         }
-        sleep(self.generator.bench.warmup).await;
+        sleep(self.generator.bench.plan.warmup).await;
     }
 
     async fn load(self: Arc<Self>, _: Duration, may_end: Flag) -> io::Result<Sent> {

@@ -145,6 +145,8 @@ impl Session<'_> {
         figures.invalid.retain(|flaw| !invalid.contains(flaw));
         figures.invalid.splice(..0, invalid);
         figures.check = self.checked_keys.and_then(|keys| checked(&results.workloads[1..], keys));
+        // They have lines of their own.
+        let left_out = std::mem::take(&mut results.left_out);
         let sentence = match results.verdict {
             Conclusion::Valid if !figures.invalid.is_empty() => {
                 "the objective is met even with the lag of the generator".to_owned()
@@ -152,10 +154,21 @@ impl Session<'_> {
             Conclusion::Valid if figures.check.is_none() => {
                 "the figures are those of the store; its answers were not checked".to_owned()
             }
+            // An objective is missed, and not undecided, if no flaw can explain that. So it matters more than the flaws.
+            Conclusion::Unknown
+                if !results.doubts.is_empty()
+                    && results
+                        .doubts
+                        .iter()
+                        .all(|doubt| measured.flaws.iter().any(|flaw| flaw.sentence == doubt.sentence))
+                    && let Some(missed) = objectives.iter().find(|one| one.outcome == Outcome::Missed) =>
+            {
+                format!("{}: {}", missed.objective, missed.sentence)
+            }
             Conclusion::Valid | Conclusion::Unknown | Conclusion::Anomaly => results.sentence(),
         };
         let sentence = if results.lacks_failover() { format!("no failover; {sentence}") } else { sentence };
-        let Results { verdict, reasons, checks, faults: proofs, notes, left_out, .. } = results;
+        let Results { verdict, reasons, checks, faults: proofs, notes, .. } = results;
         JudgedBench {
             verdict,
             sentence,

@@ -125,7 +125,7 @@ impl<'a> Session<'a> {
 
     fn through_adapters(&self, generator: &mut Generator, nodes: Vec<String>, store: &Arc<external::Store>) {
         generator.requests = self.args.own_workload().map(|_| bench::SharedRequests::new(store));
-        generator.bench.watched = bench::behind_adapters(bench::testbed(store), store.adapter_count());
+        generator.bench.watched = bench::behind_adapters(store, &nodes);
         let adapters =
             bench::adapters(store, nodes, generator.requests.clone(), self.runtime.handle().clone());
         generator.route = Route::Adapters(Arc::new(adapters), Arc::clone(store));

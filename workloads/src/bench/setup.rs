@@ -10,14 +10,14 @@ use load::{self, Endpoint};
 use remote::Site;
 use run::failure::Failure;
 use run::request;
-use run::request::{Cluster, Flag, Request, flags_of};
+use run::request::{Cluster, Flag, Request, Running, flags_of};
 use run::runner::{PreparedStore, Recorded, RunSpec, Started, Stop};
 use run::setup::{Run, Setting, StoreKind};
 use run::stores;
 use run::stores::bench::access;
 use run::stores::etcd::EtcdApi;
 use run::stores::{Deployment, Member};
-use run::stores::{greet, open_here};
+use run::stores::{greet, open_here, open_running};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -152,8 +152,12 @@ impl BenchArgs {
         let mut request = Request { store, ..self.request() };
         request.hosts.cluster = if is_local { Cluster::Local } else { self.run.hosts.cluster };
         request.hosts.nodes = self.run.hosts.nodes.clone();
+        request.running = Running { access: self.access.clone(), ..self.run.running.clone() };
         let mut notes = Vec::new();
-        let subject = open_here(&request, &mut notes)?;
+        let subject = match open_running(&request, &mut notes)? {
+            Some(running) => running,
+            None => open_here(&request, &mut notes)?,
+        };
         let variables: String =
             request.store.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
         let details = Some(format!("{variables}, {} node(s), {}", subject.members(), subject.hosts_name()));
@@ -270,6 +274,7 @@ impl BenchArgs {
 fn selection(request: &Request, tested: &dyn StoreKind) -> Vec<(String, String)> {
     let named = Request::default().with(|named| {
         named.store.clone_from(&request.store);
+        named.running.endpoints.clone_from(&request.running.endpoints);
         named.network.clone_from(&request.network);
         named.network.latency = request.network.other_latency().cloned();
         named.load.workload_file.clone_from(&request.load.workload_file);

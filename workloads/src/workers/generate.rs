@@ -48,7 +48,8 @@ impl Job {
         };
         let plan =
             Plan { deadline, interval, connections, workers: given.threads, in_flight_max, seed, ..usual };
-        let mut bench = Bench { plan, warmup: given.warmup, client: Client::Raw, watched: Vec::new() };
+        let mut bench =
+            Bench { plan: Plan { warmup: given.warmup, ..plan }, client: Client::Raw, watched: Vec::new() };
         bench.prepare_part(part, stop).map_err(|error| Failure::Unknown(error.to_string()))?;
         let recorder =
             given.header.map(|header| Recorder::create_at(&folder.join(history::FILE), &header, origin));

@@ -73,7 +73,7 @@ impl Team {
                 header: header.clone().filter(|_| (index as u64) < checked_keys),
                 workload: (*plan.workload).clone(),
                 load: plan.load.clone(),
-                warmup: bench.warmup,
+                warmup: bench.plan.warmup,
                 duration: plan.duration,
                 deadline: plan.deadline,
                 interval: plan.interval,

@@ -130,6 +130,13 @@ fn login_is_in_no_output_and_no_process_list() {
     .exits(1);
     let arguments = folder.read("arguments");
     assert!(arguments.contains("--user\0app:") && !arguments.contains(MARK), "{arguments}");
+    let load = "--workload lin-kv --rate 20 --time-limit 1s --warmup 0s";
+    assay(&format!(
+        "bench --system-file store.toml {load} --endpoints {address} --user app:Hush7-user --out out/bench"
+    ))
+    .exits(3)
+    .says("20 failed");
+    assert!(folder.read("out/bench/results.json").contains(&format!("--endpoints {address}")));
     assay(&format!("run --endpoints ftp://app:Hush7-of-url@{address}")).exits(2);
     assay(&format!("run --nodes db://app:Hush7-of-url@{address} --rate db://app:Hush7-of-url@{address}"))
         .exits(2);

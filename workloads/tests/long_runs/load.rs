@@ -20,7 +20,7 @@ use std::time::Duration;
 fn bench(endpoint: Endpoint, workload: Workload, clients: usize, operations: u64) -> Bench {
     let load = Load::Closed { clients, operations_max: Some(operations) };
     let plan = Plan::new(vec![endpoint], workload, load, Duration::from_secs(60));
-    Bench { plan, warmup: Duration::ZERO, client: Client::Raw, watched: Vec::new() }
+    Bench { plan, client: Client::Raw, watched: Vec::new() }
 }
 
 fn run(bench: &Bench) -> (BenchResults, Interval) {

@@ -107,37 +107,23 @@ impl Adapters {
 
     /// Drives the store according to `plan`, and passes on each interval.
     pub(crate) fn drive(&self, plan: &Plan, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
-        self.carry(plan, Duration::ZERO, &plan.end(), stop, each);
+        self.carry(plan, &plan.end(), stop, each);
     }
 
     /// The same for the load whose [flaws](Adapters::flaws) are judged. Sweeps may follow before that.
-    pub(crate) fn measure(
-        &self,
-        plan: &Plan,
-        warmup: Duration,
-        end: &End,
-        stop: &AtomicBool,
-        each: &mut dyn FnMut(Interval),
-    ) {
-        self.carry(plan, warmup, end, stop, each);
+    pub(crate) fn measure(&self, plan: &Plan, end: &End, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
+        self.carry(plan, end, stop, each);
         let names = self.names(plan);
         let ongoing = &mut self.lock().0;
         ongoing.measured = (std::mem::take(&mut ongoing.waits), ongoing.inside.times(&names));
     }
 
-    fn carry(
-        &self,
-        plan: &Plan,
-        warmup: Duration,
-        end: &End,
-        stop: &AtomicBool,
-        each: &mut dyn FnMut(Interval),
-    ) {
+    fn carry(&self, plan: &Plan, end: &End, stop: &AtomicBool, each: &mut dyn FnMut(Interval)) {
         let ops = self.names(plan).len();
         let nodes = self.nodes.names().len();
         let (ongoing, requests) = &mut *self.lock();
         ongoing.waits = Waits::new(nodes);
-        ongoing.inside = Inside::new(nodes, u64::try_from(warmup.as_nanos()).unwrap_or(u64::MAX));
+        ongoing.inside = Inside::new(nodes, plan.warmup_ns());
         let generator = match requests {
             Some(requests) => Generator::Own(&mut **requests),
             None => {

@@ -60,6 +60,7 @@ pub(super) struct Pacer<C> {
     clock: LoadClock,
     began: Arc<OnceLock<Instant>>,
     interval_ns: u64,
+    first_due_ns: u64,
     end: End,
     schedule: Option<Schedule>,
     next_ns: Option<u64>,
@@ -93,6 +94,7 @@ impl<C: Caller> Pacer<C> {
             clock: LoadClock(Instant::now()),
             began: Arc::clone(&plan.began),
             interval_ns: ns(plan.interval).max(1),
+            first_due_ns: plan.first_due_ns(),
             end: end.clone(),
             next_ns: schedule.as_mut().and_then(Iterator::next),
             schedule,
@@ -193,7 +195,7 @@ impl<C: Caller> Pacer<C> {
             return;
         }
         let Outcome { token, at_ns, result, .. } = outcome;
-        self.interval.record(token.op, token.due_ns, Some(token.sent_ns), at_ns, &result);
+        self.interval.record_call(&token, self.first_due_ns, at_ns, &result);
         if self.schedule.is_none() {
             self.idle += 1;
         }

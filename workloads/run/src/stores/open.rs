@@ -37,22 +37,29 @@ fn behind_protocol(request: &Request, notes: &mut Vec<String>) -> Result<Subject
     if let Some(subject) = request.pods.open(remote.context.as_deref(), remote.image.as_deref(), adapter)? {
         return Ok(subject);
     }
-    if !request.running.endpoints.is_empty()
-        && let Some((mut file, name)) = request.store.read_system_file()?
-    {
-        let usage = |error| Failure::Usage(format!("--endpoints: {error}"));
-        let endpoints = Endpoints::new(
-            &request.running.endpoints,
-            request.running.access.credentials()?,
-            request.running.keep_keys,
-        );
-        file.connect_to(endpoints.map_err(usage)?).and_then(|()| file.check_machine(0)).map_err(usage)?;
-        return system(file, name, &request.store.env, Cluster::Local, None, notes);
+    if let Some(subject) = open_running(request, notes)? {
+        return Ok(subject);
     }
     match remote.site(request.hosts.cluster)? {
         Some(site) => open_on(request, site),
         None => open_here(request, notes),
     }
+}
+
+/// The cluster at `--endpoints`, if a system file says how to reach it.
+pub fn open_running(request: &Request, notes: &mut Vec<String>) -> Result<Option<Subject>, Failure> {
+    if request.running.endpoints.is_empty() {
+        return Ok(None);
+    }
+    let Some((mut file, name)) = request.store.read_system_file()? else { return Ok(None) };
+    let usage = |error| Failure::Usage(format!("--endpoints: {error}"));
+    let endpoints = Endpoints::new(
+        &request.running.endpoints,
+        request.running.access.credentials()?,
+        request.running.keep_keys,
+    );
+    file.connect_to(endpoints.map_err(usage)?).and_then(|()| file.check_machine(0)).map_err(usage)?;
+    system(file, name, &request.store.env, Cluster::Local, None, notes).map(Some)
 }
 
 fn with_etcd_api(request: &Request, notes: &mut Vec<String>) -> Result<EtcdApi, Failure> {

@@ -28,7 +28,7 @@ fn only_unset(value: &str) -> Result<bool, &'static str> {
 
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
-#[command(mut_group("subject", |group| group.conflicts_with_all(["endpoints", "suite"])))]
+#[command(mut_group("subject", |group| group.conflicts_with("suite")))]
 #[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
 #[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreName::named))))]
 #[command(mut_arg("own_client", |arg| arg.hide(true).value_parser(only_unset)))]
@@ -68,7 +68,7 @@ pub(crate) struct BenchArgs {
     /// Closed loop instead, with this number of clients. Each sends its next request after the last response.
     #[arg(long, value_name = "N", conflicts_with = "rate")]
     pub(crate) clients: Option<usize>,
-    /// Warm-up before the measurement, in whole seconds, at the rate with which --rate begins. Operations that end within it are ignored.
+    /// Warm-up before the measurement, in whole seconds, at the rate with which --rate begins. Its operations do not count.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration::parse)]
     pub(crate) warmup: Duration,
     /// Number of connections, spread over the nodes; with --on, of each worker.
@@ -405,6 +405,6 @@ impl BenchArgs {
             ClientArg::Raw => Client::Raw,
             ClientArg::Tonic => Client::Tonic,
         };
-        Bench { plan, warmup: self.warmup, client, watched: Vec::new() }
+        Bench { plan: Plan { warmup: self.warmup, ..plan }, client, watched: Vec::new() }
     }
 }

@@ -83,7 +83,23 @@ impl BenchArgs {
         let starts_server = systems.iter().any(|text| !text.starts_with("endpoints:"));
         let places_server =
             self.run.hosts.cluster != Cluster::Auto && !self.any_store(request::Store::has_system_file)?;
+        let is_running = !self.run.running.endpoints.is_empty();
         Ok(vec![
+            (
+                is_running && !self.store.has_system_file(),
+                "store program compose-file",
+                "--endpoints needs etcd's API, a --system-file or a ready store; leave one of them out",
+            ),
+            (
+                is_running && self.store.has_system_file(),
+                "vs",
+                "measure each running store alone, and give the folders to `assay compare`",
+            ),
+            (
+                is_running && self.store.has_system_file(),
+                "quota cacert cert key insecure-skip-tls-verify",
+                "it needs etcd's API; leave it out",
+            ),
             (adapters && self.check.is_none(), "level", "it belongs to --check"),
             (
                 self.first_system().starts_with("endpoints:"),
@@ -169,7 +185,11 @@ impl BenchArgs {
             (lacks_faults, "fault-time", "it belongs to --faults"),
             (!std::io::stderr().is_terminal(), "tui", "standard error is not a terminal"),
             (!systems.iter().any(|text| text == "etcd"), "etcd-bin", "it belongs to --store etcd; add that"),
-            (!has_running, "user keep-keys quota", "it belongs to --endpoints"),
+            (
+                !has_running && self.run.running.endpoints.is_empty(),
+                "user keep-keys quota",
+                "it belongs to --endpoints",
+            ),
             (!has_tls, "cacert cert key insecure-skip-tls-verify", "no endpoint begins with https://"),
             (has_running, "faults", "the running store cannot get them, and both stores need the same"),
             (!self.starts_store(), "nodes", "the store is already running"),

@@ -34,7 +34,11 @@ impl BenchArgs {
             |flag| Err(Failure::Usage(format!("--vs {kind}:{rest} needs {flag} for the first system")));
         match kind {
             "env" if !store.has_system_file() => return needs("--system-file"),
-            "env" => store.env.extend(variables(rest)?),
+            "env" => {
+                let changed = variables(rest)?;
+                store.env.retain(|(name, _)| changed.iter().all(|(other, _)| other != name));
+                store.env.extend(changed);
+            }
             "compose-file" if store.compose_file.is_empty() => return needs("--compose-file"),
             "compose-file" => store.compose_file = vec![file],
             "store" | "system-file" | "program" => {

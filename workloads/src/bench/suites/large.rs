@@ -81,7 +81,7 @@ fn figures(
     stop: &AtomicBool,
 ) -> Result<Figures, Failure> {
     let mut bench = closed(bench::endpoints(cluster)?, "put", CLIENTS, Client::Raw)?;
-    bench.warmup = Duration::ZERO;
+    bench.plan.warmup = Duration::ZERO;
     bench.plan.duration = STEP_LIMIT;
     bench.plan.load = Load::Closed { clients: CLIENTS, operations_max: Some(KEYS) };
     bench.plan.workload = Arc::new(Workload {

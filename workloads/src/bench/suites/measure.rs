@@ -59,7 +59,7 @@ pub(super) fn closed(
     let mut plan = Plan::new(endpoints, workload, load, WARMUP + MEASURED);
     // At most about thirty clients per connection, as in etcd's published benchmarks.
     plan.connections = (clients / 12).clamp(1, 32);
-    Ok(Bench { plan, warmup: WARMUP, client, watched: Vec::new() })
+    Ok(Bench { plan: Plan { warmup: WARMUP, ..plan }, client, watched: Vec::new() })
 }
 
 pub(super) fn stopped(stop: &AtomicBool) -> Result<(), Failure> {

@@ -18,6 +18,12 @@ use std::io::Write;
 const NOT_OPTIMISED: &str = "this build is not optimised, so the generator and Assay's server are several times slower \
                              than they can be; use `cargo run --release -- bench`";
 
+fn warn_if_not_optimised() {
+    if cfg!(debug_assertions) {
+        let _ = writeln!(secrets::stderr(), "assay: {NOT_OPTIMISED}");
+    }
+}
+
 pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
     let args = &args.with_workload_of_file()?.in_effect()?;
     print_notes(&args.notes);
@@ -28,13 +34,13 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
         return Ok(0);
     }
     log();
-    if cfg!(debug_assertions) {
-        let _ = writeln!(secrets::stderr(), "assay: {NOT_OPTIMISED}");
-    }
     if let Some(suite) = args.suite {
+        warn_if_not_optimised();
         return suite::run(suite, args);
     }
+    // It may start this program again, in namespaces.
     let session = Session::new(args, program)?;
+    warn_if_not_optimised();
     match (args.vs.as_ref().zip(session.second.as_ref()), &args.slo) {
         (Some((name, second)), _) => session.versus(name, second),
         (None, Some(slo)) => session.objective(slo),

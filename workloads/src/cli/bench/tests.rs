@@ -96,10 +96,10 @@ const MODES: [(char, &str); 12] = [
 const EFFECTS: &[(&str, &str)] = &[
     ("--store etcd", "lvhk"),
     ("--etcd-bin e", "vx"),
-    ("--endpoints store.invalid:1", "lvhk"),
+    ("--endpoints store.invalid:1", "slvhk"),
     ("--program p", "lvh"),
-    ("--store redis", "lvh"),
-    ("--system-file ../examples/redis/store.toml", "lvh"),
+    ("--store redis", "elvh"),
+    ("--system-file ../examples/redis/store.toml", "elvh"),
     ("--compose-file c --nodes-from db --adapter a", "lvh"),
     ("--nodes-from db", ""),
     ("--adapter a", ""),

@@ -1,6 +1,5 @@
 //! Lends the pipes of a store behind the protocol to the load generator.
 
-use cluster::testbed::Testbed;
 use external::{Generator, Loan, Store};
 use harness::Driver;
 use load::{self, ADAPTER_SUFFIX, Adapters};
@@ -20,10 +19,6 @@ pub fn adapters(
 ) -> Adapters {
     let nodes = Nodes { store: Arc::clone(store), names, runtime, pids: Mutex::default() };
     Adapters::new(Arc::new(nodes), requests.map(|requests| Box::new(requests) as _))
-}
-
-pub fn testbed(store: &Store) -> &Arc<Testbed> {
-    store.testbed().expect("a store that was started here has a testbed")
 }
 
 struct Nodes {
@@ -48,13 +43,11 @@ impl load::Nodes for Nodes {
         if let Some(pid) = known.get(name).filter(|pid| Path::new(&format!("/proc/{pid}")).exists()) {
             return Some(*pid);
         }
-        let testbed = testbed(&self.store);
-        let node = name.trim_end_matches(ADAPTER_SUFFIX);
-        let index = testbed.nodes().iter().find(|other| other.name == node)?.index;
-        let pids = if node == name {
-            self.runtime.block_on(testbed.pids(index))
+        let pids = if let Some(node) = name.strip_suffix(ADAPTER_SUFFIX) {
+            self.runtime.block_on(self.store.adapter_pids(self.names.iter().position(|other| other == node)?))
         } else {
-            self.runtime.block_on(self.store.adapter_pids(index.0))
+            let testbed = self.store.testbed()?;
+            self.runtime.block_on(testbed.pids(testbed.nodes().iter().find(|node| node.name == name)?.index))
         };
         known.insert(name.to_owned(), *pids.first()?);
         pids.first().copied()

@@ -1,8 +1,9 @@
 //! The servers that a benchmark sends its load to, and whose use of resources it records.
 
 use crate::failure::Failure;
-use cluster::testbed::Testbed;
 use cluster::{Cluster, ProcessState};
+use external::Store;
+use harness::Driver;
 use load::{ADAPTER_SUFFIX, Endpoint, MonitoredServer};
 
 pub fn endpoints(cluster: &Cluster) -> Result<Vec<Endpoint>, Failure> {
@@ -38,11 +39,13 @@ pub fn of_endpoint(endpoint: &Endpoint) -> MonitoredServer {
     MonitoredServer { name: endpoint.url.clone(), pid: None, address, data: None }
 }
 
-/// All nodes, and the adapters of the first `adapted` of them.
-pub fn behind_adapters(testbed: &Testbed, adapted: usize) -> Vec<MonitoredServer> {
+/// All nodes that the run has started, and the adapters. `names` are those of the nodes that get requests.
+pub fn behind_adapters(store: &Store, names: &[String]) -> Vec<MonitoredServer> {
     let monitored = |name, data| MonitoredServer { name, pid: None, address: None, data };
-    let nodes = testbed.nodes().iter();
-    let adapters =
-        nodes.clone().take(adapted).map(|node| monitored(format!("{}{ADAPTER_SUFFIX}", node.name), None));
+    let nodes = store.testbed().into_iter().flat_map(|testbed| testbed.nodes());
+    let adapters = names
+        .iter()
+        .take(store.adapter_count())
+        .map(|name| monitored(format!("{name}{ADAPTER_SUFFIX}"), None));
     nodes.map(|node| monitored(node.name.clone(), Some(node.data.clone()))).chain(adapters).collect()
 }
