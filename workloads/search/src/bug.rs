@@ -36,11 +36,15 @@ impl<'a> Bug<'a> {
             && other.cases.iter().all(|case| self.cases.iter().any(|own| own.covers(case)))
     }
 
-    /// The narrowest entry of `findings.toml` with which a search accepts it.
+    /// The entry of `findings.toml` with which a search accepts it.
     pub(super) fn entry(&self) -> Option<Proposal> {
         let resembles = self.finding.entry.as_ref()?.resembles.clone();
-        let cases = self.cases.iter().map(Case::to_string).collect();
-        Some(Proposal { name: self.cases.first()?.name(), cases, resembles })
+        let cases: Vec<Case> = self.cases.iter().map(Case::with_slowness_beside).collect();
+        Some(Proposal {
+            name: cases.first()?.name(),
+            cases: cases.iter().map(Case::to_string).collect(),
+            resembles,
+        })
     }
 }
 

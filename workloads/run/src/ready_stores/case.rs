@@ -14,6 +14,8 @@ const VICTIMS: [&str; 4] = ["-one", "-leader", "-follower", "-minority"];
 /// The beginning of the names of the faults that only choose the moments of another one.
 const TIMED: [(&str, &str); 3] =
     [("disk-power-loss-at-", "disk-power-loss"), ("syscall-kill-at-", "kill"), ("kill-loop", "kill")];
+/// Every search injects these, and they only make the store or its clients slow.
+const SLOWING: [&str; 2] = ["client-slow", "cpu"];
 const LOGGED_WORDS_MAX: usize = 24;
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -27,7 +29,7 @@ pub struct Case {
     /// The faults that ended during the witness. If there were no faults around it, the last one before it.
     #[serde(default, deserialize_with = "read_labels")]
     after: BTreeSet<String>,
-    /// Further faults that may be around the witness. Only a user can know that they play no part, so no printed entry has them.
+    /// Further faults that may be around the witness.
     #[serde(default, deserialize_with = "read_labels")]
     beside: BTreeSet<String>,
     /// The message of a crash or the name of an assertion, without its numbers. An entry may quote a part.
@@ -99,6 +101,14 @@ impl Case {
         case
     }
 
+    /// The same, but slow phases that had ended may be absent, if other faults remain. A witness that spans a whole round, as that of
+    /// a queue does, has them by chance.
+    pub fn with_slowness_beside(&self) -> Case {
+        let mut case = self.clone();
+        case.beside.extend(case.after.extract_if(.., |fault| SLOWING.contains(&fault.as_str())));
+        if case.faults().next().is_some() { case } else { self.clone() }
+    }
+
     /// Reads a case as it is displayed.
     pub fn parse(text: &str) -> Option<Case> {
         Case::deserialize(toml::de::ValueDeserializer::parse(text).ok()?).ok()
@@ -167,7 +177,9 @@ impl fmt::Display for Case {
         if !self.logged.is_empty() {
             write!(f, ", logged = {}", quoted(&self.logged))?;
         }
-        for (key, items) in [("during", &self.during), ("after", &self.after), ("settings", &self.settings)] {
+        let Case { during, after, beside, settings, .. } = self;
+        for (key, items) in [("during", during), ("after", after), ("beside", beside), ("settings", settings)]
+        {
             if !items.is_empty() {
                 write!(f, ", {key} = [{}]", items.iter().map(quoted).collect::<Vec<_>>().join(", "))?;
             }
@@ -215,6 +227,16 @@ mod tests {
         assert!(entry.accepts(&crash("2027/02/09 11:30:00 fatal: gap at 4 in /b/log")));
         assert!(!entry.accepts(&crash("fatal: bad checksum at 17 in /a/round-1/log")));
         assert!(!crash("").accepts(&entry));
+    }
+
+    #[test]
+    fn entry_needs_no_slow_phase_beside_another_fault() {
+        let after = |faults: &str| Case::parse(&format!("{{ anomaly = 'x', after = [{faults}] }}")).unwrap();
+        let entry = Case::parse(&after("'cpu', 'kill'").with_slowness_beside().to_string()).unwrap();
+        let accepted =
+            ["'kill'", "'cpu', 'kill'", "'cpu'", "'kill', 'pause'"].map(|seen| entry.accepts(&after(seen)));
+        assert_eq!(accepted, [true, true, false, false]);
+        assert_eq!(after("'cpu'").with_slowness_beside(), after("'cpu'"));
     }
 
     #[test]
