@@ -1,7 +1,7 @@
 //! Line charts of runs, searches and benchmarks as stretchable SVG. The x axis has the unit of the data, so zooming only changes the
 //! view box.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Height in SVG units; the style sheet sets the height on the screen.
 pub const HEIGHT: f64 = 100.0;
@@ -25,7 +25,7 @@ pub enum Scale {
 }
 
 /// The lines from 0 to `end` in front of `inner`, and the marks of the vertical axis.
-pub(super) fn chart(lines: &[Line<'_>], end: f64, y: &Axis, inner: &Markup) -> (Markup, Markup) {
+pub(super) fn chart(lines: &[Line<'_>], end: f64, y: &Axis, inner: &Html) -> (Html, Html) {
     let plot = html! {
         svg.plot viewBox=(format!("0 0 {end:.3} {HEIGHT}")) preserveAspectRatio="none" aria-hidden="true" {
             (inner)

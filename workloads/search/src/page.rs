@@ -13,7 +13,7 @@ use checker::sort::SharedSort;
 use judge::Conclusion;
 use judge::words::counted;
 use judge::words::cut;
-use maud::{Markup, html};
+use maud::{Html, html};
 use report::shell::quote;
 use report::{Across, Axis, HEIGHT, Head, Line};
 use std::path::Path;
@@ -91,7 +91,7 @@ impl Outcome {
         }
     }
 
-    fn tested(&self, out: &Path) -> Markup {
+    fn tested(&self, out: &Path) -> Html {
         let TimeAccount { sum, runs } = &self.time;
         html! { section #tested {
             h2 { "Tested" }
@@ -123,7 +123,7 @@ impl Outcome {
         } }
     }
 
-    fn not_tested(&self, out: &Path) -> Markup {
+    fn not_tested(&self, out: &Path) -> Html {
         let covered = &self.coverage;
         let never_held = covered.assertions.keys().filter(|name| self.has_never_held(name)).count();
         html! { section #not-tested {
@@ -156,7 +156,7 @@ impl Outcome {
         self.coverage.assertions.get(assertion) == Some(&0) && !self.coverage.broken.contains(assertion)
     }
 
-    fn covered(&self) -> Markup {
+    fn covered(&self) -> Html {
         let covered = &self.coverage;
         let growth = &covered.growth;
         let last_s = growth.steps.last().map_or(0.0, |step| step.at_s);
@@ -201,7 +201,7 @@ impl Outcome {
         } }
     }
 
-    fn assertions(&self) -> Markup {
+    fn assertions(&self) -> Html {
         let covered = &self.coverage;
         let mut all = Vec::from_iter(&covered.assertions);
         all.shared_sort_by_key(|(name, held)| (!covered.broken.contains(*name), **held));
@@ -229,7 +229,7 @@ impl Outcome {
 }
 
 impl Bug<'_> {
-    fn section(&self, out: &Path, program: &str) -> Markup {
+    fn section(&self, out: &Path, program: &str) -> Html {
         let finding = self.finding;
         let run = finding.exact.as_ref().unwrap_or(&finding.smallest);
         let replay = format!("{} run --replay {}", quote(program), quote(&out.join(run).to_string_lossy()));
@@ -279,7 +279,7 @@ impl Bug<'_> {
 }
 
 /// The name of a run below `out`, with a link if the run has a report.
-fn link(out: &Path, run: &Path) -> Markup {
+fn link(out: &Path, run: &Path) -> Html {
     let page = Path::new(".").join(run).join(report::PAGE);
     let name = run.to_string_lossy();
     html! { @if out.join(&page).is_file() { a href=(page.display()) { (visible(&name)) } } @else { (visible(&name)) } }
@@ -299,7 +299,7 @@ fn rising<'a>(name: &'a str, class: &'static str, mut amounts: Vec<(f64, u64)>, 
     Line { name, class, points }
 }
 
-fn table([what, unit]: [&str; 2], counts: &Counts, firsts: &FirstTimes) -> Markup {
+fn table([what, unit]: [&str; 2], counts: &Counts, firsts: &FirstTimes) -> Html {
     html! { @if !counts.is_empty() { div {
         table {
             tr { th { (what) } th.n { (unit) } th.n { "first at" } }
@@ -311,7 +311,7 @@ fn table([what, unit]: [&str; 2], counts: &Counts, firsts: &FirstTimes) -> Marku
     } } }
 }
 
-fn omitted(rows: usize) -> Markup {
+fn omitted(rows: usize) -> Html {
     html! { @if rows > ROWS_MAX { p.note { (rows - ROWS_MAX) " more are in " (report::RESULTS) "." } } }
 }
 

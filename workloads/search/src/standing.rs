@@ -7,7 +7,7 @@ use crate::outcome::Outcome;
 use checker::render::visible;
 use judge::Acceptance;
 use judge::words::cut;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const SENTENCE_CHARS: usize = 100;
 
@@ -67,7 +67,7 @@ impl Outcome {
     }
 
     /// The rows of [`Outcome::standing`] that have no section of their own on the page.
-    pub(super) fn standing_table(&self) -> Markup {
+    pub(super) fn standing_table(&self) -> Html {
         let mut rows = self.standing();
         rows.retain(|(label, _)| *label != "accepted");
         html! { @if !rows.is_empty() { section {
@@ -90,7 +90,7 @@ fn describe_accepted(finding: &Finding) -> String {
 
 impl Bug<'_> {
     /// Rows for the table of its section on the page.
-    pub(super) fn standing_rows(&self) -> Markup {
+    pub(super) fn standing_rows(&self) -> Html {
         let finding = self.finding;
         html! {
             tr { th { "state" } td { (finding.state.word()) } }

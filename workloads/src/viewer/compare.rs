@@ -2,7 +2,7 @@
 
 use super::index::href;
 use judge::{Conclusion, Results};
-use maud::{Markup, html};
+use maud::{Html, html};
 use report::{badge, differs, document, mark, service_by_fault};
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ pub(super) fn compare(a: (&str, &Results), b: (&str, &Results)) -> String {
     document("assay: A and B", &body)
 }
 
-fn link(path: &str) -> Markup {
+fn link(path: &str) -> Html {
     html! { a href=(href("files", path, "/report.html")) { (path) } }
 }
 
@@ -46,11 +46,11 @@ fn verdict(results: &Results) -> String {
     format!("{} {}", mark(results.verdict), results.verdict)
 }
 
-fn words(what: &str, a: &str, b: &str) -> Markup {
+fn words(what: &str, a: &str, b: &str) -> Html {
     html! { tr.changed[a != b] { td { (what) } td.why { (a) } td.why { (b) } td {} } }
 }
 
-fn number(what: &str, unit: &str, (a, b): Pair) -> Markup {
+fn number(what: &str, unit: &str, (a, b): Pair) -> Html {
     let digits = if unit.is_empty() { 0 } else { 2 };
     let text = |value: Option<f64>| value.map_or("-".to_string(), |value| format!("{value:.digits$} {unit}"));
     let ratio = match (a, b) {

@@ -3,7 +3,7 @@
 use super::scan::{Kind, RUNS_MAX, RunSummary};
 use checker::sort::SharedSort;
 use judge::Conclusion;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use report::{badge, document};
 use serde::Deserialize;
@@ -72,7 +72,7 @@ pub(super) fn index(runs: &[Arc<RunSummary>], filter: &Filter) -> String {
     document("assay: runs", &body)
 }
 
-fn row(run: &RunSummary) -> Markup {
+fn row(run: &RunSummary) -> Html {
     html! {
         tr {
             td.pick {
@@ -99,7 +99,7 @@ fn row(run: &RunSummary) -> Markup {
     }
 }
 
-fn pages(filter: &Filter, count: usize) -> Markup {
+fn pages(filter: &Filter, count: usize) -> Html {
     let link = |page: usize| {
         format!("/?verdict={}&q={}&page={page}", percent(&filter.verdict, false), percent(&filter.q, false))
     };

@@ -8,7 +8,7 @@ use super::sequence::sequence;
 use checker::sort::SharedSort;
 use judge::words::cut;
 use judge::{Anomaly, Check, Results};
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,7 +16,7 @@ use std::path::Path;
 
 const LISTED_MAX: usize = 50;
 
-pub(super) fn anomalies(results: &Results, histories: &Histories, roles: &Roles, dir: &Path) -> Markup {
+pub(super) fn anomalies(results: &Results, histories: &Histories, roles: &Roles, dir: &Path) -> Html {
     let mut bytes = DRAWINGS_BYTES;
     let all: Vec<_> = results.anomalies().collect();
     let history = |name: &str| {
@@ -72,7 +72,7 @@ fn anomaly(
     cause: Option<&Cause>,
     dir: &Path,
     bytes: &mut usize,
-) -> Markup {
+) -> Html {
     html! {
         section.anomaly id=(format!("anomaly-{number}")) {
             h2 { (anomaly.kind) " in " (workload) }
@@ -98,7 +98,7 @@ fn anomaly(
 
 /// Embeds a witness's drawing as an image. The drawing has content from the store under test, and browsers run no
 /// scripts in images.
-fn drawing(dir: &Path, file: &Path, bytes: &mut usize) -> Markup {
+fn drawing(dir: &Path, file: &Path, bytes: &mut usize) -> Html {
     let svg = match fs::read(dir.join(file)) {
         Ok(svg) => percent_encode(&svg, RESERVED).to_string(),
         Err(error) => {

@@ -1,7 +1,7 @@
 //! Puts a chart on a page, with its axes and its legend.
 
 use super::super::chart::{Axis, Line, Scale, chart, ticks};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The horizontal axis, from 0.
 pub struct Across {
@@ -10,11 +10,11 @@ pub struct Across {
 }
 
 impl Across {
-    pub fn plot(&self, title: &str, lines: &[Line<'_>], scale: Scale) -> Markup {
+    pub fn plot(&self, title: &str, lines: &[Line<'_>], scale: Scale) -> Html {
         self.plot_over(title, &html! {}, lines, &Axis::over(lines, scale))
     }
 
-    pub fn plot_over(&self, title: &str, background: &Markup, lines: &[Line<'_>], y: &Axis) -> Markup {
+    pub fn plot_over(&self, title: &str, background: &Html, lines: &[Line<'_>], y: &Axis) -> Html {
         let end = self.end.max(1.0);
         let (plot, marks) = chart(lines, end, y, background);
         html! {

@@ -1,7 +1,7 @@
 //! What all pages share: the document with its style sheet, and the header with the verdict.
 
 use judge::Conclusion;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 const STYLE: &str = include_str!("page.css");
 
@@ -25,7 +25,7 @@ pub struct Head<'a> {
 }
 
 impl Head<'_> {
-    pub fn page(&self, body: &Markup) -> String {
+    pub fn page(&self, body: &Html) -> String {
         let heading =
             self.verdict.map_or(self.kind.to_owned(), |verdict| format!("{} {verdict}", mark(verdict)));
         let page = html! {
@@ -45,7 +45,7 @@ impl Head<'_> {
 }
 
 /// A page that loads nothing from elsewhere.
-pub fn document(title: &str, body: &Markup) -> String {
+pub fn document(title: &str, body: &Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -55,7 +55,7 @@ pub fn document(title: &str, body: &Markup) -> String {
                 // Without an icon link, browsers request one from the server.
                 link rel="icon" href="data:,";
                 title { (title) }
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             }
             body { (body) }
         }
@@ -63,7 +63,7 @@ pub fn document(title: &str, body: &Markup) -> String {
     page.into_string()
 }
 
-pub fn badge(verdict: Conclusion) -> Markup {
+pub fn badge(verdict: Conclusion) -> Html {
     html! { span class={ "badge " (verdict) } { (mark(verdict)) " " (verdict) } }
 }
 

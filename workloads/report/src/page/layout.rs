@@ -10,7 +10,7 @@ use super::roles::roles;
 use super::stack::stack;
 use super::tables::{faults, nodes, workloads};
 use judge::{Fact, Results, UNTESTED};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::path::Path;
 
 const SCRIPT: &str = include_str!("page.js");
@@ -32,8 +32,8 @@ pub(crate) fn page(results: &Results, series: &Timeline, histories: &Histories, 
             section #notes { h2 { "Notes" } ul { @for note in &results.notes { li { (note) } } } }
         }
         (footer(results))
-        script #data type="application/json" { (PreEscaped(data.json())) }
-        script { (PreEscaped(SCRIPT)) }
+        script #data type="application/json" { (Html::from_already_escaped(data.json())) }
+        script { (Html::from_already_escaped_const(SCRIPT)) }
     })
 }
 
@@ -96,7 +96,7 @@ fn head<'a>(results: &'a Results, sentence: &'a str) -> Head<'a> {
     }
 }
 
-fn reasons(results: &Results) -> Markup {
+fn reasons(results: &Results) -> Html {
     html! {
         @if !results.doubts.is_empty() {
             section #doubts {
@@ -117,7 +117,7 @@ fn reasons(results: &Results) -> Markup {
     }
 }
 
-fn footer(results: &Results) -> Markup {
+fn footer(results: &Results) -> Html {
     html! {
         footer {
             p.note {

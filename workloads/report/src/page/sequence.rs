@@ -7,14 +7,14 @@ use checker::render::visible;
 use checker::sort::SharedSort;
 use external::Fate;
 use judge::words::cut;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// A pause between two events is named from this length on, in s.
 const PAUSE_MIN_S: f64 = 0.5;
 const FOLDED_CHARS: usize = 100;
 
-pub(super) fn sequence(Cause { events, unjournaled, hidden }: &Cause) -> Markup {
+pub(super) fn sequence(Cause { events, unjournaled, hidden }: &Cause) -> Html {
     let columns = columns(events);
     let is_folded = |event: &Event| matches!(event.what, What::Message { is_folded: true, .. });
     let groups: Vec<&[Event]> = events.chunk_by(|one, next| is_folded(one) && is_folded(next)).collect();
@@ -102,7 +102,7 @@ pub(super) fn label(what: &What) -> Option<String> {
     }
 }
 
-fn step(Event { at, what, text }: &Event, columns: &[&str]) -> Markup {
+fn step(Event { at, what, text }: &Event, columns: &[&str]) -> Html {
     // The middle of a column, in percent of the width.
     let x = |name: &str| {
         let at = columns.iter().position(|other| *other == column(name))?;

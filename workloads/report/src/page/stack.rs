@@ -8,10 +8,10 @@ use super::data::Data;
 use super::roles::Roles;
 use checker::sort::SharedSort;
 use judge::{FaultResult, Results};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders all rows, with the whole run in view.
-pub(super) fn stack(results: &Results, series: &Timeline, roles: &Roles, data: &Data) -> Markup {
+pub(super) fn stack(results: &Results, series: &Timeline, roles: &Roles, data: &Data) -> Html {
     let end_s = data.end_s;
     html! {
         section #timeline {
@@ -72,7 +72,7 @@ fn lasting(from_s: f64, to_s: f64, end_s: f64) -> (String, String, String) {
     (style, format!("{from_s:.3}"), format!("{to_s:.3}"))
 }
 
-fn fault_rows(faults: &[FaultResult], end_s: f64) -> Markup {
+fn fault_rows(faults: &[FaultResult], end_s: f64) -> Html {
     let shown = || faults.iter().take(FAULTS_MAX).enumerate();
     let mut families: Vec<&str> = shown().map(|(_, fault)| fault.f.as_str()).collect();
     families.shared_sort();
@@ -94,7 +94,7 @@ fn fault_rows(faults: &[FaultResult], end_s: f64) -> Markup {
     }
 }
 
-fn role_row(node: &str, of_node: &[super::roles::Role], end_s: f64) -> Markup {
+fn role_row(node: &str, of_node: &[super::roles::Role], end_s: f64) -> Html {
     html! {
         div.row.roles {
             div.label { (node) }
@@ -114,7 +114,7 @@ fn role_row(node: &str, of_node: &[super::roles::Role], end_s: f64) -> Markup {
 }
 
 /// Faults as bands behind a chart.
-fn bands(faults: &[FaultResult], end_s: f64) -> Markup {
+fn bands(faults: &[FaultResult], end_s: f64) -> Html {
     html! {
         @for fault in faults.iter().take(FAULTS_MAX) {
             @let to = fault.end_s.unwrap_or(end_s).min(end_s);
@@ -124,7 +124,7 @@ fn bands(faults: &[FaultResult], end_s: f64) -> Markup {
     }
 }
 
-fn charts(results: &Results, series: &Timeline, end_s: f64) -> Markup {
+fn charts(results: &Results, series: &Timeline, end_s: f64) -> Html {
     if series.buckets.is_empty() {
         return html! {};
     }
@@ -148,7 +148,7 @@ fn charts(results: &Results, series: &Timeline, end_s: f64) -> Markup {
     }
 }
 
-fn chart_row(title: &str, lines: &[Line<'_>], scale: Scale, faults: &[FaultResult], end_s: f64) -> Markup {
+fn chart_row(title: &str, lines: &[Line<'_>], scale: Scale, faults: &[FaultResult], end_s: f64) -> Html {
     let (plot, marks) = chart(lines, end_s, &Axis::over(lines, scale), &bands(faults, end_s));
     html! {
         div.row.chart {
@@ -163,11 +163,11 @@ fn chart_row(title: &str, lines: &[Line<'_>], scale: Scale, faults: &[FaultResul
 }
 
 /// A short line sample for the legend.
-fn sample(class: &str) -> Markup {
+fn sample(class: &str) -> Html {
     html! { svg.sample viewBox="0 0 30 10" aria-hidden="true" { path class=(class) d="M1 5L29 5" {} } " " }
 }
 
-fn legend(results: &Results, roles: &Roles) -> Markup {
+fn legend(results: &Results, roles: &Roles) -> Html {
     html! {
         p.note.legend {
             @if !results.faults.is_empty() { "Grey bands are faults. " }

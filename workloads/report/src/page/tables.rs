@@ -8,13 +8,13 @@ use super::frame::badge;
 use super::logs::tail;
 use judge::words::cut;
 use judge::{Check, Results, WorkloadResult};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::path::Path;
 
 /// Maximum length of a proof, in characters. A proof may have counters of every node; `results.json` has the full text.
 const PROOF_CHARS: usize = 300;
 
-pub(super) fn workloads(results: &Results) -> Markup {
+pub(super) fn workloads(results: &Results) -> Html {
     html! {
         section #workloads {
             h2 { "Workloads and checks" }
@@ -24,7 +24,7 @@ pub(super) fn workloads(results: &Results) -> Markup {
     }
 }
 
-fn workload(workload: &WorkloadResult) -> Markup {
+fn workload(workload: &WorkloadResult) -> Html {
     html! {
         h3 { (workload.name) " " (badge(workload.verdict)) }
         div.wide { table {
@@ -53,7 +53,7 @@ fn workload(workload: &WorkloadResult) -> Markup {
     }
 }
 
-fn checks(checks: &[Check]) -> Markup {
+fn checks(checks: &[Check]) -> Html {
     html! {
         div.wide { table {
             tr { th { "check" } th { "verdict" } th { "decided by" } th { "looked at" } th.n { "ms" } }
@@ -76,7 +76,7 @@ fn checks(checks: &[Check]) -> Markup {
     }
 }
 
-pub(super) fn faults(results: &Results) -> Markup {
+pub(super) fn faults(results: &Results) -> Html {
     if results.faults.is_empty() {
         return html! {};
     }
@@ -115,7 +115,7 @@ pub(super) fn faults(results: &Results) -> Markup {
     }
 }
 
-pub(super) fn nodes(results: &Results, dir: &Path) -> Markup {
+pub(super) fn nodes(results: &Results, dir: &Path) -> Html {
     html! {
         section #logs {
             h2 { "Nodes and their logs" }

@@ -2,7 +2,7 @@
 
 use super::ledger::Tally;
 use checker::render::visible;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +65,7 @@ impl Area {
         self.played.values().filter(|tally| tally.arose > 0).count()
     }
 
-    fn cell(&self) -> Markup {
+    fn cell(&self) -> Html {
         let has_finding = self.played.values().any(|tally| tally.findings > 0);
         let arisen = self.arisen();
         let share = |count: usize| format!("width:{}%", (100 * count).div_ceil(self.known.max(count).max(1)));
@@ -160,7 +160,7 @@ impl CellMap {
         }
     }
 
-    pub(crate) fn table(&self) -> Markup {
+    pub(crate) fn table(&self) -> Html {
         let used: BTreeSet<&str> = self.areas.values().flat_map(BTreeMap::keys).map(String::as_str).collect();
         let usual = COLUMNS.into_iter().filter(|column| used.contains(column));
         let columns: Vec<&str> =

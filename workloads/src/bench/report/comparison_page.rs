@@ -5,7 +5,7 @@ use super::page::{curve, numbered, problems};
 use crate::bench::comparison::{Compared, System, flaws};
 use judge::Check;
 use load::statistics::{Metric, Run, Verdict, percentile_curve};
-use maud::{Markup, html};
+use maud::{Html, html};
 use report::chart::{Line, Scale, label};
 use report::page::Head;
 
@@ -45,7 +45,7 @@ pub(crate) fn page(compared: &Compared, sides: [&System; 2], check: &Check, comm
     })
 }
 
-fn differences(compared: &Compared) -> Markup {
+fn differences(compared: &Compared) -> Html {
     let rows: Vec<Row> = rows(compared).collect();
     let effect = compared.rules.effect_min.ln_1p();
     // All changes fit. An interval may be far wider, and is cut off.
@@ -85,7 +85,7 @@ fn colour(verdict: Verdict) -> &'static str {
     }
 }
 
-fn by_run(metric: Metric, before: &[Run], after: &[Run]) -> Markup {
+fn by_run(metric: Metric, before: &[Run], after: &[Run]) -> Html {
     let line = |name, class, runs: &[Run]| Line {
         name,
         class,

@@ -4,7 +4,7 @@ use super::judged::JudgedBench;
 use super::text::rows_apart;
 use checker::render::visible;
 use load::{BenchResults, Machine, OpSummary, Quantiles, Row, Usage};
-use maud::{Markup, html};
+use maud::{Html, html};
 use report::chart::{Axis, HEIGHT, Line, Scale, label};
 use report::page::{Across, Head};
 
@@ -68,7 +68,7 @@ fn page(results: &BenchResults, verdict: Head<'_>, reasons: &[String], notes: &[
     })
 }
 
-pub(super) fn problems<'a>(texts: impl Iterator<Item = &'a str>) -> Markup {
+pub(super) fn problems<'a>(texts: impl Iterator<Item = &'a str>) -> Html {
     let mut texts = texts.peekable();
     html! { @if texts.peek().is_some() {
         section #problems { h2 { "Problems" } ul { @for text in texts { li { (visible(text)) } } } }
@@ -79,7 +79,7 @@ pub(super) fn machine(machine: &Machine) -> String {
     format!("{}, {} cores, Linux {}", machine.cpu, machine.cores, machine.kernel)
 }
 
-fn latency(results: &BenchResults) -> Markup {
+fn latency(results: &BenchResults) -> Html {
     html! { section #latency {
         h2 { "Latency" }
         p.note { "The response time counts from when an operation was due, and the service time from when it was sent. Both are of successes and timeouts." }
@@ -93,7 +93,7 @@ fn latency(results: &BenchResults) -> Markup {
     } }
 }
 
-fn settings(results: &BenchResults) -> Markup {
+fn settings(results: &BenchResults) -> Html {
     let generator = &results.generator;
     html! { section #settings {
         h2 { "Settings" }
@@ -111,7 +111,7 @@ fn settings(results: &BenchResults) -> Markup {
 }
 
 /// Section with the impact of faults and the result of the history check.
-fn check_and_faults(results: &BenchResults) -> Markup {
+fn check_and_faults(results: &BenchResults) -> Html {
     let seconds = |time: Option<f64>| time.map_or_else(|| "-".to_owned(), |time| format!("{time:.2}"));
     html! {
         @if let Some(check) = &results.check {
@@ -138,11 +138,11 @@ fn check_and_faults(results: &BenchResults) -> Markup {
     }
 }
 
-fn op_rows(name: &str, op: &OpSummary) -> Markup {
+fn op_rows(name: &str, op: &OpSummary) -> Html {
     html! { (quantiles(&format!("{name} response"), &op.response)) (quantiles(&format!("{name} service"), &op.service)) }
 }
 
-fn quantiles(name: &str, q: &Quantiles) -> Markup {
+fn quantiles(name: &str, q: &Quantiles) -> Html {
     html! {
         tr {
             td { (name) } td { (q.count) }
@@ -164,7 +164,7 @@ fn time_axis(results: &BenchResults) -> Across {
     }
 }
 
-fn over_time(results: &BenchResults) -> Markup {
+fn over_time(results: &BenchResults) -> Html {
     let line = |name, class, value: &dyn Fn(&Row) -> Option<f64>| Line {
         name,
         class,
@@ -206,7 +206,7 @@ fn over_time(results: &BenchResults) -> Markup {
 }
 
 /// A heat map of the response times. Darker means more.
-fn heat(rows: &[Row], across: &Across) -> Markup {
+fn heat(rows: &[Row], across: &Across) -> Html {
     let ms = |bucket: u32| 2f64.powf(f64::from(bucket) / 4.0) / 1000.0;
     let all = rows.iter().flat_map(|row| &row.heat);
     let y = Axis::covering(all.clone().flat_map(|&(bucket, _)| [ms(bucket), ms(bucket + 1)]), Scale::Log);
@@ -229,7 +229,7 @@ fn heat(rows: &[Row], across: &Across) -> Markup {
 pub(super) type Curve<'a> = (&'a str, &'static str, &'a [(f64, f64)]);
 
 /// The usual percentile plot: the horizontal axis counts the nines of the percentile.
-pub(super) fn curve(curves: [Curve<'_>; 2]) -> Markup {
+pub(super) fn curve(curves: [Curve<'_>; 2]) -> Html {
     let nines = |q: f64| (1.0 - q).max(1e-9).recip().log10();
     let lines = curves.map(|(name, class, curve)| Line {
         name,
@@ -252,7 +252,7 @@ pub(super) fn numbered(count: usize) -> Across {
     }
 }
 
-fn servers(results: &BenchResults) -> Markup {
+fn servers(results: &BenchResults) -> Html {
     const CLASSES: [&str; 5] = ["a", "b", "c", "d", "e"];
     const SAMPLE_S_MIN: f64 = 0.5;
     /// A sample that ends this long after the load still counts, since the sampler has its own clock.

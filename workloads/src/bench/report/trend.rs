@@ -5,7 +5,7 @@ use super::page::{numbered, problems};
 use crate::bench::trend::{Point, Trend};
 use judge::{Check, Conclusion};
 use load::statistics::{Change, Figure};
-use maud::{Markup, html};
+use maud::{Html, html};
 use report::chart::{Axis, HEIGHT, Line, Scale};
 use report::inert_line;
 use report::page::Head;
@@ -100,7 +100,7 @@ pub(crate) fn page(trend: &Trend, check: &Check, verdict: Option<Conclusion>) ->
     })
 }
 
-fn chart(trend: &Trend, figure: Figure) -> Markup {
+fn chart(trend: &Trend, figure: Figure) -> Html {
     let (unit, factor) = match figure {
         Figure::Of(metric) if metric.more_is_better() => ("per second", 1.0),
         Figure::Of(_) => ("ms", 1.0),
