@@ -49,13 +49,15 @@ pub(super) fn is_minority(company: Company) -> bool {
 }
 
 impl Writer<'_> {
-    /// The first side leads, unless it is the first one to campaign.
+    /// The first side leads, unless it is the first one to campaign. One that restarts before it takes over may lead until then.
     fn give_roles(&mut self, acts: &[Act]) {
         if !self.stage.has_leader() {
             return;
         }
         let campaign = acts.iter().find(|act| self.stage.is_campaign(act) || act.takeover != Takeover::None);
-        let is_follower = campaign.is_some_and(|act| act.side == Side::First);
+        let leads_until =
+            |act: &Act| act.mishap == Mishap::Restart(Victim::Actor) && !self.stage.is_campaign(act);
+        let is_follower = campaign.is_some_and(|act| act.side == Side::First && !leads_until(act));
         let leader = if is_follower { &self.cast.shared } else { self.cast.actor(Side::First) };
         self.leader = (!is_follower).then_some(Side::First);
         let event = match self.stage.election {

@@ -2,7 +2,7 @@
 
 use crate::acts::Company::{All, Majority, Minority, OtherMajority, Survivors};
 use crate::acts::Side::{First, Second};
-use crate::acts::{Act, Direction, Messages, Mishap, Side, Stage, Stop, Takeover, Victim, Work};
+use crate::acts::{Act, Direction, Late, Messages, Mishap, Side, Stage, Stop, Takeover, Victim, Work};
 use crate::calibration::Cause;
 use crate::point::{Event, Role};
 use serde::{Deserialize, Serialize};
@@ -134,6 +134,10 @@ impl Episode {
                 // A leader does not campaign.
                 if stage.is_campaign(&stranded) {
                     stranded.mishap = Mishap::Restart(Victim::Actor);
+                    // A ballot counts only until the next campaign.
+                    if matches!(stop, Stop::Copy(_)) {
+                        stranded.late = Late::AfterWork;
+                    }
                 }
                 vec![opening(), stranded]
             }

@@ -109,7 +109,7 @@ impl Cells {
         }
         round.load.rate = self.rate(order, &setup).and_then(|rate| user.load.rate.or(Rate::new(rate)));
         let entries = self.entries(order, &setup, rng)?;
-        self.take_turn(&setup, pace);
+        self.take_turn(space, &setup, pace);
         self.begin(&mut round, seed, Playing { setup, entries });
         Some(round)
     }
@@ -191,7 +191,13 @@ impl Cells {
         let mut entries: Vec<Entry> = Vec::new();
         let mut took = Duration::ZERO;
         let mut bytes = 0;
+        let is_large = setup.members != order.space.members;
+        let mut do_basics_wait = false;
         for (situation, is_urgent) in &queue {
+            // A larger cluster is dear, so its other cells come after the basic ones of the usual size.
+            if is_large && self.do_basics_wait && !is_urgent && entries.iter().any(has_fault) {
+                break;
+            }
             // Each needs a cluster in the old version. The later cells of the round run on the versions that it has left.
             if changes_versions(situation)
                 && entries.iter().filter_map(|entry| entry.situation.as_ref()).any(changes_versions)
@@ -207,6 +213,7 @@ impl Cells {
             let is_full =
                 took + order.each + waits > order.length[usize::from(is_needed)] || is_awaited && !is_needed;
             if entries.len() == SITUATIONS_MAX || bytes > ROUND_BYTES || is_full && waits.is_zero() {
+                do_basics_wait = *is_urgent;
                 break;
             }
             let key = format!("k{}", entries.len() + 1);
@@ -225,6 +232,9 @@ impl Cells {
             bytes += entry.steps.steps().iter().map(|step| step.to_string().len()).sum::<usize>();
             self.variations.add(&entry.acts);
             entries.push(entry);
+        }
+        if order.pace == Pace::Short && !is_large {
+            self.do_basics_wait = do_basics_wait;
         }
         // A round that is ended early has a verdict only if it had a fault.
         let first = entries.iter().position(has_fault)?;

@@ -4,7 +4,7 @@ use super::disturbance::{Disturbance, Moment};
 use super::edge::Edge;
 use super::episode::Episode;
 use super::exposure::Exposure;
-use crate::acts::{Act, Direction, Mishap, Stage, Victim};
+use crate::acts::{Act, Direction, Messages, Mishap, Stage, Victim};
 use crate::point::{Event, Point, Role};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -154,7 +154,7 @@ impl Protocol {
         match &self.moment {
             Moment::End | Moment::Answers(_) => self.is_basic_at_end(stage),
             Moment::Before(event) | Moment::After(event) => self.is_basic_at(event, stage),
-            Moment::Messages(messages) => self.is_basic_delay(messages.direction, stage),
+            Moment::Messages(messages) => self.is_basic_delay(messages, stage),
         }
     }
 
@@ -244,11 +244,11 @@ impl Protocol {
         self.is_exposed_by(exposure, stage)
     }
 
-    fn is_basic_delay(&self, direction: Direction, stage: &Stage<'_>) -> bool {
+    fn is_basic_delay(&self, messages: &Messages, stage: &Stage<'_>) -> bool {
         use Disturbance::{Copy, Hold, Switch};
         let shows_messages = stage.space.shows_messages;
         let exposures: &[Exposure] = match (self.episode, self.disturbance) {
-            (Episode::Read, Hold { has_crash: false }) if direction == Direction::ToActor => {
+            (Episode::Read, Hold { has_crash: false }) if messages.direction == Direction::ToActor => {
                 &[Exposure::Woken]
             }
             (Episode::Write, Hold { has_crash: false } | Copy) if shows_messages => {
@@ -263,6 +263,9 @@ impl Protocol {
             (Episode::Election, Copy) => &[Exposure::Deposed, Exposure::LeadsNext],
             (Episode::Rivals, Hold { .. } | Switch) => &[Exposure::Overtaken],
             (Episode::CatchUpBySnapshot, Copy) => &[Exposure::LeadsNext],
+            (Episode::StrandedRequests, Copy) if messages.is_electoral() => {
+                &[Exposure::Overtaken, Exposure::Reads]
+            }
             (Episode::StrandedRequests, Copy) => &[Exposure::Witness, Exposure::Deposed],
             (Episode::StrandedRequests, Hold { has_crash: false }) => &[Exposure::Reelected],
             _ => &[],

@@ -258,11 +258,34 @@ fn long_waits_go_to_locks_first_however_many_short_rounds_they_had() {
     store.space.workloads.push(Workload { name: "lock".into(), ..Workload::default() });
     let mut turn = |pace| {
         let setup = store.cells.next_setup(&store.space, pace, &mut fill::rng(1)).unwrap();
-        store.cells.take_turn(&setup, pace);
+        store.cells.take_turn(&store.space, &setup, pace);
         setup.workload
     };
     assert_eq!([Pace::Short; 5].map(&mut turn), ["lin-kv", "lock", "lin-kv", "lin-kv", "lock"]);
     assert_eq!([Pace::Quiet; 3].map(&mut turn), ["lock", "lin-kv", "lock"]);
+}
+
+#[test]
+fn relayed_write_goes_to_the_leader_that_later_restarts() {
+    let mut store = Store::new(Kind { shows_messages: true, ..SERVER }, EVERYTHING, 3);
+    let name = "a write through a follower, a repetition at `forward`, then a snapshot";
+    let (_, episode) = store.rounds(8).into_iter().find(|(other, _)| other == name).expect(name);
+    let roles = episode.steps()[0].to_string();
+    assert!(roles.contains(r#"as = "a""#), "{roles}");
+}
+
+#[test]
+fn larger_cluster_gets_one_round_while_basic_cells_wait() {
+    let mut store = Store::new(Kind { shows_messages: true, ..SERVER }, EVERYTHING, 3);
+    store.space.sizes = vec![3, 5];
+    let mut size = |do_basics_wait| {
+        store.cells.do_basics_wait = do_basics_wait;
+        let setup = store.cells.next_setup(&store.space, Pace::Short, &mut fill::rng(1)).unwrap();
+        store.cells.take_turn(&store.space, &setup, Pace::Short);
+        setup.members.len()
+    };
+    assert_eq!([true; 6].map(&mut size), [3, 3, 5, 3, 3, 3]);
+    assert_eq!([false; 3].map(&mut size), [3, 3, 5]);
 }
 
 #[test]

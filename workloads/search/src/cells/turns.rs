@@ -90,6 +90,9 @@ pub(crate) struct Cells {
     pub(super) rounds: BTreeMap<String, Vec<Pace>>,
     /// The workloads whose first round has had no verdict.
     pub(super) retried: BTreeSet<String>,
+    /// Whether the last round of the usual size had no room for all basic cells that lack a try, and whether a larger cluster has had a round.
+    pub(super) do_basics_wait: bool,
+    has_had_large_round: bool,
     /// The rounds of crash images under each group of settings in this search.
     image_rounds: BTreeMap<Settings, u32>,
 }
@@ -156,6 +159,7 @@ impl Cells {
         let rounds: usize = self.rounds.values().map(Vec::len).sum();
         let is_large = pace == Pace::Short
             && space.sizes.contains(&5)
+            && !(self.do_basics_wait && self.has_had_large_round)
             && (rounds + 1).is_multiple_of(LARGE_EVERY[usize::from(space.shows_messages)]);
         let members = if is_large {
             (1..=5).map(|number| format!("n{number}")).collect()
@@ -165,7 +169,8 @@ impl Cells {
         Some(Setup { settings, turn, workload, members })
     }
 
-    pub(super) fn take_turn(&mut self, setup: &Setup, pace: Pace) {
+    pub(super) fn take_turn(&mut self, space: &Space, setup: &Setup, pace: Pace) {
+        self.has_had_large_round |= setup.members != space.members;
         self.rounds.entry(setup.workload.clone()).or_default().push(pace);
         let rounds = self.ledger.rounds.entry(setup.turn.clone()).or_default();
         *rounds = rounds.saturating_add(1);
