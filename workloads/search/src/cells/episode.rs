@@ -23,6 +23,8 @@ pub(super) enum Episode {
     Election,
     /// The same while an earlier election, or without a leader an earlier write, stands still.
     Rivals,
+    /// A follower asks the leader itself for its vote. Another follower may have campaigned too, and would refuse.
+    Challenge,
     Restart,
     CatchUpByLog,
     CatchUpBySnapshot,
@@ -37,7 +39,7 @@ pub(super) fn opening() -> Act {
 }
 
 impl Episode {
-    pub(super) const ALL: [Episode; 15] = [
+    pub(super) const ALL: [Episode; 16] = [
         Episode::Write,
         Episode::Read,
         Episode::RelayedWrite,
@@ -48,6 +50,7 @@ impl Episode {
         Episode::StrandedRequests,
         Episode::Election,
         Episode::Rivals,
+        Episode::Challenge,
         Episode::Restart,
         Episode::CatchUpByLog,
         Episode::CatchUpBySnapshot,
@@ -67,6 +70,7 @@ impl Episode {
             Episode::StrandedRequests => "requests to a minority",
             Episode::Election => "an election",
             Episode::Rivals => "two rivals",
+            Episode::Challenge => "a campaign against the leader",
             Episode::Restart => "a restart",
             Episode::CatchUpByLog => "a catch-up by log",
             Episode::CatchUpBySnapshot => "a catch-up by snapshot",
@@ -80,7 +84,7 @@ impl Episode {
         match self {
             Episode::RelayedWrite | Episode::ConditionalWrite | Episode::Requests => Some(Episode::Write),
             Episode::Rivals => Some(Episode::Election),
-            Episode::Race | Episode::StrandedRequests | Episode::SecondReign => None,
+            Episode::Race | Episode::StrandedRequests | Episode::Challenge | Episode::SecondReign => None,
             own => Some(own),
         }
     }
@@ -105,7 +109,8 @@ impl Episode {
                 .filter(|kind| kind.direction != Direction::FromActor)
                 .collect(),
             Episode::RelayedWrite | Episode::ConditionalWrite => of_requests(),
-            Episode::Election if !stage.space.shows_messages => Vec::new(),
+            Episode::Election | Episode::Challenge if !stage.space.shows_messages => Vec::new(),
+            Episode::Challenge => own(true).collect(),
             Episode::Election => own(true).chain(stage.further_messages(&[Cause::Election])).collect(),
             Episode::Rivals if stage.space.shows_messages => own(false).collect(),
             Episode::CatchUpByLog | Episode::CatchUpBySnapshot => stage.further_messages(&[Cause::Lag]),
@@ -142,6 +147,10 @@ impl Episode {
                 vec![opening(), stranded]
             }
             Episode::Rivals => rivals(stage, &stop)?,
+            Episode::Challenge => {
+                let campaign = Act::new(First, Majority, Work::None).until(stop.clone());
+                vec![opening(), stage.is_campaign(&campaign).then_some(campaign)?]
+            }
             // The step that waits for such a message restarts a node itself.
             Episode::Restart if stage.awaited(&opening().until(stop.clone())).is_some() => {
                 vec![opening(), opening()]

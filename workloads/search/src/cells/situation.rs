@@ -260,6 +260,7 @@ impl Protocol {
                 &[Exposure::Deposed, Exposure::Overtaken]
             }
             (Episode::Election, Hold { has_crash: true }) if shows_messages => &[Exposure::Overtaken],
+            (Episode::Challenge, Hold { has_crash: false }) => &[Exposure::Deposed],
             (Episode::Election, Copy) => &[Exposure::Deposed, Exposure::LeadsNext],
             (Episode::Rivals, Hold { .. } | Switch) => &[Exposure::Overtaken],
             (Episode::CatchUpBySnapshot, Copy) => &[Exposure::LeadsNext],
