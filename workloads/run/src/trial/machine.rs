@@ -20,6 +20,9 @@ const WAIT_MAX: Duration = Duration::from_millis(10);
 /// so its wait does not show that. Runs that take less than the given share of the cores only wait, and get company anyway.
 const CROWD_MAX: f64 = 4.0;
 const WAITING_SHARE: f64 = 0.25;
+/// The CPU time of other programs looks like that of containers. So this number of such runs for each core may start whatever they seem to
+/// take, or one long wait would hold up a search on any busy machine.
+const CONTAINER_RUNS_MIN: f64 = 4.0;
 /// Runnable threads for each core of the machine from which deadlines mean nothing, and the time constant of their average.
 const RUNNABLE_OVERLOAD: f64 = 10.0;
 const RUNNABLE_OVER: Duration = Duration::from_secs(10);
@@ -174,7 +177,8 @@ impl Machine {
         // the load below the budget as often as above it.
         let expected = self.usage.taken / self.usage.runs.max(f64::EPSILON) * (runs as f64 + 0.5);
         let only_wait = self.usage.taken <= self.cores.worth * WAITING_SHARE && !self.is_overloaded();
-        expected <= budget
+        let are_few = self.width.has_containers && (runs as f64) < self.cores.worth * CONTAINER_RUNS_MIN;
+        (expected <= budget || are_few)
             && (self.crowd <= CROWD_MAX || only_wait)
             && youngest >= start_cost.div_f64(budget)
             && self.usage.wait <= WAIT_MAX.as_secs_f64()
@@ -238,6 +242,15 @@ mod tests {
         assert_eq!(settled_runs(0.05, 1.0, noticed), 9);
         assert_eq!(settled_runs(0.05, 1.0, Duration::ZERO), 18);
         assert_eq!(settled_runs(0.7, 0.0, Duration::ZERO), 1);
+    }
+
+    #[test]
+    fn other_programs_leave_containers_a_few_runs() {
+        let mut machine = one_core();
+        machine.width.has_containers = true;
+        machine.add_start(LIGHT_START);
+        machine.usage = Usage { runs: 1.0, taken: 1.0, ..Usage::default() };
+        assert_eq!([1, 3, 4].map(|runs| machine.has_cpu_time(runs, GROWN_UP)), [true, true, false]);
     }
 
     #[test]
