@@ -1,6 +1,6 @@
 //! The steps that make the actor of an act the leader, or stop it on its way there.
 
-use super::act::{Act, Company, Side, Stop, Takeover, Work};
+use super::act::{Act, Company, Mishap, Side, Stop, Takeover, Work};
 use super::script::{BeyondPromise, Written};
 use super::write::{OPEN_MS, Writer, is_minority};
 use crate::election::Election;
@@ -115,6 +115,10 @@ impl Writer<'_> {
         let actor = self.cast.actor(act.side);
         if takeover == Takeover::CaughtUp {
             self.script.step(Request::write(actor).until_ok(self.stage.patience()));
+            // A node passes writes on while it still catches up from its restart. Once the leader is silenced, it could never win.
+            if act.mishap != Mishap::None {
+                self.script.step(Step::sleep_ms(self.stage.catch_up_ms()));
+            }
         }
         if self.stage.is_campaign(act) {
             self.intercept(act)?;

@@ -135,7 +135,9 @@ impl Episode {
             Episode::Requests => vec![opening(), Act::new(First, All, Work::Mixed)],
             Episode::Race => vec![opening(), Act::new(First, All, Work::Race)],
             Episode::StrandedRequests => {
-                let mut stranded = Act::new(First, Minority, Work::FewWrites).until(stop.clone());
+                // A delayed answer misleads only if it reaches beyond the writes of the next leaders.
+                let work = if matches!(stop, Stop::Hold(_)) { Work::Burst } else { Work::FewWrites };
+                let mut stranded = Act::new(First, Minority, work).until(stop.clone());
                 // A leader does not campaign.
                 if stage.is_campaign(&stranded) {
                     stranded.mishap = Mishap::Restart(Victim::Actor);
@@ -166,7 +168,8 @@ impl Episode {
             Episode::Return => {
                 let stranded = [Act::new(First, All, Work::Burst), Act::new(First, Minority, Work::Assorted)];
                 let meanwhile = if stage.space.shows_messages {
-                    vec![elected(Second, Majority, Work::Burst)]
+                    // A node that keeps its own entries misses the first write, so later ones must not replace it.
+                    vec![elected(Second, Majority, Work::Write), Act::new(Second, Majority, Work::Burst)]
                 } else {
                     // After a short cut, TCP delivers the missed messages one by one, and the node needs no catch-up.
                     let silence = Act::new(Second, Majority, Work::None).after(Mishap::Silence);
