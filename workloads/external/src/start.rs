@@ -250,7 +250,8 @@ impl Store {
             return Ok(());
         }
         let members = &self.testbed.nodes()[..self.subject.members];
-        let (begun, backoff) = (Instant::now(), Backoff::new(POLL));
+        let begun = Instant::now();
+        let backoff = Backoff::new(POLL);
         loop {
             let ports = join_all(members.iter().map(|node| self.testbed.hosts().knock(node))).await;
             if ports.iter().any(|port| *port != Port::Refuses) {

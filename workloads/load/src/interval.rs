@@ -2,7 +2,6 @@
 
 use super::http2::{Answer, Failure};
 use super::node_times::NodeTimes;
-use super::source::Token;
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
 
@@ -234,16 +233,17 @@ impl Interval {
     /// without its times: only the slow operations of a warm-up outlast it, so they would be a biased sample.
     pub(super) fn record_call(
         &mut self,
-        token: &Token,
+        op: u8,
+        [due_ns, sent_ns]: [u64; 2],
         first_due_ns: u64,
         now_ns: u64,
         outcome: &Result<Answer, Failure>,
     ) {
-        if outcome.is_ok() && token.due_ns < first_due_ns && now_ns >= first_due_ns {
-            self.ensure_tallies(usize::from(token.op) + 1);
-            self.tallies[usize::from(token.op)].ok += 1;
+        if outcome.is_ok() && due_ns < first_due_ns && now_ns >= first_due_ns {
+            self.ensure_tallies(usize::from(op) + 1);
+            self.tallies[usize::from(op)].ok += 1;
         } else {
-            self.record(token.op, token.due_ns, Some(token.sent_ns), now_ns, outcome);
+            self.record(op, due_ns, Some(sent_ns), now_ns, outcome);
         }
     }
 
@@ -289,7 +289,7 @@ mod tests {
         for (due_ns, outcome) in
             [(100, Ok(Answer::default())), (1000, Ok(Answer::default())), (900, Err(Failure::Deadline))]
         {
-            interval.record_call(&Token::first(0, 0, due_ns, due_ns), 1000, 1100, &outcome);
+            interval.record_call(0, [due_ns; 2], 1000, 1100, &outcome);
         }
         assert_eq!((interval.ok(), interval.failed()), (2, 1));
         assert_eq!((interval.all().response.len(), interval.all().response.max()), (2, 200));

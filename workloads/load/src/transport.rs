@@ -94,7 +94,7 @@ impl Ledger {
     }
 
     pub(super) fn end(&mut self, token: &Token, now: u64, outcome: &Result<Answer, Failure>) {
-        self.interval.record_call(token, self.first_due_ns, now, outcome);
+        self.interval.record_call(token.op, [token.due_ns, token.sent_ns], self.first_due_ns, now, outcome);
         self.in_flight -= 1;
         if let Pace::Closed { idle, .. } = &mut self.pace {
             *idle += 1;

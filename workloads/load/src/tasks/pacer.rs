@@ -195,7 +195,7 @@ impl<C: Caller> Pacer<C> {
             return;
         }
         let Outcome { token, at_ns, result, .. } = outcome;
-        self.interval.record_call(&token, self.first_due_ns, at_ns, &result);
+        self.interval.record_call(token.op, [token.due_ns, token.sent_ns], self.first_due_ns, at_ns, &result);
         if self.schedule.is_none() {
             self.idle += 1;
         }
