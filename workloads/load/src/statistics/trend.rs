@@ -1,7 +1,7 @@
 //! Finds the runs of a series at which a figure has changed.
 //!
 //! Each run starts as a level of its own. The two neighbouring levels that differ least are merged, until all differences are both
-//! relevant and unlikely by chance. A single run that stands out from both its neighbours is an outlier, and no level.
+//! relevant and unlikely by chance. A single run that stands out from both its neighbours is no level.
 
 use super::compare::Rules;
 use super::correlation::{correlation_time, mean, variance};
@@ -106,42 +106,25 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
         return Vec::new();
     }
     let mut values: Vec<f64> = points.iter().map(|runs| figure.value(runs)).collect();
-    let mut logs: Vec<f64> = values.iter().map(|value| figure.log(*value)).collect();
-    let assumed = median(points.iter().copied().flatten().map(|run| figure.error(run))).max(NOISE_ASSUMED);
-    let mut borders = levels(&logs, assumed, rules);
-    let is_outlier = |four: &&[usize]| {
-        let [before, own, after] = [0, 1, 2].map(|level| mean(&logs[four[level]..four[level + 1]]));
-        four[2] - four[1] == 1 && (own > before) == (own > after)
-    };
-    let outliers: Vec<usize> = borders.windows(4).filter(is_outlier).map(|four| four[1]).collect();
-    if !outliers.is_empty() {
-        for at in outliers {
-            logs[at] = logs[at - 1];
-            values[at] = values[at - 1];
-        }
-        borders = levels(&logs, assumed, rules);
-    }
-    let change = |three: &[usize]| Change {
-        figure,
-        at: three[1],
-        before: mean(&values[three[0]..three[1]]),
-        after: mean(&values[three[1]..three[2]]),
-    };
-    borders.windows(3).map(change).collect()
-}
-
-/// The starts of the levels, and the end of the last one. `assumed` is the noise between runs, before their steps show it.
-fn levels(logs: &[f64], assumed: f64, rules: Rules) -> Vec<usize> {
+    let logs: Vec<f64> = values.iter().map(|value| figure.log(*value)).collect();
     // The few real steps hardly move the median of all steps. It is worth half as many degrees of freedom as their mean square.
     let between = median(logs.windows(2).map(|pair| (pair[1] - pair[0]).abs())) / MEDIAN_DISTANCE;
-    let observed_degrees = logs.len() / 2;
+    let assumed = median(points.iter().copied().flatten().map(|run| figure.error(run))).max(NOISE_ASSUMED);
+    let observed_degrees = points.len() / 2;
     let degrees = ASSUMED_DEGREES + observed_degrees;
     let squares = ASSUMED_DEGREES as f64 * assumed.max(between / 2.0).powi(2)
         + observed_degrees as f64 * between.powi(2);
-    let chances = 2 * Figure::ALL.len() * (logs.len() - 1);
+    let chances = 2 * Figure::ALL.len() * (points.len() - 1);
     let least = student::quantile(rules.alpha / chances as f64, degrees) * (squares / degrees as f64).sqrt();
 
-    let mut borders: Vec<usize> = (0..=logs.len()).collect();
+    // The noise above includes the outliers. Each gets the value of its nearer neighbour.
+    for at in 1..values.len() - 1 {
+        values[at] = median(values[at - 1..=at + 1].iter().copied());
+    }
+    let logs: Vec<f64> = values.iter().map(|value| figure.log(*value)).collect();
+
+    // The starts of the levels, and the end of the last one.
+    let mut borders: Vec<usize> = (0..=points.len()).collect();
     loop {
         // A step is a change from a strength of 1 on.
         let strengths = borders.windows(3).map(|three| {
@@ -151,9 +134,16 @@ fn levels(logs: &[f64], assumed: f64, rules: Rules) -> Vec<usize> {
         });
         match strengths.enumerate().min_by(|(_, one), (_, other)| one.total_cmp(other)) {
             Some((at, strength)) if strength < 1.0 => borders.remove(at + 1),
-            Some(_) | None => return borders,
+            Some(_) | None => break,
         };
     }
+    let change = |three: &[usize]| Change {
+        figure,
+        at: three[1],
+        before: mean(&values[three[0]..three[1]]),
+        after: mean(&values[three[1]..three[2]]),
+    };
+    borders.windows(3).map(change).collect()
 }
 
 /// The lower one of two middle values; 0 if there are none.
@@ -188,10 +178,17 @@ mod tests {
             (vec![1.0, 1.0, 2.0], vec![2]),
             ([[1.0; 6], [1.2; 6]].concat(), vec![6]),
             ([[1.0; 4], [1.5; 4], [1.0; 4]].concat(), vec![4, 8]),
-            ([&[1.0, 1.0, 2.0, 1.0][..], &[1.4; 4]].concat(), vec![4]),
+            ([[1.0, 1.0, 2.0, 1.0, 1.0, 1.0], [1.4; 6]].concat(), vec![6]),
         ] {
             let right = (0..200).filter(|seed| found(*seed, &levels, 0.03) == at).count();
             assert!(right >= 180, "{levels:?}: {right} of 200");
+        }
+    }
+
+    #[test]
+    fn outlier_is_no_change() {
+        for seed in 0..200 {
+            assert_eq!(found(seed, &[1.0, 1.0, 2.0, 1.0, 1.0], 0.01), [0; 0], "seed {seed}");
         }
     }
 
