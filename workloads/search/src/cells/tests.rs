@@ -265,13 +265,53 @@ fn long_waits_go_to_locks_first_however_many_short_rounds_they_had() {
     assert_eq!([Pace::Quiet; 3].map(&mut turn), ["lock", "lin-kv", "lock"]);
 }
 
+/// The steps of a basic situation of a program, as text.
+fn steps_of(nodes: usize, name: &str) -> Vec<String> {
+    let mut store = Store::new(Kind { shows_messages: true, has_leader: true, nodes }, EVERYTHING, 3);
+    let mut situations = (0..8).flat_map(|seed| store.round(seed, Pace::Short, Vec::new()));
+    let (_, episode) = situations.find(|(other, _)| other == name).expect(name);
+    episode.steps().iter().map(Step::to_string).collect()
+}
+
+/// Asserts that some of the steps have these parts, in this order.
+#[track_caller]
+fn assert_order(steps: &[String], parts: &[&str]) {
+    let mut rest = steps.iter();
+    for part in parts {
+        assert!(rest.any(|step| step.contains(part)), "no `{part}` at its place in {steps:#?}");
+    }
+}
+
 #[test]
-fn relayed_write_goes_to_the_leader_that_later_restarts() {
-    let mut store = Store::new(Kind { shows_messages: true, ..SERVER }, EVERYTHING, 3);
-    let name = "a write through a follower, a repetition at `forward`, then a snapshot";
-    let (_, episode) = store.rounds(8).into_iter().find(|(other, _)| other == name).expect(name);
-    let roles = episode.steps()[0].to_string();
-    assert!(roles.contains(r#"as = "a""#), "{roles}");
+fn relayed_write_goes_to_the_leader_that_later_restarts_and_catches_up() {
+    let steps = steps_of(3, "a write through a follower, a repetition at `forward`, then a snapshot");
+    assert!(steps[0].contains(r#"as = "a""#), "{steps:#?}");
+    assert_order(&steps, &[r#"kill = "a""#, r#"to = "a", until = "ok""#, "sleep", "drop = ", "release"]);
+}
+
+#[test]
+fn challenger_asks_the_leader_itself_for_its_vote() {
+    let steps =
+        steps_of(3, "a campaign against the leader, a delay at `ballot`, then the old leader is asked");
+    assert!(steps[0].contains(r#"as = "c""#), "{steps:#?}");
+    assert_order(&steps, &[r#"isolate = "b""#, r#"hold = "ballot", from = "!b", to = "a""#, "release"]);
+}
+
+#[test]
+fn repeated_ballot_arrives_before_the_next_campaign() {
+    let steps = steps_of(5, "requests to a minority, a repetition at `ballot`, then reads");
+    let released = steps.iter().position(|step| step.contains("release")).unwrap();
+    assert_order(&steps[..released], &[r#"copy = "ballot""#, r#"after = "send", type = "ballot""#]);
+    assert_order(&steps[released..], &[r#"heal = "cut""#, r#"request = "read""#]);
+}
+
+#[test]
+fn returning_leader_has_missed_a_write_that_no_later_one_replaces() {
+    let steps = steps_of(3, "the return of a deposed leader, stopped at its end, then reads");
+    assert_order(
+        &steps,
+        &[r#"isolate = "a""#, r#"to = "b", until"#, r#"-burst", to = "b""#, r#"heal = "cut""#],
+    );
 }
 
 #[test]
