@@ -254,7 +254,7 @@ impl<'a> Lines<'a> {
         let Some(reply) = Reply::parse(line) else { return false };
         let Some(client) = reply.client() else { return false };
         self.ongoing.inside.on_answer(node);
-        match reply.body.id().ok_or(Stray).and_then(|id| self.ongoing.calls.answer(id, client)) {
+        match reply.body.in_reply_to.ok_or(Stray).and_then(|id| self.ongoing.calls.answer(id, client)) {
             Ok(Some(call)) => self.answer(ledger, &call, line, &reply, now),
             Ok(None) => self.answer_late(line, &reply),
             Err(Stray) => {
@@ -303,7 +303,7 @@ impl<'a> Lines<'a> {
 
     /// The figures count the call as failed, but a history judges its answer.
     fn answer_late(&mut self, line: &[u8], reply: &Reply<'_>) {
-        let Some(id) = reply.body.id() else { return };
+        let Some(id) = reply.body.in_reply_to else { return };
         match &mut self.generator {
             Generator::Own(requests) => requests.complete_late(id, Reply::raw_body(line)),
             Generator::LinKv(lin_kv) => {

@@ -1,6 +1,8 @@
 //! Reads the few fields of an answer that a load needs, and writes numbers.
 
 use crate::http2::Failure;
+use core::fmt::NumBuffer;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -17,12 +19,12 @@ pub(super) struct Reply<'a, B = Body<'a>> {
     pub body: B,
 }
 
-/// The fields stay unparsed, because messages between nodes may use their names for other types.
-#[derive(Debug, Deserialize)]
+/// The fields that every answer has are typed, because serde_json scans a `RawValue` twice.
+#[derive(Debug, Default, Deserialize)]
 pub(super) struct Body<'a> {
     #[serde(borrow, rename = "type")]
-    kind: Option<&'a RawValue>,
-    in_reply_to: Option<&'a RawValue>,
+    kind: Option<&'a str>,
+    pub in_reply_to: Option<u64>,
     code: Option<&'a RawValue>,
     text: Option<&'a RawValue>,
     /// `None` only if the field is missing; it may be `null`.
@@ -35,8 +37,13 @@ fn present<'a, D: Deserializer<'a>>(deserializer: D) -> Result<Option<&'a RawVal
 }
 
 impl<'a> Reply<'a> {
+    /// A body whose fields have other types is read as an empty one, which answers no request.
     pub(super) fn parse(line: &'a [u8]) -> Option<Reply<'a>> {
-        serde_json::from_str(str::from_utf8(line).ok()?).ok()
+        let line = str::from_utf8(line).ok()?;
+        serde_json::from_str(line).ok().or_else(|| {
+            let Reply { dest, body: IgnoredAny } = serde_json::from_str(line).ok()?;
+            Some(Reply { dest, body: Body::default() })
+        })
     }
 
     pub(super) fn raw_body(line: &[u8]) -> Option<&[u8]> {
@@ -51,15 +58,11 @@ impl<'a> Reply<'a> {
 }
 
 impl Body<'_> {
-    pub(super) fn id(&self) -> Option<u64> {
-        self.in_reply_to?.get().parse().ok()
-    }
-
     /// The type of the request that succeeded, or the code of the error; `None` for any other message.
     pub(super) fn status(&self) -> Option<Result<&str, u32>> {
-        match self.kind?.get().strip_prefix('"')? {
-            "error\"" => self.code?.get().parse().ok().map(Err),
-            kind => kind.strip_suffix("_ok\"").map(Ok),
+        match self.kind? {
+            "error" => self.code?.get().parse().ok().map(Err),
+            kind => kind.strip_suffix("_ok").map(Ok),
         }
     }
 
@@ -71,14 +74,20 @@ impl Body<'_> {
 }
 
 /// Appends a number in decimal. `write!` takes several times as long.
-pub(super) fn push_number(out: &mut Vec<u8>, mut number: u64) {
-    let (mut digits, mut at) = ([0; 20], 20);
-    loop {
-        at -= 1;
-        digits[at] = b'0' + (number % 10) as u8;
-        number /= 10;
-        if number == 0 {
-            return out.extend_from_slice(&digits[at..]);
+pub(super) fn push_number(out: &mut Vec<u8>, number: u64) {
+    out.extend_from_slice(number.format_into(&mut NumBuffer::new()).as_bytes());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answer_with_an_id_of_another_type_keeps_its_client() {
+        for (id, expected) in [("7", Some(7)), ("\"7\"", None), ("7.5", None), ("null", None)] {
+            let line = format!(r#"{{"dest":"c2","body":{{"type":"write_ok","in_reply_to":{id}}}}}"#);
+            let reply = Reply::parse(line.as_bytes()).unwrap();
+            assert_eq!((reply.client(), reply.body.in_reply_to), (Some(1), expected), "{line}");
         }
     }
 }
