@@ -48,7 +48,7 @@ stores! {
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
         "server.go"
         "verify-leader.scenario.toml";
-    "hiqlite": "confirm_deleted_wal.py" "confirm_read_at_start.py"
+    "hiqlite": "confirm_deleted_wal.py" "confirm_deposed_replication.py" "confirm_read_at_start.py"
         "confirm_second_cluster.py" "confirm_skipped_write.py"
         "local_cluster.py" "manifest.toml" "server.rs"
         "deleted-wal.scenario.toml" "read-at-start.scenario.toml"
