@@ -497,6 +497,33 @@ fn image_that_exists_is_built_again_and_named() {
 }
 
 #[test]
+fn runs_of_a_search_share_one_image() {
+    let Some(project) = UsersProject::new(9) else { return };
+    let write = |name: &str, text: &str| fs::write(project.folder.path().join(name), text).unwrap();
+    write("Dockerfile", &format!("FROM {}\nENV SOURCES=new\n", project.image));
+    write("b.yml", "services: {db: {build: ., volumes: [/data]}, peer: {scale: 0}}");
+    let files = "--compose-file a.yml --compose-file b.yml --nodes-from db --adapter ./adapter";
+    let mut search =
+        project.assay(&format!("search {files} -w lin-kv --faults kill --time-limit 5m --out out"));
+    let mut search = Run(search.spawn().unwrap());
+    let own = format!("assay-{}-", search.0.id());
+    let listed = |list: &[&str]| {
+        let output = String::from_utf8(docker(list).stdout).unwrap();
+        output.lines().filter(|line| line.starts_with(&own)).map(str::to_owned).collect::<Vec<_>>()
+    };
+    let containers = || listed(&["ps", "--format", "{{.Image}} {{.Names}}"]);
+    let images = || listed(&["images", "--format", "{{.Repository}}"]);
+    search.wait_for("a container", || !containers().is_empty());
+    let first = containers();
+    // A second build would fail.
+    write("Dockerfile", "no instruction");
+    search.wait_for("a container of a later run", || containers().iter().any(|found| !first.contains(found)));
+    assert_eq!(images().len(), 1);
+    search.0.kill().unwrap();
+    wait_for("the removal of the image", || images().is_empty());
+}
+
+#[test]
 fn system_file_with_compose_runs_on_a_copy_of_the_data() {
     let Some(project) = UsersProject::new(6) else { return };
     let path = |name: &str| project.folder.path().join(name);

@@ -1,22 +1,20 @@
-//! Gives the images that a run builds names of its own. So they hold the current sources, are removed with the project, and
+//! Gives the images that a run builds the name of a project. So they hold the current sources, are removed with the project, and
 //! replace no image of the user.
 
 use super::config::{Config, count};
 use super::mapping::remove;
 use serde_json::Value;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Renames the built images in all services that use them, and returns the services that build one.
 pub(super) fn rename(config: &mut Config, project: &str) -> Vec<String> {
+    let recipe = recipe(config);
     let mut builders = Vec::new();
     let mut renamed: Vec<(String, String)> = Vec::new();
     for (name, service) in config.merged["services"].as_object_mut().into_iter().flatten() {
-        // With `always`, compose would move a tag of the user to a newer image.
-        if service["pull_policy"] != "never" {
-            remove(service, &["pull_policy"]);
-        }
         let Some(build) = service.get_mut("build") else { continue };
         remove(build, &["cache_to", "tags"]);
-        let own = format!("{project}-image-{}", builders.len() + 1);
+        let own = format!("{project}-{recipe:x}-image-{}", builders.len() + 1);
         let mut old = vec![format!("{}-{name}", config.name), format!("{}_{name}", config.name)];
         if let Some(image) = service["image"].as_str() {
             old = vec![without_default_tag(image).to_owned()];
@@ -37,13 +35,27 @@ pub(super) fn rename(config: &mut Config, project: &str) -> Vec<String> {
     builders
 }
 
-/// Removes the instructions to build, so that compose runs the images as they are. Returns each service that runs, with its image.
-pub(super) fn finish(config: &mut Config) -> Vec<(String, String)> {
-    let services = config.merged["services"].as_object_mut().into_iter().flatten();
-    services.for_each(|(_, service)| remove(service, &["build"]));
-    let image =
-        |(name, service): (&String, &Value)| Some((name.clone(), service["image"].as_str()?.to_owned()));
-    config.services().filter(|(_, service)| count(service) > 0).filter_map(image).collect()
+/// A hash of all instructions to build. Runs that share a project may differ in them, through variables. One image may be the base of
+/// another, so all get a new name then.
+fn recipe(config: &Config) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for (name, service) in config.services().filter(|(_, service)| !service["build"].is_null()) {
+        (name, &service["build"], &service["platform"]).hash(&mut hasher);
+    }
+    hasher.finish()
+}
+
+/// Removes the instructions to build or pull, so that compose runs the images as they are. Returns the services that run an image.
+pub(super) fn finish(config: &mut Config) -> Vec<String> {
+    for (_, service) in config.merged["services"].as_object_mut().into_iter().flatten() {
+        remove(service, &["build"]);
+        // With `always`, compose would move a tag of the user to a newer image.
+        if service["pull_policy"] != "never" {
+            remove(service, &["pull_policy"]);
+        }
+    }
+    let runs_image = |service: &Value| count(service) > 0 && service["image"].is_string();
+    config.services().filter(|(_, service)| runs_image(service)).map(|(name, _)| name.clone()).collect()
 }
 
 /// `db:latest` and `db` name the same image.
@@ -62,10 +74,22 @@ mod tests {
             "services: {a: {build: {context: ., tags: [t]}, image: x}, b: {image: 'x:latest'}, \
              c: {image: z, pull_policy: always}, d: {build: {}}, e: {image: shop-d}}",
         );
+        let [first, second] = [1, 2].map(|number| format!("run-{:x}-image-{number}", recipe(&config)));
         assert_eq!(rename(&mut config, "run"), ["a", "d"]);
         assert_eq!(config.service("a")["build"], json!({ "context": "." }));
+        assert_eq!(finish(&mut config), ["a", "b", "c", "d", "e"]);
         assert_eq!(config.service("c"), &json!({ "image": "z" }));
-        let images: Vec<String> = finish(&mut config).into_iter().map(|(_, image)| image).collect();
-        assert_eq!(images, ["run-image-1", "run-image-1", "z", "run-image-2", "run-image-2"]);
+        let images: Vec<&Value> = config.services().map(|(_, service)| &service["image"]).collect();
+        assert_eq!(images, [&first, &first, "z", &second, &second]);
+    }
+
+    #[test]
+    fn only_the_instructions_to_build_change_the_name() {
+        let recipe = |version: u32, sync: &str| {
+            let service = format!("{{build: {{args: {{V: {version}}}}}, command: {sync}}}");
+            recipe(&Config::of(&format!("services: {{a: {service}}}")))
+        };
+        assert_eq!(recipe(1, "always"), recipe(1, "never"));
+        assert_ne!(recipe(1, "always"), recipe(2, "always"));
     }
 }

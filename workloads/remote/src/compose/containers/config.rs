@@ -86,6 +86,10 @@ impl Config {
         Survey { replicas, start_limit: self.start_limit(), has_fixed_addresses }
     }
 
+    pub(super) fn builds_images(&self) -> bool {
+        self.services().any(|(_, service)| !service["build"].is_null())
+    }
+
     async fn resolve(
         &self,
         compose: Compose,

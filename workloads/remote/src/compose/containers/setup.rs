@@ -1,7 +1,7 @@
 //! Derives the project of a run from the user's files, and lets compose create it.
 
 use super::super::engine::Engine;
-use super::super::host::{docker, used_subnets};
+use super::super::host::{docker, shared_images, used_subnets};
 use super::super::labels::{PROJECT, SERVICE};
 use super::config::{Config, Replica};
 use super::copies::Copies;
@@ -120,20 +120,26 @@ impl Builder<'_> {
 
     /// Builds the images that have sources, and pulls the missing ones.
     async fn provide_images(&mut self) -> Result<(), ClusterError> {
-        let builders = builds::rename(&mut self.config, self.derived.project.name());
-        self.for_images(&["build", "--force-rm"], &builders).await?;
-        let mut missing = Vec::new();
-        for (service, image) in builds::finish(&mut self.config) {
-            if self.engine.image(&image).await.is_err_and(|error| error.is_missing()) {
-                missing.push(service);
-            }
+        if self.config.builds_images() {
+            starting::report("waiting for `compose build`".to_owned());
+            let (owner, _lock) = shared_images::lock(&self.derived.project).await?;
+            let builders = builds::rename(&mut self.config, owner.name());
+            self.for_missing_images(&["build", "--force-rm"], builders).await?;
         }
-        self.for_images(&["pull", "--quiet"], &missing).await
+        let users = builds::finish(&mut self.config);
+        self.for_missing_images(&["pull", "--quiet"], users).await
     }
 
-    /// Runs a command of compose that creates no container, network or volume.
-    async fn for_images(&self, command: &[&str], services: &[String]) -> Result<(), ClusterError> {
-        if services.is_empty() {
+    /// Runs a command of compose for the services whose image is missing. It must create no container, network or volume.
+    async fn for_missing_images(&self, command: &[&str], services: Vec<String>) -> Result<(), ClusterError> {
+        let mut missing = Vec::new();
+        for service in &services {
+            let image = self.config.service(service)["image"].as_str().unwrap_or_default();
+            if self.engine.image(image).await.is_err_and(|error| error.is_missing()) {
+                missing.push(service.as_str());
+            }
+        }
+        if missing.is_empty() {
             return Ok(());
         }
         starting::report(format!("waiting for `compose {}`", command[0]));
@@ -142,9 +148,7 @@ impl Builder<'_> {
             let services = content["services"].as_object_mut().into_iter().flatten();
             services.for_each(|(_, service)| mapping::remove(service, &["profiles"]));
         })?;
-        let arguments: Vec<&str> =
-            command.iter().copied().chain(services.iter().map(String::as_str)).collect();
-        self.derived.compose(&arguments, IMAGES_TIMEOUT).await
+        self.derived.compose(&[command, &missing].concat(), IMAGES_TIMEOUT).await
     }
 
     /// Puts the data folder of a node on a disk, if the setup asks for that.

@@ -2,7 +2,7 @@
 
 use super::super::container::Container;
 use super::super::engine::Engine;
-use super::super::host::{Compose, Project, Watchdog, socket};
+use super::super::host::{Compose, Project, Watchdog, shared_images, socket};
 use super::config::{Config, Replica, Survey};
 use super::derived::Derived;
 use super::description::Description;
@@ -65,7 +65,11 @@ impl Containers {
         services: &[String],
         data: Option<&str>,
     ) -> Result<Survey, ClusterError> {
-        let config = Config::read(Compose::find().await?, files, services).await?;
+        let compose = Compose::find().await?;
+        let config = Config::read(compose, files, services).await?;
+        if config.builds_images() {
+            shared_images::expect(compose);
+        }
         let mut replicas = config.replicas(services)?;
         services::derive(&config, "", &mut Vec::new())?;
         for Replica { service, no_disk, .. } in &mut replicas {

@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
+use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 /// The compose file with machines, network and harness. In this crate it is a link to the file in the repository's
@@ -98,6 +99,12 @@ impl Compose {
     /// # Errors
     /// The missing part, and how to install or start it.
     pub(in super::super) async fn find() -> Result<Compose, ClusterError> {
+        // docker-compose 1.29 takes half a second to print its version.
+        static FOUND: OnceCell<Compose> = OnceCell::const_new();
+        FOUND.get_or_try_init(Compose::detect).await.copied()
+    }
+
+    async fn detect() -> Result<Compose, ClusterError> {
         if let Err(error) = docker(["version", "--format", "{{.Server.Version}}"]).await {
             return Err(match error {
                 ClusterError::Tool(Tool { message, .. }) => ClusterError::Docker {

@@ -7,6 +7,7 @@ mod owner;
 mod project;
 mod rootless;
 mod shared;
+pub(super) mod shared_images;
 mod subnet;
 mod watchdog;
 

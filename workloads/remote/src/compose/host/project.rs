@@ -14,13 +14,16 @@ use std::ffi::{OsStr, OsString};
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const FOLDERS: &str = "/var/tmp";
 /// The file in a project's folder that names its [`Owner`]. The containers of a user's file have no label for that.
 const OWNER_FILE: &str = "owner";
 /// The file beside it that names the watchdog's process, in the same form.
 const WATCHDOG_FILE: &str = "watchdog";
+/// Time limit for other projects to remove the containers that use an image of this one.
+const USERS_TIMEOUT: Duration = Duration::from_secs(60);
+const USERS_POLL: Duration = Duration::from_millis(500);
 
 /// A compose project.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -144,6 +147,13 @@ impl Project {
         let built: Vec<&str> = images.lines().filter(|image| image.starts_with(&self.name)).collect();
         if built.is_empty() {
             return Ok(());
+        }
+        // If a search was killed, its rounds are still removing their containers. An image in use would only lose its name.
+        let deadline = Instant::now() + USERS_TIMEOUT;
+        while Instant::now() < deadline
+            && docker(["ps", "--all", "--format", "{{.Image}}"]).await?.contains(&self.name)
+        {
+            tokio::time::sleep(USERS_POLL).await;
         }
         docker(["rmi", "--force"].into_iter().chain(built)).await.map(drop)
     }
