@@ -30,6 +30,8 @@ pub(super) enum Episode {
     CatchUpBySnapshot,
     /// A deposed leader comes back with writes of its own.
     Return,
+    /// The same after one write of its successor. More writes would often bring a snapshot, which spares it the comparison of logs.
+    EarlyReturn,
     /// The same leader is elected again, after a successor with other writes of its own.
     SecondReign,
 }
@@ -39,7 +41,7 @@ pub(super) fn opening() -> Act {
 }
 
 impl Episode {
-    pub(super) const ALL: [Episode; 16] = [
+    pub(super) const ALL: [Episode; 17] = [
         Episode::Write,
         Episode::Read,
         Episode::RelayedWrite,
@@ -55,6 +57,7 @@ impl Episode {
         Episode::CatchUpByLog,
         Episode::CatchUpBySnapshot,
         Episode::Return,
+        Episode::EarlyReturn,
         Episode::SecondReign,
     ];
 
@@ -75,6 +78,7 @@ impl Episode {
             Episode::CatchUpByLog => "a catch-up by log",
             Episode::CatchUpBySnapshot => "a catch-up by snapshot",
             Episode::Return => "the return of a deposed leader",
+            Episode::EarlyReturn => "the early return of a deposed leader",
             Episode::SecondReign => "the second reign of a leader",
         }
     }
@@ -84,14 +88,22 @@ impl Episode {
         match self {
             Episode::RelayedWrite | Episode::ConditionalWrite | Episode::Requests => Some(Episode::Write),
             Episode::Rivals => Some(Episode::Election),
-            Episode::Race | Episode::StrandedRequests | Episode::Challenge | Episode::SecondReign => None,
+            Episode::Race
+            | Episode::StrandedRequests
+            | Episode::Challenge
+            | Episode::EarlyReturn
+            | Episode::SecondReign => None,
             own => Some(own),
         }
     }
 
+    pub(super) fn is_return(self) -> bool {
+        matches!(self, Episode::Return | Episode::EarlyReturn)
+    }
+
     /// The side that leads afterwards, given that of its last act.
     pub(super) fn leader(self, last: Side) -> Side {
-        if self == Episode::Return { last.other() } else { last }
+        if self.is_return() { last.other() } else { last }
     }
 
     /// The kinds of messages that it causes.
@@ -117,7 +129,11 @@ impl Episode {
             Episode::Restart if stage.space.shows_messages => stage.further_messages(&[Cause::Restart]),
             Episode::Requests if stage.space.shows_messages => stage.messages(),
             Episode::Rivals | Episode::Restart | Episode::Requests | Episode::StrandedRequests => Vec::new(),
-            Episode::ManyWrites | Episode::Race | Episode::Return | Episode::SecondReign => Vec::new(),
+            Episode::ManyWrites
+            | Episode::Race
+            | Episode::Return
+            | Episode::EarlyReturn
+            | Episode::SecondReign => Vec::new(),
         }
     }
 
@@ -163,7 +179,11 @@ impl Episode {
             Episode::CatchUpByLog if !stage.has_leader() => catch_up(stage, Work::Write)?,
             Episode::CatchUpByLog => catch_up(stage, Work::Burst)?,
             Episode::CatchUpBySnapshot => catch_up(stage, Work::ManyWrites)?,
-            Episode::Election | Episode::Return | Episode::SecondReign if !stage.has_leader() => return None,
+            Episode::Election | Episode::Return | Episode::EarlyReturn | Episode::SecondReign
+                if !stage.has_leader() =>
+            {
+                return None;
+            }
             Episode::Election => vec![opening(), elected(Second, Majority, Work::None)],
             Episode::Return => {
                 let stranded = [Act::new(First, All, Work::Burst), Act::new(First, Minority, Work::Assorted)];
@@ -177,6 +197,12 @@ impl Episode {
                 };
                 [&stranded[..], &meanwhile, &[Act::new(First, All, Work::None)]].concat()
             }
+            Episode::EarlyReturn => vec![
+                Act::new(First, All, Work::Burst),
+                Act::new(First, Minority, Work::FewWrites),
+                elected(Second, Majority, Work::Write),
+                Act::new(First, All, Work::None),
+            ],
             Episode::SecondReign => vec![
                 opening(),
                 Act::new(First, Minority, Work::Burst),

@@ -29,6 +29,8 @@ pub(super) enum Exposure {
     Stranded,
     /// They arrive after the leader has lost the lead, and has won it again.
     Reelected,
+    /// They arrive only after a node that waits for them has had time to ask the next leader.
+    Retried,
     /// The other side's actor is the only candidate, and should lose if it is behind.
     StaleCandidate,
     /// It catches up first. The wrong state of a follower shows only when it leads.
@@ -36,7 +38,7 @@ pub(super) enum Exposure {
 }
 
 impl Exposure {
-    pub(super) const ALL: [Exposure; 13] = [
+    pub(super) const ALL: [Exposure; 14] = [
         Exposure::Reads,
         Exposure::Witness,
         Exposure::LeadsNext,
@@ -48,6 +50,7 @@ impl Exposure {
         Exposure::Compacted,
         Exposure::Stranded,
         Exposure::Reelected,
+        Exposure::Retried,
         Exposure::StaleCandidate,
         Exposure::CaughtUpCandidate,
     ];
@@ -65,6 +68,7 @@ impl Exposure {
             Exposure::Compacted => "a snapshot",
             Exposure::Stranded => "a write without a majority",
             Exposure::Reelected => "the leader is elected again",
+            Exposure::Retried => "a retry at the next leader",
             Exposure::StaleCandidate => "a stale candidate",
             Exposure::CaughtUpCandidate => "a follower takes over",
         }
@@ -88,7 +92,7 @@ impl Exposure {
                         Disturbance::Pause { .. } | Disturbance::Switch | Disturbance::None
                     )
             }
-            Exposure::Overwritten | Exposure::Stranded => keeps && !has_crash,
+            Exposure::Overwritten | Exposure::Stranded | Exposure::Retried => keeps && !has_crash,
             Exposure::Compacted | Exposure::Reelected => keeps && !has_crash && can_force,
             Exposure::StaleCandidate | Exposure::CaughtUpCandidate => can_force,
         }
@@ -179,6 +183,12 @@ impl Exposure {
                 Act::new(own, OtherMinority, Work::Write)
                     .leading(Takeover::CaughtUp)
                     .releasing(Late::AfterWork),
+            ],
+            // The first read tells the followers of the commit. A write would hide a second execution.
+            Exposure::Retried => vec![
+                Act::new(own, All, Work::Read),
+                rival(Work::Read),
+                Act::new(other, Majority, Work::Read).after(Mishap::Silence),
             ],
             Exposure::StaleCandidate => vec![rival(Work::Read).leading(Takeover::Forced)],
             Exposure::CaughtUpCandidate => {

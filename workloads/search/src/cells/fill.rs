@@ -35,6 +35,8 @@ const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
 const WATCHING_MAX: Duration = Duration::from_secs(15);
 /// The tries to watch an episode that does not arise.
 const WATCHES_MAX: u32 = 2;
+/// A situation that [may tear](Situation::may_tear) a write counts as untried until it has had this number of tries.
+const TEARS: u32 = 4;
 const SITUATIONS_MAX: usize = 60;
 /// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
 const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
@@ -338,6 +340,9 @@ impl Cells {
                 findings: 0,
                 took_ms,
             });
+        }
+        if situation.may_tear(stage) && tallies[0].tries + tallies[1].tries < TEARS {
+            tallies = tallies.map(|tally| Tally { findings: tally.findings, ..Tally::default() });
         }
         let mut hasher = DefaultHasher::new();
         (self.seed, &name).hash(&mut hasher);

@@ -56,7 +56,7 @@ impl Situation {
             }
             for moment in moments(episode, stage, events) {
                 let mut disturbances = moment.disturbances(stage);
-                if episode == Episode::Return && moment == Moment::End {
+                if episode.is_return() && moment == Moment::End {
                     disturbances.push(Disturbance::Crash(Victim::Rival));
                 }
                 for disturbance in disturbances {
@@ -75,6 +75,14 @@ impl Situation {
             Situation::Protocol(protocol) => protocol.is_basic(stage),
             Situation::Edge(edge) => edge.is_basic(stage),
         }
+    }
+
+    /// Whether it has one of the power losses that tear the most, but only by chance. A node that catches up writes many sectors at once.
+    pub(super) fn may_tear(&self, stage: &Stage<'_>) -> bool {
+        let Situation::Protocol(Protocol { episode, moment, disturbance, .. }) = self else { return false };
+        *episode == Episode::CatchUpByLog
+            && matches!(moment, Moment::Before(event) if event.point.is_call(&["sync"]))
+            && disturbance.mishap(stage) == Mishap::PowerLoss(Victim::Stopped)
     }
 
     /// The episode whose events it records.
@@ -183,6 +191,13 @@ impl Protocol {
             (Episode::StrandedRequests, None) => &[Exposure::Deposed, Exposure::Woken],
             (Episode::CatchUpByLog, None) => &[Exposure::Witness],
             (Episode::CatchUpBySnapshot, None | Crash(Shared)) => &[Exposure::LeadsNext],
+            (Episode::EarlyReturn, None | Crash(Rival)) if stage.space.shows_messages => {
+                &[Exposure::CaughtUpCandidate, Exposure::StaleCandidate]
+            }
+            (Episode::Return, None) if stage.space.shows_messages => {
+                &[Exposure::Reads, Exposure::CaughtUpCandidate]
+            }
+            (Episode::Return, _) if stage.space.shows_messages => &[],
             (Episode::Return, None) => {
                 &[Exposure::Reads, Exposure::CaughtUpCandidate, Exposure::StaleCandidate]
             }
@@ -255,6 +270,11 @@ impl Protocol {
                 &[Exposure::Deposed, Exposure::Stranded]
             }
             (Episode::RelayedWrite, Hold { has_crash: false }) => &[Exposure::Overwritten],
+            (Episode::ConditionalWrite, Hold { has_crash: false })
+                if messages.direction != Direction::ToActor =>
+            {
+                &[Exposure::Retried]
+            }
             (Episode::RelayedWrite, Copy) => &[Exposure::Overwritten, Exposure::Compacted],
             (Episode::Election, Hold { has_crash: false }) if shows_messages => {
                 &[Exposure::Deposed, Exposure::Overtaken]

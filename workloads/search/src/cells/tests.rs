@@ -29,6 +29,8 @@ const TYPES: [&str; 9] = [
     "query",
 ];
 const EVERYTHING: &str = "kill-*,pause-*,partition-*,message,disk-power-loss,disk-power-loss-all,file-*";
+const TEARING: &str =
+    "a catch-up by log, a crash before `sync CatchUpByLog.*` of the witness, then another crash";
 const OPERATIONS: &str = "kill-*,partition-*,upgrade-*,member-grow,member-shrink";
 
 #[derive(Clone, Copy, Debug)]
@@ -290,6 +292,15 @@ fn relayed_write_goes_to_the_leader_that_later_restarts_and_catches_up() {
 }
 
 #[test]
+fn leader_is_replaced_while_a_follower_waits_for_its_answer() {
+    let name =
+        "a conditional write through a follower, a delay at `forward`, then a retry at the next leader";
+    let parts =
+        [r#"hold = "forward", from = "a""#, r#""cas""#, r#""read""#, r#"isolate = "a""#, "1s..2s", "release"];
+    assert_order(&steps_of(3, name), &parts);
+}
+
+#[test]
 fn challenger_asks_the_leader_itself_for_its_vote() {
     let steps =
         steps_of(3, "a campaign against the leader, a delay at `ballot`, then the old leader is asked");
@@ -312,6 +323,22 @@ fn returning_leader_has_missed_a_write_that_no_later_one_replaces() {
         &steps,
         &[r#"isolate = "a""#, r#"to = "b", until"#, r#"-burst", to = "b""#, r#"heal = "cut""#],
     );
+}
+
+#[test]
+fn early_return_follows_too_few_writes_for_most_snapshots() {
+    let name = "the early return of a deposed leader, a crash of the old leader at its end, then a follower takes over";
+    let steps = steps_of(3, name);
+    let cut = steps.iter().position(|step| step.contains("isolate")).unwrap();
+    assert_order(&steps[cut..], &[r#"count = "2..5""#, r#"heal = "cut""#, "disk-power-loss", "drop = "]);
+    assert!(steps[cut..].iter().all(|step| !step.contains("-burst")), "{steps:#?}");
+}
+
+#[test]
+fn power_loss_in_a_catch_up_gets_several_early_tries() {
+    let mut store = Store::new(SERVER, EVERYTHING, 3).with_events();
+    let names: Vec<String> = store.rounds(5).into_iter().map(|(name, _)| name).collect();
+    assert!(names.iter().filter(|name| *name == TEARING).count() >= 4, "{names:#?}");
 }
 
 #[test]
@@ -390,7 +417,7 @@ fn workload_whose_first_round_fails_is_due_once_more() {
 #[test]
 fn events_of_the_store_add_cells() {
     let aims_at_file =
-        |mut store: Store| store.rounds(2).iter().any(|(name, _)| name.contains("`unlink Restart.*`"));
+        |mut store: Store| store.rounds(3).iter().any(|(name, _)| name.contains("`unlink Restart.*`"));
     assert!(!aims_at_file(Store::new(SERVER, EVERYTHING, 3)));
     assert!(aims_at_file(Store::new(SERVER, EVERYTHING, 3).with_events()));
 }
@@ -404,6 +431,6 @@ fn next_search_goes_on_from_the_ledger() {
     let mut second = Store::new(SERVER, EVERYTHING, 3);
     second.cells = Cells::resume(0, Some(folder.path()), &mut second.space);
     let next = second.rounds(1);
-    assert!(next[..10].iter().all(|(name, _)| !played.contains(name)), "{next:?}");
+    assert!(next[..10].iter().all(|(name, _)| name == TEARING || !played.contains(name)), "{next:?}");
     assert!(next.iter().any(|(name, _)| name.contains(".*`")), "it remembers the events");
 }

@@ -27,6 +27,9 @@ const STARTS: u32 = 6;
 /// The most situations in a round on virtual time, which cannot be wound up. The first of servers is only a trial.
 const VIRTUAL_SITUATIONS: u32 = 20;
 const TRIAL_SITUATIONS: u32 = 4;
+/// Nodes that answer each other without end make virtual time crawl, and one such round would take the rest of the search. So a round
+/// of short cells gets this multiple of its usual time, and at least the given time. Its cells then play on real time.
+const OVERRUN: (u32, Duration) = (3, Duration::from_secs(25));
 /// One of so many rounds of short cells has those of backups, if the store takes any.
 const BACKUPS_EVERY: u64 = 3;
 
@@ -75,6 +78,7 @@ impl Schedule<'_> {
         let is_virtual = self.setting.user.clock.virtual_time
             || pace == Pace::Virtual
             || self.planner.runs_on_virtual_time
+                && !(pace == Pace::Short && self.clocks.take_real_round())
                 && (self.space.shows_messages || pace == Pace::Short && self.clocks.choose_virtual_time());
         let each = self.clocks.each(is_virtual);
         let left = self.budget.left();
@@ -109,10 +113,29 @@ impl Schedule<'_> {
         let mut order = self.order(Round { kind: Kind::Cells, lane, is_virtual, ..round }, request);
         // On real time the round is wound up then. On virtual time it would be lost.
         order.limit = if is_virtual { left + trial::OVERHEAD } else { left };
+        if is_virtual && pace == Pace::Short && self.may_leave_virtual_time() {
+            order.limit = order.limit.min((usual * OVERRUN.0).max(OVERRUN.1));
+        }
         if !self.has_served && round.number == 1 {
             self.first_start = Some((order.out.clone(), Instant::now()));
         }
         Some(order)
+    }
+
+    /// The start of a server may take longer than all its cells, and one trial round has chosen its clock.
+    fn may_leave_virtual_time(&self) -> bool {
+        self.space.shows_messages && !self.setting.user.clock.virtual_time
+    }
+
+    /// Whether a run that the search has interrupted was a round that has [overrun](OVERRUN). Its cells are then due again.
+    pub(super) fn take_back_overrun(&mut self, job: Job, limit: Duration) -> bool {
+        let Job::Round(round) = job else { return false };
+        let has_overrun = round.lane == Lane::Cells && round.is_virtual && self.may_leave_virtual_time();
+        if has_overrun {
+            self.cells.take_back(round.seed);
+            self.clocks.note_overrun(VIRTUAL_SITUATIONS, limit);
+        }
+        has_overrun
     }
 
     /// Returns whether the folder of the run is needed.

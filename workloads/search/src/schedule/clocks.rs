@@ -19,6 +19,8 @@ struct Means {
 pub(super) struct Clocks {
     means: [Means; 2],
     has_tried_virtual_time: bool,
+    /// Whether a round on virtual time has overrun, and none on real time has taken its place.
+    is_real_round_due: bool,
 }
 
 fn add(mean: &mut Option<f64>, latest: f64) {
@@ -55,6 +57,17 @@ impl Clocks {
         }
     }
 
+    /// Takes note of a round on virtual time that was given up after this time. If only the machine was slow, the next one gets longer.
+    pub(super) fn note_overrun(&mut self, situations: u32, took: Duration) {
+        self.note(true, [situations.into(), 0], took, took);
+        self.is_real_round_due = true;
+    }
+
+    /// Whether the next round must use real time, in place of one that has overrun.
+    pub(super) fn take_real_round(&mut self) -> bool {
+        std::mem::take(&mut self.is_real_round_due)
+    }
+
     pub(super) fn has_measured_virtual_time(&self) -> bool {
         self.means[1].real_s.is_some()
     }
@@ -63,6 +76,15 @@ impl Clocks {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn overrun_gives_one_round_to_real_time_and_more_time_to_the_next() {
+        let mut clocks = Clocks::default();
+        let before = clocks.each(true);
+        clocks.note_overrun(20, Duration::from_secs(30));
+        assert_eq!([clocks.take_real_round(), clocks.take_real_round()], [true, false]);
+        assert!(clocks.each(true) > before);
+    }
 
     #[test]
     fn one_round_tells_whether_virtual_time_is_cheaper() {

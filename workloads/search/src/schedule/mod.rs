@@ -248,7 +248,7 @@ impl<'a> Schedule<'a> {
     /// Takes the results of a run. Returns whether the time limit has kept its faults from being judged.
     fn add(
         &mut self,
-        (Order { request, out, tag: job, .. }, trial): Ended<Job>,
+        (Order { request, out, limit, tag: job, .. }, trial): Ended<Job>,
         is_overloaded: bool,
     ) -> bool {
         self.running.retain(|other| *other != job);
@@ -264,10 +264,10 @@ impl<'a> Schedule<'a> {
                 self.failure = Some(Failure::Unknown(trial.results.sentence()));
             }
         }
-        let is_cut_off = self.is_winding_up
-            && trial.as_ref().ok().is_none_or(|Trial { results, .. }| {
-                results.verdict != Conclusion::Anomaly && has_doubt(results, DoubtKind::Interrupted)
-            });
+        let is_interrupted = trial.as_ref().ok().map(|Trial { results, .. }| {
+            results.verdict != Conclusion::Anomaly && has_doubt(results, DoubtKind::Interrupted)
+        });
+        let is_cut_off = self.is_winding_up && is_interrupted != Some(false);
         let had_faults = trial.as_ref().is_ok_and(|trial| !trial.results.faults.is_empty());
         let is_kept = match job {
             Job::Probe(variant) if is_cut_off => {
@@ -278,6 +278,7 @@ impl<'a> Schedule<'a> {
                 self.cells.take_back(round.seed);
                 false
             }
+            _ if is_interrupted == Some(true) && self.take_back_overrun(job, limit) => false,
             Job::Probe(variant) => self.add_probe(variant, trial, &out),
             Job::Round(round) if round.is_confirmation => trial.is_ok_and(|Trial { results, .. }| {
                 results.verdict == Conclusion::Anomaly && self.add_verdict(round, &request, &results, &out)
