@@ -35,8 +35,9 @@ const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
 const WATCHING_MAX: Duration = Duration::from_secs(15);
 /// The tries to watch an episode that does not arise.
 const WATCHES_MAX: u32 = 2;
-/// A situation that [may tear](Situation::may_tear) a write counts as untried until it has had this number of tries.
-const TEARS: u32 = 4;
+/// The first try of a situation that [may tear](Situation::may_tear) a write is a series of this length. A node's first power loss
+/// erases all unsynced bytes, and about one in seven of the later ones ends a file within a record.
+const TEARS: usize = 10;
 const SITUATIONS_MAX: usize = 60;
 /// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
 const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
@@ -214,6 +215,9 @@ impl Cells {
                 && took >= WATCHING_MAX.max(order.space.start_up * 3);
             let is_full =
                 took + order.each + waits > order.length[usize::from(is_needed)] || is_awaited && !is_needed;
+            let continues_series =
+                entries.last().is_some_and(|last| last.situation.as_ref() == Some(situation));
+            let is_full = is_full && !continues_series;
             if entries.len() == SITUATIONS_MAX || bytes > ROUND_BYTES || is_full && waits.is_zero() {
                 do_basics_wait = *is_urgent;
                 break;
@@ -270,8 +274,11 @@ impl Cells {
             ));
         }
         scored.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
-        let mut queue: Vec<(Situation, bool)> =
-            scored.into_iter().map(|(_, situation, is_urgent)| (situation, is_urgent)).collect();
+        let mut queue: Vec<(Situation, bool)> = Vec::new();
+        for (_, situation, is_urgent) in scored {
+            let tries = if is_urgent && situation.may_tear(stage) { TEARS } else { 1 };
+            queue.extend(std::iter::repeat_n((situation, is_urgent), tries));
+        }
 
         let mut front = 0;
         for faults in order.due.iter().take_while(|_| order.pace == Pace::Short) {
@@ -340,9 +347,6 @@ impl Cells {
                 findings: 0,
                 took_ms,
             });
-        }
-        if situation.may_tear(stage) && tallies[0].tries + tallies[1].tries < TEARS {
-            tallies = tallies.map(|tally| Tally { findings: tally.findings, ..Tally::default() });
         }
         let mut hasher = DefaultHasher::new();
         (self.seed, &name).hash(&mut hasher);

@@ -77,10 +77,11 @@ impl Situation {
         }
     }
 
-    /// Whether it has one of the power losses that tear the most, but only by chance. A node that catches up writes many sectors at once.
+    /// Whether its power loss may tear a write of a program. A node that catches up writes many sectors at once.
     pub(super) fn may_tear(&self, stage: &Stage<'_>) -> bool {
         let Situation::Protocol(Protocol { episode, moment, disturbance, .. }) = self else { return false };
-        *episode == Episode::CatchUpByLog
+        stage.space.shows_messages
+            && *episode == Episode::CatchUpByLog
             && matches!(moment, Moment::Before(event) if event.point.is_call(&["sync"]))
             && disturbance.mishap(stage) == Mishap::PowerLoss(Victim::Stopped)
     }

@@ -29,8 +29,6 @@ const TYPES: [&str; 9] = [
     "query",
 ];
 const EVERYTHING: &str = "kill-*,pause-*,partition-*,message,disk-power-loss,disk-power-loss-all,file-*";
-const TEARING: &str =
-    "a catch-up by log, a crash before `sync CatchUpByLog.*` of the witness, then another crash";
 const OPERATIONS: &str = "kill-*,partition-*,upgrade-*,member-grow,member-shrink";
 
 #[derive(Clone, Copy, Debug)]
@@ -335,10 +333,14 @@ fn early_return_follows_too_few_writes_for_most_snapshots() {
 }
 
 #[test]
-fn power_loss_in_a_catch_up_gets_several_early_tries() {
-    let mut store = Store::new(SERVER, EVERYTHING, 3).with_events();
-    let names: Vec<String> = store.rounds(5).into_iter().map(|(name, _)| name).collect();
-    assert!(names.iter().filter(|name| *name == TEARING).count() >= 4, "{names:#?}");
+fn power_loss_in_a_catch_up_of_a_program_comes_as_one_series() {
+    let mut store = Store::new(Kind { shows_messages: true, ..SERVER }, EVERYTHING, 3).with_events();
+    let tearing =
+        "a catch-up by log, a crash before `sync CatchUpByLog.*` of the witness, then another crash";
+    let count =
+        |seed| store.round(seed, Pace::Short, Vec::new()).iter().filter(|(name, _)| name == tearing).count();
+    let counts: Vec<usize> = (0..4).map(count).collect();
+    assert_eq!(counts.iter().filter(|count| **count > 1).count(), 1, "{counts:?}");
 }
 
 #[test]
@@ -431,6 +433,6 @@ fn next_search_goes_on_from_the_ledger() {
     let mut second = Store::new(SERVER, EVERYTHING, 3);
     second.cells = Cells::resume(0, Some(folder.path()), &mut second.space);
     let next = second.rounds(1);
-    assert!(next[..10].iter().all(|(name, _)| name == TEARING || !played.contains(name)), "{next:?}");
+    assert!(next[..10].iter().all(|(name, _)| !played.contains(name)), "{next:?}");
     assert!(next.iter().any(|(name, _)| name.contains(".*`")), "it remembers the events");
 }
