@@ -1,14 +1,15 @@
 //! The user's compose files, as compose resolves them.
 
 use super::super::host::{Compose, docker};
-use super::files::Files;
+use super::files::{Files, Variables};
 use super::mapping::entries;
 use super::mounts::Mount;
 use super::{networks, volume};
 use cluster::ClusterError;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use std::ffi::OsStr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::{OsStr, OsString};
 use std::path::{self, PathBuf};
 use std::time::Duration;
 
@@ -16,6 +17,9 @@ use std::time::Duration;
 const CONFIG_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for a container to come up, beyond the `start_period` of its health check.
 const START_TIME: Duration = Duration::from_secs(60);
+
+/// The answers of compose, by its arguments and variables. A run starts the files that it has surveyed, even if the user edits them.
+static RESOLVED: Mutex<BTreeMap<(Vec<OsString>, Variables), Value>> = Mutex::new(BTreeMap::new());
 
 /// A container of a service, as a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,10 +101,16 @@ impl Config {
         services: &[&str],
     ) -> Result<Value, ClusterError> {
         let files = self.files.iter().flat_map(|file| ["--file".as_ref(), file.as_os_str()]);
-        let arguments = files.chain(["config"].iter().chain(services).map(OsStr::new)).collect();
+        let arguments: Vec<&OsStr> = files.chain(["config"].iter().chain(services).map(OsStr::new)).collect();
+        let question = (arguments.iter().map(OsString::from).collect(), input.variables.clone());
+        if let Some(resolved) = RESOLVED.lock().get(&question) {
+            return Ok(resolved.clone());
+        }
         let text = compose.run_with(arguments, &input.variables, CONFIG_TIMEOUT).await;
-        serde_yaml_ng::from_str(&text.map_err(|error| self.mistake(error))?)
-            .map_err(|error| self.mistake(error))
+        let resolved: Value = serde_yaml_ng::from_str(&text.map_err(|error| self.mistake(error))?)
+            .map_err(|error| self.mistake(error))?;
+        RESOLVED.lock().insert(question, resolved.clone());
+        Ok(resolved)
     }
 
     /// Adds a service of another profile, with all that it needs. [`Config::replicas`] reports an unknown one.

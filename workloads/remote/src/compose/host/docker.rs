@@ -1,5 +1,6 @@
 //! Runs the docker and compose programs of the host.
 
+use cluster::hosts::preflight::on_path;
 use cluster::{ClusterError, Tool};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -7,7 +8,6 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
-use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 /// The compose file with machines, network and harness. In this crate it is a link to the file in the repository's
@@ -99,12 +99,6 @@ impl Compose {
     /// # Errors
     /// The missing part, and how to install or start it.
     pub(in super::super) async fn find() -> Result<Compose, ClusterError> {
-        // docker-compose 1.29 takes half a second to print its version.
-        static FOUND: OnceCell<Compose> = OnceCell::const_new();
-        FOUND.get_or_try_init(Compose::detect).await.copied()
-    }
-
-    async fn detect() -> Result<Compose, ClusterError> {
         if let Err(error) = docker(["version", "--format", "{{.Server.Version}}"]).await {
             return Err(match error {
                 ClusterError::Tool(Tool { message, .. }) => ClusterError::Docker {
@@ -119,10 +113,12 @@ impl Compose {
                 other => other,
             });
         }
-        for compose in [Compose::Plugin, Compose::Program] {
-            if converse(compose.command(["version"]), "", TIMEOUT).await.is_ok() {
-                return Ok(compose);
-            }
+        if converse(Compose::Plugin.command(["version"]), "", TIMEOUT).await.is_ok() {
+            return Ok(Compose::Plugin);
+        }
+        // docker-compose 1.29 would take half a second to print its version.
+        if on_path("docker-compose") {
+            return Ok(Compose::Program);
         }
         Err(ClusterError::Docker {
             doing: "looking for compose".to_owned(),
