@@ -68,8 +68,8 @@ impl Operand {
     fn file(self, thread: Tracee, args: &[u64; 6]) -> Option<PathBuf> {
         match self {
             Operand::Descriptor(index) => fs::read_link(thread.descriptor_link(args[index] as i32)).ok(),
-            Operand::Path(index) => thread.resolve(AT_FDCWD, args[index]).ok(),
-            Operand::PathAt(index) => thread.resolve(args[index - 1] as i32, args[index]).ok(),
+            Operand::Path(index) => thread.file_name(AT_FDCWD, args[index]).ok(),
+            Operand::PathAt(index) => thread.file_name(args[index - 1] as i32, args[index]).ok(),
             Operand::Address(index) => {
                 Some(thread.shared_mappings(args[index]..args[index].saturating_add(1)).pop()?.path)
             }
@@ -122,7 +122,7 @@ impl Entry {
         let Some(at) = [SYS_open, SYS_openat].iter().position(|number| *number == self.number) else {
             return false;
         };
-        self.args[at + 1] as i32 & if file.exists() { O_TRUNC } else { O_CREAT } == 0
+        self.args[at + 1] as i32 & if self.thread.below_root(file).exists() { O_TRUNC } else { O_CREAT } == 0
     }
 }
 

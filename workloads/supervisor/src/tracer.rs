@@ -78,7 +78,7 @@ fn attach(pids: &[Pid]) -> io::Result<()> {
 
 struct Tracer {
     orders: BufReader<UnixStream>,
-    /// A new process of the server sends its id here, and waits for a byte.
+    /// Takes the id of each new process of the server, and answers with a byte.
     starts: UnixStream,
     failpoints: BTreeMap<usize, Armed>,
 }
@@ -149,7 +149,8 @@ impl Tracer {
     fn serve_start(&mut self) -> io::Result<()> {
         let mut pid = [0; size_of::<Pid>()];
         self.starts.read_exact(&mut pid)?;
-        attach(&[Pid::from_ne_bytes(pid)])?;
+        // A process that did not wait may have ended, or be traced already through its parent.
+        let _ = attach(&[Pid::from_ne_bytes(pid)]);
         self.starts.write_all(&[0])
     }
 

@@ -60,7 +60,7 @@ impl Tracers {
             match calls {
                 Calls::Disk { call, file } => {
                     failpoint.calls = call.names().collect();
-                    failpoint.files = vec![testbed.real_data_folder(node)];
+                    failpoint.files = vec![testbed.traced_data_folder(node)];
                     failpoint.pattern = file.map(str::to_owned);
                     failpoint.reported = DiskCall::ALL.into_iter().flat_map(DiskCall::names).collect();
                 }
@@ -120,7 +120,7 @@ fn address_of(testbed: &Testbed, node: NodeIndex) -> PathBuf {
 /// Reads the report of a tracer, such as `fdatasync(/data/wal)` or `write(10.99.0.12)`.
 pub(super) fn sort_of(testbed: &Testbed, node: NodeIndex, report: &str) -> Sort {
     if let Some((call, file)) = DiskCall::of_report(report)
-        && let Ok(below) = file.strip_prefix(testbed.real_data_folder(node))
+        && let Ok(below) = file.strip_prefix(testbed.traced_data_folder(node))
     {
         let is_folder = below.as_os_str().is_empty();
         let file = if is_folder { Failpoint::FOLDER_ITSELF.to_owned() } else { below.display().to_string() };

@@ -49,7 +49,7 @@ impl Need {
             }
             (Need::Syscalls, Kind::Netns | Kind::Local) => no_strace().and_then(not_here),
             (Need::Syscalls, Kind::Compose) => {
-                never("strace does not reach into containers; use --cluster netns or local")
+                never("strace does not reach from one container into another; use --cluster netns or local")
             }
             (Need::Disks, Kind::Netns) => no_loop_devices().and_then(not_here),
             (Need::SlowDisks, Kind::Netns) => {

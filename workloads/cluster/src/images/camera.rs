@@ -66,7 +66,7 @@ impl<'a> Camera<'a> {
         let failpoint = Failpoint {
             host: address(self.victim),
             calls: calls.flat_map(DiskCall::names).collect(),
-            files: vec![self.testbed.real_data_folder(self.victim)],
+            files: vec![self.testbed.traced_data_folder(self.victim)],
             pattern: None,
             is_by_peer: false,
             except: self.except.clone(),
@@ -126,7 +126,7 @@ impl<'a> Camera<'a> {
             self.except.push(report.to_owned());
             return None;
         };
-        let file = file.strip_prefix(self.testbed.real_data_folder(self.victim)).unwrap_or(file);
+        let file = file.strip_prefix(self.testbed.traced_data_folder(self.victim)).unwrap_or(file);
         let is_folder = file.as_os_str().is_empty();
         let pattern = if is_folder { ".".to_owned() } else { without_numbers(&file.to_string_lossy()) };
         let crashes = crashes(call, &self.losses);

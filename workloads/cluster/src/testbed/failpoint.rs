@@ -168,7 +168,7 @@ impl Testbed {
         let is_virtual = self.hosts().has_virtual_time();
         let is_crash_point = failpoint.tampering == Tampering::Kill && HAS_CRASH_POINTS;
         let mut files = if scope == Scope::Data && is_crash_point {
-            vec![self.real_data_folder(index)]
+            vec![self.traced_data_folder(index)]
         } else {
             self.files_in(scope, index, &pids)
         };
@@ -250,15 +250,13 @@ impl Testbed {
         trace
     }
 
-    /// Tracers compare the names of /proc, which have no links and dots.
-    pub(crate) fn real_data_folder(&self, index: NodeIndex) -> PathBuf {
-        let data = &self.node(index).data;
-        data.canonicalize().unwrap_or_else(|_| data.clone())
+    pub(crate) fn traced_data_folder(&self, index: NodeIndex) -> PathBuf {
+        self.hosts().traced_data_folder(self.node(index))
     }
 
     fn files_in(&self, scope: Scope, index: NodeIndex, pids: &[u32]) -> Vec<PathBuf> {
         let open = pids.iter().flat_map(|pid| open_for_writing(*pid));
-        let data = &self.real_data_folder(index);
+        let data = &self.traced_data_folder(index);
         match scope {
             Scope::Any => Vec::new(),
             Scope::Logs => {
@@ -268,8 +266,8 @@ impl Testbed {
                 if logs.is_empty() { self.files_in(Scope::Data, index, pids) } else { logs }
             }
             Scope::Data => {
-                let latest =
-                    files::list(data).into_iter().take(CLOSED_FILES_MAX).map(|(file, _)| data.join(file));
+                let all = files::list(&self.node(index).data);
+                let latest = all.into_iter().take(CLOSED_FILES_MAX).map(|(file, _)| data.join(file));
                 open.filter(|file| file.starts_with(data)).chain(latest).collect()
             }
             Scope::Connections if self.hosts().traffic().is_some() => {

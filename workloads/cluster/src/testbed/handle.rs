@@ -218,11 +218,11 @@ impl Testbed {
     }
 
     async fn start_server(&self, index: NodeIndex, server: &mut dyn Server) -> Result<u32, ClusterError> {
-        let (node, written) = (self.node(index), self.log_bytes(index));
+        let written = self.log_bytes(index);
         for (_, bytes) in self.excused.lock().iter_mut().filter(|(of, _)| *of == index) {
             bytes.end = bytes.end.min(written);
         }
-        let pid = server.start(node, &|| self.launch(node), self.hosts()).await?;
+        let pid = self.start_traced(index, server).await?;
         // It may learn of its removal, and end.
         if self.roster.is_outside(index) {
             self.excused.lock().push((index, written..u64::MAX));
@@ -231,13 +231,22 @@ impl Testbed {
         Ok(pid)
     }
 
+    /// Starts a server, so that the failpoints of its node apply to it.
+    async fn start_traced(&self, index: NodeIndex, server: &mut dyn Server) -> Result<u32, ClusterError> {
+        let node = self.node(index);
+        let pid = server.start(node, &|| self.launch(node), self.hosts()).await?;
+        if server.is_started_by_daemon() {
+            self.tracers[index.0].adopt(server.pids()).await;
+        }
+        Ok(pid)
+    }
+
     /// Starts a server that may refuse to run: its end is no crash, however early it comes.
     pub(crate) async fn start_doubtful(&self, index: NodeIndex) -> Result<DoubtfulStart, ClusterError> {
         self.excused.lock().push((index, self.log_bytes(index)..u64::MAX));
-        let node = self.node(index);
         let mut server = self.servers[index.0].lock().await;
         let hits = self.hits(index);
-        let pid = server.start(node, &|| self.launch(node), self.hosts()).await?;
+        let pid = self.start_traced(index, &mut **server).await?;
         server.expect_end();
         Ok(DoubtfulStart { index, hits, pid })
     }

@@ -106,6 +106,11 @@ pub trait Hosts: Send + Sync + Debug {
         }
     }
 
+    /// The name of a node's data folder in `/proc` of its server, which tracers compare. It has no links and dots.
+    fn traced_data_folder(&self, node: &Node) -> PathBuf {
+        node.data.canonicalize().unwrap_or_else(|_| node.data.clone())
+    }
+
     /// The disk of a node, if it has one of its own.
     fn disk(&self, _node: NodeIndex) -> Option<&Disk> {
         None
@@ -201,6 +206,11 @@ pub trait Server: Send + Debug {
     /// The ids of all its processes on this machine, the first one first; empty if they are out of reach.
     fn pids(&self) -> Vec<u32> {
         Vec::new()
+    }
+
+    /// Whether its processes do not descend from the command of its [`Launch`].
+    fn is_started_by_daemon(&self) -> bool {
+        false
     }
 
     /// Whether the process that listens on an address is one of its own; `None` if that is not known.

@@ -15,6 +15,7 @@ use std::sync::{Arc, Weak};
 use supervisor::{Failpoint, Notice, Order, Seen};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, watch};
+use tokio::task::spawn_blocking;
 
 /// The tracer of a node, if it has one.
 #[derive(Debug, Default)]
@@ -94,21 +95,35 @@ impl TracerSlot {
         Ok(tracer)
     }
 
+    fn starts(&self) -> Option<Arc<UnixStream>> {
+        self.tracer.lock().upgrade().map(|tracer| Arc::clone(&tracer.starts))
+    }
+
+    /// Has the tracer attach to processes that a daemon has started. It misses their first calls.
+    pub(super) async fn adopt(&self, pids: Vec<u32>) {
+        let Some(starts) = self.starts() else { return };
+        // An error means that the runtime is shutting down.
+        let _ = spawn_blocking(move || pids.into_iter().for_each(|pid| announce(&starts, pid))).await;
+    }
+
     /// Has the tracer attach to the process of a command before its program starts.
     #[expect(unsafe_code, reason = "code between fork and exec")]
     pub(super) fn follow(&self, command: &mut Command) {
-        let Some(starts) = self.tracer.lock().upgrade().map(|tracer| Arc::clone(&tracer.starts)) else {
-            return;
-        };
+        let Some(starts) = self.starts() else { return };
         let join = move || {
-            // Errors mean that the tracer has ended since.
-            let _ = send(starts.as_raw_fd(), &std::process::id().to_ne_bytes(), MsgFlags::MSG_NOSIGNAL);
-            let _ = (&*starts).read_exact(&mut [0]);
+            announce(&starts, std::process::id());
             Ok(())
         };
         // SAFETY: it makes only system calls.
         unsafe { command.pre_exec(join) };
     }
+}
+
+/// Waits until the tracer has attached to a process.
+fn announce(mut starts: &UnixStream, pid: u32) {
+    // Errors mean that the tracer has ended since.
+    let _ = send(starts.as_raw_fd(), &pid.to_ne_bytes(), MsgFlags::MSG_NOSIGNAL);
+    let _ = starts.read_exact(&mut [0]);
 }
 
 /// Passes the orders to a tracer, and its notices to their failpoints, until both have ended.

@@ -40,7 +40,7 @@ impl Form for Compose {
 
     fn lack(&self, need: Need) -> Option<Lack> {
         foreign_lack(need).or_else(|| match need {
-            Need::Disks | Need::SlowDisks | Need::DataFiles => {
+            Need::Disks | Need::SlowDisks | Need::DataFiles | Need::Syscalls => {
                 Containers::lack(need).or_else(|| Lack::always(self.no_disk.as_deref()?))
             }
             Need::TimeOfDay => {

@@ -40,9 +40,10 @@ impl Form for System {
             return site.lack(need);
         }
         foreign_lack(need).or_else(|| file.lack(need)).or_else(|| match (need, placement) {
-            (Need::Disks | Need::SlowDisks | Need::DataFiles, Placement::ThisMachine(Kind::Compose)) => {
-                Containers::lack(need).or_else(|| Lack::always(file.no_disk()?))
-            }
+            (
+                Need::Disks | Need::SlowDisks | Need::DataFiles | Need::Syscalls,
+                Placement::ThisMachine(Kind::Compose),
+            ) => Containers::lack(need).or_else(|| Lack::always(file.no_disk()?)),
             (_, Placement::ThisMachine(Kind::Compose)) => Containers::lack(need),
             (Need::Upgrade, _)
                 if file.upgrade.as_ref().is_some_and(|upgrade| upgrade.environment.is_empty()) =>

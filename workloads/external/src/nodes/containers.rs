@@ -36,7 +36,7 @@ pub(crate) async fn of_system(
     for (node, role) in layout.nodes.iter_mut().zip(file.roles(members)) {
         let address = containers.address(node.index);
         node.client_url = role.port.map(|port| format!("tcp://{address}:{port}")).unwrap_or_default();
-        if containers.disk(node.index).is_some() && file.compose.is_none() {
+        if file.compose.is_none() {
             node.data.extend(Path::new(compose_file::DATA).file_name());
         }
     }

@@ -132,6 +132,12 @@ impl Database for Scripted {
 
     async fn leads(&self, node: NodeIndex) -> bool {
         let Some(text) = &self.file().leader else { return false };
+        // The script would get a container of its own, which takes long and has no network.
+        if let Some(containers) = &self.containers
+            && !containers.is_running(node).await
+        {
+            return false;
+        }
         node.0 < self.scripts.members
             && self.scripts.roster.is_member(node)
             && self.scripts.look(node, "leader", text).await.is_ok()

@@ -238,6 +238,10 @@ impl Server for Container {
         if self.pid == 0 || !daemon::can_signal() { Vec::new() } else { proc::family(self.pid, drop) }
     }
 
+    fn is_started_by_daemon(&self) -> bool {
+        true
+    }
+
     async fn kill(&mut self, node: &Node) -> Result<Option<Ended>, ClusterError> {
         self.signal(node, "KILL", KILL_TIMEOUT).await
     }

@@ -15,6 +15,7 @@ pub(super) fn are_images_possible(request: &Request, tested: &dyn StoreKind) -> 
     cfg!(target_arch = "x86_64")
         && properties.file.is_some()
         && properties.runs_side_by_side
+        && !properties.is_of_compose_files
         && [Need::Syscalls, Need::DataFiles].into_iter().all(|need| tested.lack(need).is_none())
         && !request.clock.virtual_time
         && request.guarantee.model.is_none()

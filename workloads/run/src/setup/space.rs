@@ -47,14 +47,14 @@ pub fn space(
             "--vary {name}: --env sets that variable in every round; leave out one of them"
         )));
     }
-    let Properties { is_routed, runs_side_by_side, file, .. } = tested.properties();
+    let Properties { is_routed, runs_side_by_side, is_of_compose_files, file, .. } = tested.properties();
     let mut space = Space {
         members: tested.node_names().into_iter().take(tested.members()).collect(),
         groups: groups(tested),
         tells_leader: !is_routed && tested.lack(Need::Leader).is_none(),
         // Steps wait for calls with the supervisor's tracer.
         shows_calls: cfg!(target_arch = "x86_64")
-            && runs_side_by_side
+            && (runs_side_by_side || is_of_compose_files)
             && tested.lack(Need::Syscalls).is_none(),
         takes_images: are_images_possible(request, tested) && !request.has_steps(),
         has_failover: file.is_none_or(SystemFile::has_failover),

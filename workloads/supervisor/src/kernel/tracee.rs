@@ -5,7 +5,9 @@ use super::time::SECOND;
 use nix::libc;
 use std::ffi::OsString;
 use std::ops::Range;
+use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -110,6 +112,26 @@ impl Tracee {
 
     pub(crate) fn resolve(self, folder: i32, address: u64) -> io::Result<PathBuf> {
         self.locate(folder, address).map(with_real_folder)
+    }
+
+    /// A path with which another process reaches the file that has this name in the thread's own file system.
+    pub(crate) fn below_root(self, name: &Path) -> PathBuf {
+        match name.strip_prefix("/") {
+            Ok(rest) if !rest.starts_with("proc") => Path::new(&format!("/proc/{}/root", self.0)).join(rest),
+            Ok(_) | Err(_) => name.to_owned(),
+        }
+    }
+
+    /// Like [`Tracee::resolve`], but gives the name that the thread's descriptors have in `/proc`, also if it is in a container.
+    pub(crate) fn file_name(self, folder: i32, address: u64) -> io::Result<PathBuf> {
+        let path = self.locate(folder, address)?;
+        let through_folder = || {
+            let mut options = fs::File::options();
+            let folder =
+                options.read(true).custom_flags(libc::O_PATH).open(self.below_root(path.parent()?)).ok()?;
+            Some(fs::read_link(format!("/proc/self/fd/{}", folder.as_raw_fd())).ok()?.join(path.file_name()?))
+        };
+        Ok(through_folder().unwrap_or(path))
     }
 
     /// The shared mappings within these addresses. Source: proc(5), `/proc/PID/maps`.

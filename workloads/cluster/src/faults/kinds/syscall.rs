@@ -8,8 +8,7 @@
 //! defragmented database. It is skipped if no file is renamed. The kills at a call are in `crash_point`.
 //!
 //! Proof: strace's report of the affected calls, or, for the sync that does not return, the blocked thread. Undone when
-//! strace has detached, and the node answers itself. `netns` and `local` support it if strace is installed and may
-//! attach.
+//! strace has detached, and the node answers itself. It needs servers on this machine, to which strace may attach.
 
 use super::crash_point::{self, CrashPoint};
 use super::kill;

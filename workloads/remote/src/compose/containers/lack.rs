@@ -18,7 +18,13 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
     let not_here = |text: String| Lack { text, of_machine: true };
     match need {
         Need::Links | Need::ClientLinks => no_iptables().map(not_here),
-        Need::Payload | Need::Packets | Need::DataFiles | Need::Disks | Need::SlowDisks | Need::TimeOfDay
+        Need::Payload
+        | Need::Packets
+        | Need::DataFiles
+        | Need::Disks
+        | Need::SlowDisks
+        | Need::Syscalls
+        | Need::TimeOfDay
             if daemon::is_outside() =>
         {
             Some(not_here(format!("{OUTSIDE}; run Assay on the daemon's machine")))
@@ -33,10 +39,10 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
             "with cgroup v2, a process cannot be throttled without leaving its container".to_owned(),
         )),
         Need::SlowDisks => no_loop_devices().or_else(Throttle::lack).map(not_here),
-        Need::Syscalls => {
-            never("strace does not reach into containers; use a system file with --cluster netns or local")
+        Need::Syscalls if !daemon::can_signal() => {
+            Some(not_here("only root can trace the processes of containers; use sudo".to_owned()))
         }
-        Need::TimeOfDay => need.lack_of_hosts(Kind::Local),
+        Need::Syscalls | Need::TimeOfDay => need.lack_of_hosts(Kind::Local),
         Need::Drift | Need::Uptime => never(
             "containers share the monotonic clock of this machine; use a system file with --cluster netns or local",
         ),

@@ -44,6 +44,8 @@ pub struct Containers {
     engine: Engine,
     survey: Survey,
     descriptions: Vec<Mutex<Description>>,
+    /// For each node, the folder in its container that has its data, if that is certain.
+    data_folders: Vec<Option<String>>,
     /// For each node, the variables that [`Containers::switch`] has changed.
     switched: Mutex<BTreeMap<NodeIndex, Variables>>,
     own: Replacements,
@@ -111,12 +113,13 @@ impl Containers {
         let replicas = &survey.replicas;
         let own =
             Builder { setup: &setup, derived: &derived, engine: &engine, config, replicas }.create().await?;
-        let mut descriptions = Vec::new();
+        let (mut descriptions, mut data_folders) = (Vec::new(), Vec::new());
         for replica in replicas {
             let name = container_name(project.name(), &replica.name);
             let found =
                 engine.describe(&name).await.map_err(|error| error.during(format!("looking at {name}")))?;
             descriptions.push(Description::of(&found));
+            data_folders.push(volume::choose(&found, &[], setup.data.as_deref()).ok());
         }
         let firewall =
             |container: &Description| Firewall::new(engine.clone(), project.name(), &container.name);
@@ -133,6 +136,7 @@ impl Containers {
             engine,
             survey,
             descriptions: descriptions.into_iter().map(Mutex::new).collect(),
+            data_folders,
             switched: Mutex::default(),
             own,
             links,
@@ -152,14 +156,13 @@ impl Containers {
     async fn node(&self, index: NodeIndex) -> Result<(Node, Container), ClusterError> {
         self.links.notice(index).await?;
         let name = self.replicas()[index.0].name.clone();
-        let folder = &self.setup.folder;
         let node = Node {
             index,
             client_url: String::new(),
             peer_url: String::new(),
             peer_listen_url: String::new(),
             log: self.setup.log(&name),
-            data: self.disk(index).map_or_else(|| folder.join(format!("{name}.data")), Disk::data),
+            data: self.data_folder(index),
             name,
         };
         let container = self.container(index);
@@ -178,6 +181,17 @@ impl Containers {
             server.adopt(&node, &what).await?;
         }
         Ok((node, server))
+    }
+
+    /// The place of a node's data on this machine. It exists only if the node has a disk.
+    fn data_folder(&self, node: NodeIndex) -> PathBuf {
+        let unused = || self.setup.folder.join(format!("{}.data", self.replicas()[node.0].name));
+        self.disk(node).map_or_else(unused, Disk::data)
+    }
+
+    /// `true` also if docker does not answer.
+    pub async fn is_running(&self, node: NodeIndex) -> bool {
+        self.links.is_up(node).await.unwrap_or(true)
     }
 
     /// The service and the name of each node.
@@ -397,6 +411,13 @@ impl Hosts for Containers {
         }
         let port = node.client_url.rsplit(':').next().and_then(|port| port.parse().ok());
         Port::of(TcpStream::connect((self.address(node.index), port.unwrap_or(DISCARD_PORT)))).await
+    }
+
+    fn traced_data_folder(&self, node: &Node) -> PathBuf {
+        match (&self.data_folders[node.index.0], node.data.strip_prefix(self.data_folder(node.index))) {
+            (Some(folder), Ok(below)) => Path::new(folder).components().chain(below.components()).collect(),
+            _ => node.data.clone(),
+        }
     }
 
     fn disk(&self, node: NodeIndex) -> Option<&Disk> {
