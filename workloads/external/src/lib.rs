@@ -32,7 +32,7 @@ mod workload;
 
 pub use conditions::{Conditions, Latency};
 pub use error::RunError;
-pub use form::Channel;
+pub use form::{Channel, CrashImages};
 pub use identity::Identity;
 pub use load::generator::Generator;
 pub use model::MODEL_LIBRARY;

@@ -1,6 +1,6 @@
 //! A subject that runs: its testbed, and the processes that speak the protocol.
 
-use crate::form::{Ground, Parts};
+use crate::form::{CrashImages, Ground, Parts};
 use crate::load::first_reads;
 use crate::load::requests::Requests;
 use crate::load::support::Support;
@@ -101,13 +101,22 @@ impl Store {
         folder: &Path,
         seed: u64,
     ) -> Result<Store, RunError> {
-        Store::create_for(subject, &[Chosen::new(workload, mix.clone())], faults, folder, seed).await
+        Store::create_for(
+            subject,
+            &[Chosen::new(workload, mix.clone())],
+            faults,
+            CrashImages::Unused,
+            folder,
+            seed,
+        )
+        .await
     }
 
     pub async fn create_for(
         subject: &Subject,
         workloads: &[Chosen],
         faults: &[Fault],
+        images: CrashImages<'_>,
         folder: &Path,
         seed: u64,
     ) -> Result<Store, RunError> {
@@ -144,6 +153,7 @@ impl Store {
             members,
             spares,
             faults,
+            images,
             folder,
             connections: &connections,
             sdk_files: &sdk_files,

@@ -113,7 +113,7 @@ impl Subject {
             )));
         }
         let surveyed = Containers::survey(&files, &[&served[..], &targets].concat(), data.as_deref()).await;
-        let Survey { replicas, start_limit, has_fixed_addresses } =
+        let Survey { replicas, start_limit, has_fixed_addresses, .. } =
             surveyed.map_err(|error| RunError::Setting(error.to_string()))?;
         let (ids, members) = names_of(&replicas, &served);
         let no_disk = replicas[..members].iter().find_map(|replica| replica.no_disk.clone());

@@ -194,7 +194,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };
     secrets::seal_pending();
-    remote::compose::remove_shared_images();
+    remote::compose::end_sharing();
     match outcome {
         Ok(code) => ExitCode::from(code),
         Err(Failure::Usage(text)) => fail(&text, USAGE),

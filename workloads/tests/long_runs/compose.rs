@@ -365,6 +365,10 @@ impl UsersProject {
             .unwrap())
     }
 
+    fn write(&self, file: &str, text: &str) {
+        fs::write(self.folder.path().join(file), text).unwrap();
+    }
+
     fn read(&self, file: &str) -> String {
         fs::read_to_string(self.folder.path().join("out").join(file)).unwrap_or_default()
     }
@@ -496,31 +500,73 @@ fn image_that_exists_is_built_again_and_named() {
     assert_eq!(docker(&["images", "--quiet", &project.image]).stdout, old);
 }
 
+/// Prints the container's id and the files that it finds, and then runs the server. With `DIRTY` it also writes beside its volume.
+const TELLS_STATE: &str = r#"[/usr/bin/sh, -c, 'echo "id $$(/usr/bin/uname -n)"; echo found /data/* /left*; /usr/bin/stat -c "mode %a" /data;
+    [ -z "$${DIRTY}" ] || : >/left; /usr/bin/chmod 700 /data; exec /usr/bin/python3 /app/server.py']"#;
+
 #[test]
-fn runs_of_a_search_share_one_image() {
+fn runs_of_one_command_share_an_image_and_unchanged_containers() {
     let Some(project) = UsersProject::new(9) else { return };
-    let write = |name: &str, text: &str| fs::write(project.folder.path().join(name), text).unwrap();
-    write("Dockerfile", &format!("FROM {}\nENV SOURCES=new\n", project.image));
-    write("b.yml", "services: {db: {build: ., volumes: [/data]}, peer: {scale: 0}}");
-    let files = "--compose-file a.yml --compose-file b.yml --nodes-from db --adapter ./adapter";
-    let mut search =
-        project.assay(&format!("search {files} -w lin-kv --faults kill --time-limit 5m --out out"));
-    let mut search = Run(search.spawn().unwrap());
-    let own = format!("assay-{}-", search.0.id());
-    let listed = |list: &[&str]| {
+    project.write("seed", "");
+    project.write("Dockerfile", &format!("FROM {}\nCOPY seed /data/seed\n", project.image));
+    let db = format!("{{build: ., volumes: [/data], environment: [DIRTY], command: {TELLS_STATE}}}");
+    project.write("b.yml", &format!("services: {{db: {db}, peer: {{scale: 0}}}}"));
+    fs::create_dir(project.folder.path().join("suite")).unwrap();
+    let (steps, dirty) = ("steps = [{ request = 'write' }]", "env = { DIRTY = 'yes' }");
+    for (name, keys) in [("a", ""), ("b", ""), ("c", dirty), ("d", dirty)] {
+        project.write(&format!("suite/{name}.toml"), &format!("{steps}\n{keys}"));
+    }
+    project.write("suite/e.toml", "steps = [{ sleep = '5m' }]");
+    let mut suite = project.run("--scenario suite");
+    let log = |name: &str| project.read(&format!("{name}/nodes/db.log"));
+    suite.wait_for("the first container", || log("a").contains("mode"));
+    // A second build would fail.
+    project.write("Dockerfile", "no instruction");
+    suite.wait_for("the last container", || log("e").contains("mode"));
+
+    let lines = |name: &str, word: &str| -> Vec<String> {
+        log(name).lines().filter_map(|line| Some(line.split_once(word)?.1.to_owned())).collect()
+    };
+    let [a, b, c, d, e] = ["a", "b", "c", "d", "e"].map(|name| {
+        assert_eq!([lines(name, "found "), lines(name, "mode ")], [["/data/seed /left*"], ["755"]], "{name}");
+        lines(name, "id ")
+    });
+    assert!(a == b && a == e && a != c && c != d, "{a:?} {b:?} {c:?} {d:?} {e:?}");
+
+    let own = format!("assay-{}-", suite.0.id());
+    let with_image = |list: &[&str]| {
         let output = String::from_utf8(docker(list).stdout).unwrap();
         output.lines().filter(|line| line.starts_with(&own)).map(str::to_owned).collect::<Vec<_>>()
     };
-    let containers = || listed(&["ps", "--format", "{{.Image}} {{.Names}}"]);
-    let images = || listed(&["images", "--format", "{{.Repository}}"]);
-    search.wait_for("a container", || !containers().is_empty());
-    let first = containers();
-    // A second build would fail.
-    write("Dockerfile", "no instruction");
-    search.wait_for("a container of a later run", || containers().iter().any(|found| !first.contains(found)));
-    assert_eq!(images().len(), 1);
-    search.0.kill().unwrap();
-    wait_for("the removal of the image", || images().is_empty());
+    let images = || with_image(&["images", "--format", "{{.Repository}}"]);
+    let containers = with_image(&["ps", "--all", "--format", "{{.Image}} {{.Names}}"]);
+    let creator = |line: &String| line.split(" assay-").nth(1)?.split('-').next()?.parse().ok();
+    let creators: Vec<u32> = containers.iter().filter_map(creator).collect();
+    assert_eq!((images().len(), creators.len()), (1, 2), "{containers:?}");
+    suite.0.kill().unwrap();
+    wait_for("the removal of all parts", || {
+        images().is_empty() && creators.iter().all(|pid| parts_of(*pid).is_empty())
+    });
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn crash_image_of_a_container_shows_a_lost_write_again() {
+    if let Some(lack) = remote::compose::Containers::lack(cluster::testbed::Need::Syscalls) {
+        return crate::skip(&lack.text);
+    }
+    let Some(project) = UsersProject::new(10) else { return };
+    project.write("b.yml", "services: {db: {volumes: [/data], environment: {SYNC: 'no'}}, peer: {scale: 0}}");
+    let keys =
+        "port = 37000\nadapter = './adapter'\ncompose = { files = ['a.yml', 'b.yml'], nodes = ['db'] }";
+    project.write("store.toml", keys);
+    let steps = "steps = [{ images = 'db', as = 'serving', request = 'write', count = 5, faults = ['disk-power-loss'] }]";
+    let branches = "branches = { once = [{ start = 'db' }, { request = 'read' }] }";
+    project.write("images.toml", &format!("{steps}\n{branches}"));
+    let status = |arguments: &str| project.assay(arguments).status().unwrap().code();
+    assert_eq!(status("run --system-file store.toml --scenario images.toml --out out"), Some(1));
+    assert!(project.read("results.json").contains("restarted from a crash image"));
+    assert_eq!(status("run --replay out --out again"), Some(1));
 }
 
 #[test]

@@ -28,6 +28,12 @@ pub(super) fn data_in(image: &Path, node: &Node) -> PathBuf {
     image.join("nodes").join(&node.name)
 }
 
+/// The address that the first node had when an image was taken. `None` for a damaged image, which its restore reports.
+pub fn first_address(image: &Path) -> Option<IpAddr> {
+    let manifest: Manifest = serde_json::from_slice(&fs::read(image.join(NAME)).ok()?).ok()?;
+    Some(manifest.nodes.first()?.address)
+}
+
 impl Manifest {
     pub(super) fn of(testbed: &Testbed) -> Manifest {
         let origin = |node: &Node| Origin {
@@ -54,7 +60,8 @@ impl Manifest {
         }
         if found.members() != cluster.members() {
             return Err(io::Error::other(format!(
-                "it has the nodes {}, and this run has {}; use the flags of the run that took it",
+                "it has the nodes {}, and this run has {}; use the flags of the run that took it, and in docker \
+                 remove any network with its subnet",
                 found.members(),
                 cluster.members()
             )));

@@ -9,6 +9,7 @@ mod system;
 
 pub use channel::Channel;
 pub(crate) use compose::Compose;
+pub use parts::CrashImages;
 pub(crate) use parts::{Form, Ground, Inputs, Parts};
 pub(crate) use pods::Pods;
 pub(crate) use system::System;

@@ -13,6 +13,7 @@ use cluster::testbed::{Database, Layout, Need};
 use remote::compose::{Containers, Files};
 use remote::kubernetes::StatefulSet;
 use std::fmt::Debug;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,6 +88,15 @@ impl Inputs {
     }
 }
 
+/// How a run uses [crash images](cluster::images).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CrashImages<'a> {
+    Unused,
+    Taken,
+    /// The run begins from the image in this folder.
+    Restored(&'a Path),
+}
+
 /// The parts of a run that exist before its hosts do.
 pub(crate) struct Ground<'a> {
     /// The names of all nodes. The first `members` serve clients.
@@ -95,6 +105,7 @@ pub(crate) struct Ground<'a> {
     /// Number of the last members that start only when a fault adds them.
     pub(crate) spares: usize,
     pub(crate) faults: &'a [Fault],
+    pub(crate) images: CrashImages<'a>,
     pub(crate) folder: &'a Path,
     pub(crate) connections: &'a Arc<Connections>,
     pub(crate) sdk_files: &'a Arc<SdkFiles>,
@@ -115,7 +126,7 @@ impl Parts {
 }
 
 impl Ground<'_> {
-    pub(super) fn needs(&self, need: Need) -> bool {
+    pub(crate) fn needs(&self, need: Need) -> bool {
         self.faults.iter().any(|fault| fault.needs().contains(&need))
     }
 
@@ -124,8 +135,14 @@ impl Ground<'_> {
     }
 
     /// Assay can reach the files of a container only if they are on a disk that it has created.
-    pub(super) fn needs_volumes(&self) -> bool {
-        self.needs_disks() || self.needs(Need::DataFiles)
+    pub(crate) fn needs_volumes(&self) -> bool {
+        self.needs_disks() || self.needs(Need::DataFiles) || self.images != CrashImages::Unused
+    }
+
+    /// The address that the first node must have, since the data of an image may contain it.
+    pub(crate) fn first_address(&self) -> Option<IpAddr> {
+        let CrashImages::Restored(image) = self.images else { return None };
+        cluster::images::first_address(image)
     }
 
     /// Gives the nodes their names, and also their logs unless these have begun.

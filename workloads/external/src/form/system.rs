@@ -104,7 +104,7 @@ impl Form for System {
     }
 
     async fn create(&self, ground: &Ground<'_>, _: &mut JoinSet<()>) -> Result<Parts, RunError> {
-        let Ground { ids, members, spares, folder, .. } = *ground;
+        let Ground { members, spares, folder, .. } = *ground;
         let placement = &self.placement;
         let mut file = SystemFile::clone(&self.file);
         file.spares = spares;
@@ -118,9 +118,7 @@ impl Form for System {
         let mut sdk_files = None;
         let layout = match placement {
             Placement::ThisMachine(Kind::Compose) => {
-                let [disks, clocks] = [ground.needs_volumes(), ground.needs(Need::TimeOfDay)];
-                let (made, layout) =
-                    containers::of_system(file, (ids, members), folder, disks, clocks).await?;
+                let (made, layout) = containers::of_system(file, ground).await?;
                 containers = Some(made);
                 layout
             }

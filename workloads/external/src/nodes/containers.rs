@@ -1,9 +1,10 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
+use crate::form::Ground;
 use crate::system_file::compose_file;
 use crate::{RunError, SystemFile};
 use async_trait::async_trait;
-use cluster::testbed::{Database, Hosts, Launch, Layout, Limits};
+use cluster::testbed::{Database, Hosts, Launch, Layout, Limits, Need};
 use cluster::{ClusterError, Node, NodeIndex};
 use remote::compose::{Containers, Files, Setup, free_subnet};
 use std::fs;
@@ -22,16 +23,16 @@ pub(crate) async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), Ru
 /// Starts the services of a system file with `[compose]`. For one with `image`, creates a container for each node, and starts none.
 pub(crate) async fn of_system(
     file: &SystemFile,
-    (ids, members): (&[String], usize),
-    folder: &Path,
-    disks: bool,
-    clocks: bool,
+    ground: &Ground<'_>,
 ) -> Result<(Arc<Containers>, Layout), RunError> {
+    let Ground { ids, members, folder, .. } = *ground;
+    let disks = ground.needs_volumes();
     let mut setup = match file.compose_setup(folder, disks) {
         Some(setup) => setup,
         None => setup_of_image(file, (ids, members), folder, disks).await?,
     };
-    setup.clocks = clocks;
+    setup.clocks = ground.needs(Need::TimeOfDay);
+    setup.first_address = ground.first_address();
     let (containers, mut layout) = create(setup).await?;
     for (node, role) in layout.nodes.iter_mut().zip(file.roles(members)) {
         let address = containers.address(node.index);

@@ -24,6 +24,18 @@ impl SystemFile {
         Some(setup)
     }
 
+    /// Whether only the services of `nodes` run from the start; `None` without `[compose]`.
+    pub fn are_all_services_nodes(&self) -> Option<bool> {
+        let table = self.compose.as_ref()?;
+        Some(
+            table
+                .survey
+                .services
+                .iter()
+                .all(|service| table.nodes.contains(service) || table.spares.contains(service)),
+        )
+    }
+
     /// Why a service of `nodes` cannot have a disk.
     pub(crate) fn no_disk(&self) -> Option<String> {
         let table = self.compose.as_ref()?;

@@ -88,13 +88,13 @@ impl Container {
         }
     }
 
-    /// Takes over a container that another program has started.
-    pub(super) async fn adopt(&mut self, node: &Node, what: &str) -> Result<(), ClusterError> {
-        self.follow(node, what, Duration::ZERO).await
-    }
-
-    /// Copies the output of a new start, which came after `since` (from 1970).
-    async fn follow(&mut self, node: &Node, what: &str, since: Duration) -> Result<(), ClusterError> {
+    /// Takes over a container that has started after `since` (from 1970), and copies its output.
+    pub(super) async fn follow(
+        &mut self,
+        node: &Node,
+        what: &str,
+        since: Duration,
+    ) -> Result<(), ClusterError> {
         (self.killed, self.paused, self.noted) = (false, false, false);
         self.starts += 1;
         let found = self.inspect("looking at").await?;

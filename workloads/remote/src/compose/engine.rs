@@ -199,6 +199,12 @@ struct Top {
 }
 
 #[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Change {
+    path: PathBuf,
+}
+
+#[derive(Debug, Deserialize)]
 struct Complaint {
     message: String,
 }
@@ -227,6 +233,21 @@ impl Engine {
     /// Describes an image by its id or name.
     pub(super) async fn image(&self, image: &str) -> Result<Value, EngineError> {
         self.get(&format!("/images/{image}/json")).await
+    }
+
+    pub(super) async fn volume(&self, name: &str) -> Result<Value, EngineError> {
+        self.get(&format!("/volumes/{name}")).await
+    }
+
+    /// The paths in which a container differs from its image, with the folders above them.
+    pub(super) async fn changes(&self, container: &str) -> Result<Vec<PathBuf>, EngineError> {
+        let changes: Option<Vec<Change>> = self.get(&format!("/containers/{container}/changes")).await?;
+        Ok(changes.into_iter().flatten().map(|change| change.path).collect())
+    }
+
+    /// Podman has the same API, and another name for this component.
+    pub(super) async fn is_docker(&self) -> Result<bool, EngineError> {
+        Ok(self.get::<Value>("/version").await?["Components"][0]["Name"] == "Engine")
     }
 
     /// Describes a container by its id or name.
@@ -291,9 +312,12 @@ impl Engine {
         self.exchange(Method::POST, &path, Some(&limit)).await.map(drop)
     }
 
-    /// Turns off the restart policy of a container.
-    pub(super) async fn never_restart(&self, container: &str) -> Result<(), EngineError> {
-        let policy = json!({"RestartPolicy": {"Name": "no"}});
+    pub(super) async fn set_restart_policy(
+        &self,
+        container: &str,
+        policy: &Value,
+    ) -> Result<(), EngineError> {
+        let policy = json!({ "RestartPolicy": policy });
         self.exchange(Method::POST, &format!("/containers/{container}/update"), Some(&policy)).await.map(drop)
     }
 

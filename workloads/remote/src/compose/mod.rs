@@ -29,7 +29,7 @@ mod server;
 pub use containers::{Containers, Files, Likely, Replica, Setup, Survey, Variables};
 pub(crate) use fleet::Fleet;
 pub use fleet::NODES_MAX;
-pub use host::shared_images::{remove_shared_images, share_images};
+pub use host::parent::{end_sharing, share_with};
 pub use host::sweep;
 pub use host::{Front, WATCHDOG, free_subnet, join_rootless_daemon, watch};
 pub use images::server_image;

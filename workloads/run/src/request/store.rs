@@ -110,6 +110,13 @@ impl Store {
         self.ready_store().is_some() || self.system_file.is_some()
     }
 
+    /// `false` also if the system file has a mistake, which the run reports.
+    pub(crate) fn has_compose_files(&self) -> bool {
+        let has_table = |(file, _): (SystemFile, _)| file.compose_files().is_some();
+        !self.compose_file.is_empty()
+            || self.system_file.is_some() && self.read_system_file().ok().flatten().is_some_and(has_table)
+    }
+
     pub fn read_system_file(&self) -> Result<Option<(SystemFile, &Path)>, Failure> {
         match &self.system_file {
             Some(path) if self.own_client => match SystemFile::read_for_own_client(path) {

@@ -8,14 +8,14 @@ use cluster::testbed::Need;
 use harness::scenario::{Branching, Break, Check, Step};
 use std::path::Path;
 
-/// Whether the servers are processes of this machine that get the same addresses in each run, and whether the workload can draw its
-/// writes again.
+/// Whether the servers are processes of this machine that can get the same addresses in another run, and whether the workload can draw
+/// its writes again. An image would lack the state of a compose service that is no node.
 pub(super) fn are_images_possible(request: &Request, tested: &dyn StoreKind) -> bool {
     let properties = tested.properties();
     cfg!(target_arch = "x86_64")
-        && properties.file.is_some()
-        && properties.runs_side_by_side
-        && !properties.is_of_compose_files
+        && properties
+            .file
+            .is_some_and(|file| file.are_all_services_nodes().unwrap_or(properties.runs_side_by_side))
         && [Need::Syscalls, Need::DataFiles].into_iter().all(|need| tested.lack(need).is_none())
         && !request.clock.virtual_time
         && request.guarantee.model.is_none()
@@ -38,7 +38,8 @@ pub(super) fn branching_of(
     let refusal = |why: &str| Failure::Usage(format!("{name}: {why}"));
     if !are_images_possible(request, tested) {
         return Err(refusal(
-            "crash images need the servers of a system file in network namespaces, real time, x86-64 and a workload without a model",
+            "crash images need real time, x86-64, a workload without a model, and a system file whose servers run in network namespaces; \
+             with [compose] they need root, and all services must be among its `nodes`",
         ));
     }
     if branches.is_empty() == takes_images || image.is_some() && takes_images {

@@ -50,7 +50,9 @@ impl Child {
         if program == Path::new(THIS_PROGRAM) {
             // The results name the program in the command that repeats the run.
             command.arg0(std::env::args_os().next().unwrap_or_else(|| "assay".into()));
-            remote::compose::share_images(&mut command).map_err(io::Error::other)?;
+            if request.store.has_compose_files() {
+                remote::compose::share_with(&mut command).map_err(io::Error::other)?;
+            }
         }
         command.args([SUBCOMMAND, "--"]).arg(out);
         // Unlike a pipe, a file never makes the parent wait. It has no name, since the request may hold a password.

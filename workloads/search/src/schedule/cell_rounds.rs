@@ -127,13 +127,16 @@ impl Schedule<'_> {
         self.space.shows_messages && !self.setting.user.clock.virtual_time
     }
 
-    /// Whether a run that the search has interrupted was a round that has [overrun](OVERRUN). Its cells are then due again.
-    pub(super) fn take_back_overrun(&mut self, job: Job, limit: Duration) -> bool {
+    /// Whether a run that the search has interrupted was a round that has [overrun](OVERRUN). Its cells are then due again, and the result
+    /// names its folder, since the next round may not meet the same storm.
+    pub(super) fn take_back_overrun(&mut self, job: Job, limit: Duration, out: &Path) -> bool {
         let Job::Round(round) = job else { return false };
         let has_overrun = round.lane == Lane::Cells && round.is_virtual && self.may_leave_virtual_time();
         if has_overrun {
             self.cells.take_back(round.seed);
             self.clocks.note_overrun(VIRTUAL_SITUATIONS, limit);
+            let why = "virtual time crawled, as it does if nodes answer each other without end; see the messages in its folder";
+            self.space.leave_out(format!("the end of {}", out.display()), why);
         }
         has_overrun
     }

@@ -278,7 +278,7 @@ impl<'a> Schedule<'a> {
                 self.cells.take_back(round.seed);
                 false
             }
-            _ if is_interrupted == Some(true) && self.take_back_overrun(job, limit) => false,
+            _ if is_interrupted == Some(true) && self.take_back_overrun(job, limit, &out) => true,
             Job::Probe(variant) => self.add_probe(variant, trial, &out),
             Job::Round(round) if round.is_confirmation => trial.is_ok_and(|Trial { results, .. }| {
                 results.verdict == Conclusion::Anomaly && self.add_verdict(round, &request, &results, &out)

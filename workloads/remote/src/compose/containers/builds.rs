@@ -3,8 +3,8 @@
 
 use super::config::{Config, count};
 use super::mapping::remove;
+use super::resolved;
 use serde_json::Value;
-use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Renames the built images in all services that use them, and returns the services that build one.
 pub(super) fn rename(config: &mut Config, project: &str) -> Vec<String> {
@@ -38,11 +38,10 @@ pub(super) fn rename(config: &mut Config, project: &str) -> Vec<String> {
 /// A hash of all instructions to build. Runs that share a project may differ in them, through variables. One image may be the base of
 /// another, so all get a new name then.
 fn recipe(config: &Config) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    for (name, service) in config.services().filter(|(_, service)| !service["build"].is_null()) {
-        (name, &service["build"], &service["platform"]).hash(&mut hasher);
-    }
-    hasher.finish()
+    let builders = config.services().filter(|(_, service)| !service["build"].is_null());
+    resolved::key(&Vec::from_iter(
+        builders.map(|(name, service)| (name, &service["build"], &service["platform"])),
+    ))
 }
 
 /// Removes the instructions to build or pull, so that compose runs the images as they are. Returns the services that run an image.

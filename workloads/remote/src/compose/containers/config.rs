@@ -1,15 +1,14 @@
 //! The user's compose files, as compose resolves them.
 
 use super::super::host::{Compose, docker};
-use super::files::{Files, Variables};
+use super::files::Files;
 use super::mapping::entries;
 use super::mounts::Mount;
-use super::{networks, volume};
+use super::{networks, resolved, volume};
 use cluster::ClusterError;
-use parking_lot::Mutex;
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::{OsStr, OsString};
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::path::{self, PathBuf};
 use std::time::Duration;
 
@@ -17,9 +16,6 @@ use std::time::Duration;
 const CONFIG_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time for a container to come up, beyond the `start_period` of its health check.
 const START_TIME: Duration = Duration::from_secs(60);
-
-/// The answers of compose, by its arguments and variables. A run starts the files that it has surveyed, even if the user edits them.
-static RESOLVED: Mutex<BTreeMap<(Vec<OsString>, Variables), Value>> = Mutex::new(BTreeMap::new());
 
 /// A container of a service, as a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +33,8 @@ pub struct Replica {
 pub struct Survey {
     /// The nodes, in the order of their services.
     pub replicas: Vec<Replica>,
+    /// All services that have a container.
+    pub services: Vec<String>,
     /// Time limit for a node to come up.
     pub start_limit: Duration,
     /// Whether the files name subnets or addresses, which only one run at a time can have.
@@ -87,7 +85,9 @@ impl Config {
 
     pub(super) fn survey(&self, replicas: Vec<Replica>) -> Survey {
         let has_fixed_addresses = networks::has_fixed_addresses(&self.merged);
-        Survey { replicas, start_limit: self.start_limit(), has_fixed_addresses }
+        let with_containers = self.services().filter(|(_, service)| count(service) > 0);
+        let services = with_containers.map(|(name, _)| name.clone()).collect();
+        Survey { replicas, services, start_limit: self.start_limit(), has_fixed_addresses }
     }
 
     pub(super) fn builds_images(&self) -> bool {
@@ -102,15 +102,15 @@ impl Config {
     ) -> Result<Value, ClusterError> {
         let files = self.files.iter().flat_map(|file| ["--file".as_ref(), file.as_os_str()]);
         let arguments: Vec<&OsStr> = files.chain(["config"].iter().chain(services).map(OsStr::new)).collect();
-        let question = (arguments.iter().map(OsString::from).collect(), input.variables.clone());
-        if let Some(resolved) = RESOLVED.lock().get(&question) {
-            return Ok(resolved.clone());
+        let key = resolved::key(&(&arguments, &input.variables));
+        if let Some(merged) = resolved::recall(key) {
+            return Ok(merged);
         }
         let text = compose.run_with(arguments, &input.variables, CONFIG_TIMEOUT).await;
-        let resolved: Value = serde_yaml_ng::from_str(&text.map_err(|error| self.mistake(error))?)
+        let merged: Value = serde_yaml_ng::from_str(&text.map_err(|error| self.mistake(error))?)
             .map_err(|error| self.mistake(error))?;
-        RESOLVED.lock().insert(question, resolved.clone());
-        Ok(resolved)
+        resolved::remember(key, &merged);
+        Ok(merged)
     }
 
     /// Adds a service of another profile, with all that it needs. [`Config::replicas`] reports an unknown one.

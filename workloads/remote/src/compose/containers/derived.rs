@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::ffi::OsStr;
 use std::fs;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 #[derive(Debug)]
 pub(super) struct Derived {
@@ -20,6 +20,8 @@ pub(super) struct Derived {
     /// Compose reads the values of some secrets only when it creates a container.
     variables: Variables,
     content: Mutex<Value>,
+    /// The time after 1970 at which this run has taken the project. Older output of its containers is that of earlier runs.
+    pub(super) since: Duration,
 }
 
 impl Derived {
@@ -28,8 +30,14 @@ impl Derived {
         folder: PathBuf,
         variables: Variables,
     ) -> Result<Derived, ClusterError> {
-        let file = project.make_folder()?.join("compose.json");
-        Ok(Derived { project, file, folder, variables, content: Mutex::default() })
+        let file = project.make_lasting_folder()?.join("compose.json");
+        let since = UNIX_EPOCH.elapsed().unwrap_or_default();
+        Ok(Derived { project, file, folder, variables, content: Mutex::default(), since })
+    }
+
+    /// The file as an earlier run of the project has left it. It must not have been edited since.
+    pub(super) fn earlier(&self) -> Option<Value> {
+        serde_json::from_slice(&fs::read(&self.file).ok()?).ok()
     }
 
     pub(super) fn content(&self) -> Value {

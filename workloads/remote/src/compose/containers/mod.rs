@@ -22,6 +22,8 @@ mod namespace;
 mod networks;
 mod others;
 mod readiness;
+mod reset;
+mod resolved;
 mod route;
 mod scripts;
 mod services;

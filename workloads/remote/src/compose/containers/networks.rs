@@ -96,6 +96,11 @@ pub(super) fn derive(
     Ok(moves)
 }
 
+/// The IPv4 subnets of a derived project.
+pub(super) fn subnets(project: &Value) -> Vec<Subnet> {
+    entries(&project["networks"]).filter_map(|(key, _)| wanted_subnet(project, key)).collect()
+}
+
 pub(super) fn has_fixed_addresses(project: &Value) -> bool {
     entries(&project["networks"]).any(|(key, _)| {
         wanted_subnet(project, key).is_some() || fixed(project, key, "ipv6_address").next().is_some()

@@ -2,13 +2,14 @@
 
 use super::super::daemon;
 use super::super::engine::{Engine, EngineError};
+use super::derived::Derived;
 use super::description::Description;
 use super::{others, scripts};
 use cluster::linux::place::Place;
 use cluster::linux::proc::{self, Listener};
 use cluster::testbed::Script;
 use cluster::{ClusterError, starting};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -80,7 +81,7 @@ fn is_of_store(listener: &Listener) -> bool {
 pub(super) async fn settle(
     engine: &Engine,
     place: &Place,
-    project: &str,
+    derived: &Derived,
     nodes: &[Description],
     limit: Duration,
 ) -> Result<Vec<String>, ClusterError> {
@@ -92,7 +93,7 @@ pub(super) async fn settle(
             continue;
         }
         if !has_failed {
-            let why = wait_until_up(engine, place, project, node, deadline).await?;
+            let why = wait_until_up(engine, place, derived, node, deadline).await?;
             remarks.extend(why.map(|why| format!("{} did not come up in time: {why}", node.service())));
         }
         let found = end_restarts(engine, &node.name).await;
@@ -100,7 +101,7 @@ pub(super) async fn settle(
             .map_err(|error| error.during(format!("turning off the restart policy of {}", node.name)))?;
         has_failed |= found["State"]["Running"] == false;
         if found["RestartCount"] != 0 {
-            remarks.extend(others::troubles(&[found]).await);
+            remarks.extend(others::troubles(&[found], derived.since).await);
         }
     }
     Ok(remarks.into_iter().map(|remark| format!("before the load, {remark}")).collect())
@@ -110,7 +111,7 @@ pub(super) async fn settle(
 async fn wait_until_up(
     engine: &Engine,
     place: &Place,
-    project: &str,
+    derived: &Derived,
     node: &Description,
     deadline: Instant,
 ) -> Result<Option<String>, ClusterError> {
@@ -130,7 +131,7 @@ async fn wait_until_up(
             break;
         }
         if surveyed.elapsed() >= starting::SURVEY_EVERY {
-            let all = others::describe_all(engine, project).await?;
+            let all = others::describe_all(engine, derived.project.name()).await?;
             // Compose ignores a wrong check on which no service depends, so many files have one.
             let is_unhealthy = |found: &Value| {
                 Description::of(found).name == node.name && found["State"]["Health"]["Status"] == "unhealthy"
@@ -138,7 +139,7 @@ async fn wait_until_up(
             if is_stuck(&all) || is_steady && all.iter().any(is_unhealthy) {
                 break;
             }
-            let troubles = others::troubles(&all).await;
+            let troubles = others::troubles(&all, derived.since).await;
             let why = troubles.into_iter().next().or(answer.err()).unwrap_or_else(|| "it starts".to_owned());
             starting::report_waiting(&[(node.service(), why)]);
             surveyed = Instant::now();
@@ -162,7 +163,7 @@ async fn end_restarts(engine: &Engine, container: &str) -> Result<Value, EngineE
     // Docker refuses the update between the end of the process and its own notice of it. Source: moby, daemon/update.go.
     let begun = Instant::now();
     loop {
-        match engine.never_restart(container).await {
+        match engine.set_restart_policy(container, &json!({ "Name": "no" })).await {
             Err(EngineError::Refused { .. }) if begun.elapsed() < END_TIMEOUT => sleep(POLL).await,
             outcome => break outcome?,
         }
@@ -178,7 +179,6 @@ async fn end_restarts(engine: &Engine, container: &str) -> Result<Value, EngineE
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn project_is_stuck_if_no_container_can_still_come_up() {

@@ -1,7 +1,7 @@
 //! Derives the project of a run from the user's files, and lets compose create it.
 
 use super::super::engine::Engine;
-use super::super::host::{docker, shared_images, used_subnets};
+use super::super::host::{docker, parent, used_subnets};
 use super::super::labels::{PROJECT, SERVICE};
 use super::config::{Config, Replica};
 use super::copies::Copies;
@@ -10,9 +10,10 @@ use super::files::Files;
 use super::mounts::{self, Mount};
 use super::networks::{self, Move};
 use super::volume::Volume;
-use super::{builds, clocks, mapping, others, services};
+use super::{builds, clocks, mapping, others, reset, resolved, services};
 use cluster::{ClusterError, NodeIndex, starting};
 use serde_json::Value;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -39,6 +40,8 @@ pub struct Setup {
     pub data: Option<String>,
     /// Whether each node has a time of day of its own.
     pub clocks: bool,
+    /// The address that the first node has had in another run. It gets that again if the subnet is free.
+    pub first_address: Option<IpAddr>,
 }
 
 impl Setup {
@@ -53,7 +56,29 @@ impl Setup {
             disks: Vec::new(),
             data: None,
             clocks: false,
+            first_address: None,
         }
+    }
+
+    /// Runs with equal keys can use the same containers, one after the other.
+    pub(super) fn key(&self, config: &Config) -> u64 {
+        let Setup { files, services, folder: _, starts, spares, disks, data, clocks, first_address } = self;
+        resolved::key(&(
+            &config.merged,
+            &files.variables,
+            services,
+            starts,
+            spares,
+            disks,
+            data,
+            clocks,
+            first_address,
+        ))
+    }
+
+    /// Whether a later run could have the same key. The file for an `image` has a subnet of the run, and clocks mount its folder.
+    pub(super) fn is_reusable(&self) -> bool {
+        self.starts && !self.clocks
     }
 
     /// Whether compose starts the containers of this service at the beginning.
@@ -88,6 +113,7 @@ pub(super) struct Builder<'a> {
 
 impl Builder<'_> {
     pub(super) async fn create(mut self) -> Result<Replacements, ClusterError> {
+        let earlier = self.derived.earlier();
         self.provide_images().await?;
         let Builder { config, derived, .. } = &self;
         let mut own = Replacements::default();
@@ -110,9 +136,10 @@ impl Builder<'_> {
             }
         }
         mounts::replace_volumes(&mut content, &config.name, &mut own.notes);
-        if let Err(error) = self.up(&content, &mut own).await {
+        if let Err(error) = self.up(&content, earlier, &mut own).await {
             let all = others::describe_all(self.engine, derived.project.name()).await.unwrap_or_default();
-            let lines = [vec![error.to_string()], others::troubles(&all).await, own.notes].concat();
+            let lines =
+                [vec![error.to_string()], others::troubles(&all, derived.since).await, own.notes].concat();
             return Err(ClusterError::Spec(lines.join("\n")));
         }
         Ok(own)
@@ -122,7 +149,7 @@ impl Builder<'_> {
     async fn provide_images(&mut self) -> Result<(), ClusterError> {
         if self.config.builds_images() {
             starting::report("waiting for `compose build`".to_owned());
-            let (owner, _lock) = shared_images::lock(&self.derived.project).await?;
+            let (owner, _lock) = parent::lock_images(&self.derived.project).await?;
             let builders = builds::rename(&mut self.config, owner.name());
             self.for_missing_images(&["build", "--force-rm"], builders).await?;
         }
@@ -160,35 +187,62 @@ impl Builder<'_> {
         let image = service["image"].as_str().unwrap_or_default();
         let target = self.config.data_folder(name, Some(image), self.setup.data.as_deref()).await;
         let target = target.map_err(|why| self.config.mistake(why))?;
-        // This container never starts. It only shows the first content of the folder.
         let project = &self.derived.project;
-        let mut arguments = vec!["create".to_owned(), format!("--label={PROJECT}={}", project.name())];
+        let archive = project.make_lasting_folder()?.join(format!("{node}.tar"));
+        if !archive.exists() {
+            let container = self.create_sample(service).await?;
+            Volume::save_first_content((&container, name), &target, &archive).await?;
+            docker(["rm", "--volumes", &container]).await?;
+        }
+        let volume = Volume::make(&project.make_folder()?, node, target, archive).await?;
+        mounts::bind(service, &volume.disk.data(), &volume.target);
+        Ok(Some(volume))
+    }
+
+    /// Creates a container that never starts, and only shows the first content of a service's folders. Returns its id.
+    async fn create_sample(&self, service: &Value) -> Result<String, ClusterError> {
+        let image = service["image"].as_str().unwrap_or_default();
+        let mut arguments =
+            vec!["create".to_owned(), format!("--label={PROJECT}={}", self.derived.project.name())];
         arguments.extend(Mount::all_of(service).map(|mount| match mount.path() {
             Some(path) => format!("--volume={path}:{}:ro", mount.target),
             None => format!("--volume={}", mount.target),
         }));
         arguments.extend(["--network=none", image, "none"].map(str::to_owned));
-        let container = docker(arguments).await?;
-        let volume = Volume::make(&project.make_folder()?, node, (container.trim(), name), target).await?;
-        docker(["rm", "--volumes", container.trim()]).await?;
-        mounts::bind(service, &volume.disk.data(), &volume.target);
-        Ok(Some(volume))
+        Ok(docker(arguments).await?.trim().to_owned())
     }
 
-    /// Adds the networks, and runs `compose up`.
-    async fn up(&self, content: &Value, own: &mut Replacements) -> Result<(), ClusterError> {
+    /// Adds the networks, and runs `compose up`. `earlier` is the file of the project's last run, if it has had one.
+    async fn up(
+        &self,
+        content: &Value,
+        mut earlier: Option<Value>,
+        own: &mut Replacements,
+    ) -> Result<(), ClusterError> {
+        let project = &self.derived.project;
         let nodes: Vec<&str> = self.replicas.iter().map(|replica| replica.name.as_str()).collect();
+        let choice = match self.setup.first_address {
+            Some(IpAddr::V4(address)) => address.octets()[2].into(),
+            Some(IpAddr::V6(_)) | None => u64::from(project.creator()),
+        };
         starting::report("waiting for `compose up`".to_owned());
         for attempt in 1.. {
             let mut complete = content.clone();
-            let choice = u64::from(std::process::id()) * attempt;
-            let moves = networks::derive(&mut complete, &nodes, used_subnets().await?, choice);
+            let kept = earlier.as_ref().map(networks::subnets).unwrap_or_default();
+            let mut used = used_subnets().await?;
+            used.retain(|subnet| !kept.contains(subnet));
+            let moves = networks::derive(&mut complete, &nodes, used, choice * attempt);
             own.moves = moves.map_err(|why| self.config.mistake(why))?;
             own.copies.move_addresses(&own.moves)?;
+            match earlier.take() {
+                Some(earlier) if earlier == complete => reset::resume(self.engine, project).await?,
+                Some(_) => project.remove_labelled().await?,
+                None => {}
+            }
             self.derived.edit(|content| *content = complete)?;
             match self.create_and_start(content).await {
                 Err(error) if error.to_string().contains("overlap") && attempt < ATTEMPTS => {
-                    self.derived.project.remove_labelled().await?;
+                    project.remove_labelled().await?;
                 }
                 outcome => {
                     own.notes.extend(own.moves.iter().map(Move::note));

@@ -25,18 +25,16 @@ pub(super) struct Volume {
 }
 
 impl Volume {
-    /// Creates a disk in `folder` with the content that a container of a service has at `target`.
-    pub(super) async fn make(
-        folder: &Path,
-        node: NodeIndex,
+    /// Writes the content that a container of a service has at `target` to a tar file.
+    pub(super) async fn save_first_content(
         (container, service): (&str, &str),
-        target: String,
-    ) -> Result<Volume, ClusterError> {
-        let archive = folder.join(format!("{node}.tar"));
+        target: &str,
+        archive: &Path,
+    ) -> Result<(), ClusterError> {
         let copying = || ClusterError::io(format!("copying {target} of {service}"));
         let mut command = tokio::process::Command::new("docker");
         command.args(["cp", "--follow-link", &format!("{container}:{target}"), "-"]);
-        command.stdout(File::create(&archive).map_err(copying())?).stderr(Stdio::piped()).kill_on_drop(true);
+        command.stdout(File::create(archive).map_err(copying())?).stderr(Stdio::piped()).kill_on_drop(true);
         let output = command.spawn().map_err(copying())?.wait_with_output().await.map_err(copying())?;
         if !output.status.success() {
             let said = String::from_utf8_lossy(&output.stderr);
@@ -46,6 +44,16 @@ impl Volume {
                 said.trim()
             )));
         }
+        Ok(())
+    }
+
+    /// Creates a disk in `folder` with the content of such a file.
+    pub(super) async fn make(
+        folder: &Path,
+        node: NodeIndex,
+        target: String,
+        archive: PathBuf,
+    ) -> Result<Volume, ClusterError> {
         let volume = Volume { disk: Disk::make(folder, node).await?, target, archive };
         volume.reset().await?;
         Ok(volume)

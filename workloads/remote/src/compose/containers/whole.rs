@@ -2,7 +2,7 @@
 
 use super::super::container::Container;
 use super::super::engine::Engine;
-use super::super::host::{Compose, Project, Watchdog, shared_images, socket};
+use super::super::host::{Compose, Project, Watchdog, parking, socket};
 use super::config::{Config, Replica, Survey};
 use super::derived::Derived;
 use super::description::Description;
@@ -14,7 +14,7 @@ use super::services::{self, container_name};
 use super::setup::{Builder, Replacements, Setup};
 use super::shaping::Purpose;
 use super::starter::Starter;
-use super::{clocks, lack, mapping, others, readiness, route, scripts, volume};
+use super::{clocks, lack, mapping, others, readiness, reset, route, scripts, volume};
 use async_trait::async_trait;
 use cluster::linux::disk::Disk;
 use cluster::linux::place::Place;
@@ -34,7 +34,7 @@ use tokio::process::Child;
 /// The settings of a service that follow a change of its variables.
 const SWITCHED_KEYS: [&str; 5] = ["command", "entrypoint", "environment", "healthcheck", "image"];
 
-/// The containers of a compose project. [`Hosts::remove`] removes them. The watchdog does so if this value is dropped, or
+/// The containers of a compose project. [`Hosts::remove`] removes them, or keeps them for the next run of a search. The watchdog does so if this value is dropped, or
 /// this process is killed.
 #[derive(Debug)]
 pub struct Containers {
@@ -55,6 +55,10 @@ pub struct Containers {
     /// About the start.
     remarks: Vec<String>,
     watchdog: Mutex<Option<Watchdog>>,
+    /// See [`Setup::key`].
+    key: u64,
+    /// The engine's descriptions of all containers, before this run has changed any.
+    first: Vec<Value>,
 }
 
 impl Containers {
@@ -69,9 +73,6 @@ impl Containers {
     ) -> Result<Survey, ClusterError> {
         let compose = Compose::find().await?;
         let config = Config::read(compose, files, services).await?;
-        if config.builds_images() {
-            shared_images::expect(compose);
-        }
         let mut replicas = config.replicas(services)?;
         services::derive(&config, "", &mut Vec::new())?;
         for Replica { service, no_disk, .. } in &mut replicas {
@@ -97,11 +98,11 @@ impl Containers {
         mut setup: Setup,
     ) -> Result<(Containers, Vec<Node>, Vec<Box<dyn Server>>), ClusterError> {
         let compose = Compose::find().await?;
-        let project = Project::new(compose);
         let engine = Engine::at(socket().await?.into());
         let config = Config::read(compose, &setup.files, &setup.services).await?;
         let survey = config.survey(config.replicas(&setup.services)?);
-        let watchdog = Mutex::new(Some(Watchdog::post(&project)?));
+        let key = setup.key(&config);
+        let (project, watchdog) = parking::take(compose, key, survey.has_fixed_addresses).await?;
         if setup.folder.as_os_str().is_empty() {
             setup.folder = project.make_folder()?;
         }
@@ -113,6 +114,7 @@ impl Containers {
         let replicas = &survey.replicas;
         let own =
             Builder { setup: &setup, derived: &derived, engine: &engine, config, replicas }.create().await?;
+        let first = others::describe_all(&engine, project.name()).await?;
         let (mut descriptions, mut data_folders) = (Vec::new(), Vec::new());
         for replica in replicas {
             let name = container_name(project.name(), &replica.name);
@@ -127,8 +129,7 @@ impl Containers {
         route::provide(&project, &links).await?;
         let mut started = descriptions.clone();
         started.retain(|container| setup.starts_at_first(container.service()));
-        let remarks =
-            readiness::settle(&engine, &place, project.name(), &started, survey.start_limit).await?;
+        let remarks = readiness::settle(&engine, &place, &derived, &started, survey.start_limit).await?;
         let containers = Containers {
             setup,
             compose,
@@ -142,7 +143,9 @@ impl Containers {
             links,
             place,
             remarks,
-            watchdog,
+            watchdog: Mutex::new(Some(watchdog)),
+            key,
+            first,
         };
         let (mut nodes, mut servers) = (Vec::new(), Vec::new());
         for index in (0..containers.replicas().len()).map(NodeIndex) {
@@ -178,7 +181,7 @@ impl Containers {
         };
         let mut server = Container::new(self.engine.clone(), container, origin);
         if self.setup.starts_at_first(&self.replicas()[index.0].service) {
-            server.adopt(&node, &what).await?;
+            server.follow(&node, &what, self.derived.since).await?;
         }
         Ok((node, server))
     }
@@ -330,7 +333,7 @@ impl Containers {
     pub(crate) async fn troubles(&self, except: &[String]) -> Result<Vec<String>, ClusterError> {
         let mut all = others::describe_all(&self.engine, self.project().name()).await?;
         all.retain(|container| !except.iter().any(|service| service == Description::of(container).service()));
-        Ok(others::troubles(&all).await)
+        Ok(others::troubles(&all, self.derived.since).await)
     }
 
     /// Appends the output of each container to the file of its service, if that has one.
@@ -338,19 +341,26 @@ impl Containers {
         for container in others::describe_all(&self.engine, self.project().name()).await? {
             let container = Description::of(&container);
             if let Some(path) = file(container.service()) {
-                others::save_log(&container.name, &path).await?;
+                others::save_log(&container.name, self.derived.since, &path).await?;
             }
         }
         Ok(())
     }
 
-    /// Removes everything, without saving logs.
-    pub(crate) async fn discard(&self) -> Result<(), ClusterError> {
-        self.project().stop_compose();
-        let removed = self.project().remove().await;
-        if let Some(watchdog) = self.watchdog.lock().take() {
-            watchdog.dismiss();
+    /// Keeps the project for a later run if there may be one, and removes it otherwise.
+    async fn release(&self) -> Result<(), ClusterError> {
+        let Some(watchdog) = self.watchdog.lock().take() else { return Ok(()) };
+        let project = self.project();
+        if self.setup.is_reusable()
+            && parking::is_available()
+            && project.vacate(reset::stop(&self.engine, project, &self.first)).await.is_ok()
+        {
+            parking::keep(project.clone(), watchdog, self.key);
+            return Ok(());
         }
+        project.stop_compose();
+        let removed = project.remove().await;
+        watchdog.dismiss();
         removed
     }
 }
@@ -445,7 +455,7 @@ impl Hosts for Containers {
         if let Err(error) = self.save_logs(log).await {
             remarks.push(format!("a container's log is missing: {error}"));
         }
-        if let Err(error) = self.discard().await {
+        if let Err(error) = self.release().await {
             remarks.push(format!(
                 "something of the compose project {} may be left: {error}",
                 self.project().name()

@@ -4,10 +4,11 @@ mod fresh_image;
 mod front;
 mod leftovers;
 mod owner;
+pub(super) mod parent;
+pub(super) mod parking;
 mod project;
 mod rootless;
 mod shared;
-pub(super) mod shared_images;
 mod subnet;
 mod watchdog;
 

@@ -4,14 +4,17 @@ use super::super::daemon;
 use super::super::labels::{COMPOSE_PROJECT, PROJECT};
 use super::docker::{Compose, docker};
 use super::owner::Owner;
+use super::parking;
 use cluster::ClusterError;
 use cluster::linux::proc;
+use futures_util::future::join_all;
 use nix::mount::{MntFlags, umount2};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, geteuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, DirBuilder};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -21,6 +24,8 @@ const FOLDERS: &str = "/var/tmp";
 const OWNER_FILE: &str = "owner";
 /// The file beside it that names the watchdog's process, in the same form.
 const WATCHDOG_FILE: &str = "watchdog";
+/// The subfolder for the files that a later run of the project can use again.
+const LASTING: &str = "lasting";
 /// Time limit for other projects to remove the containers that use an image of this one.
 const USERS_TIMEOUT: Duration = Duration::from_secs(60);
 const USERS_POLL: Duration = Duration::from_millis(500);
@@ -42,6 +47,11 @@ impl Project {
 
     pub(in super::super) fn name(&self) -> &str {
         &self.name
+    }
+
+    /// The id of the process that has created it.
+    pub(in super::super) fn creator(&self) -> u32 {
+        creator_in(&self.name).expect("the name was made or checked here")
     }
 
     /// Name of the harness's container.
@@ -82,6 +92,19 @@ impl Project {
         Path::new(FOLDERS).join(&self.name)
     }
 
+    /// Creates the folder for files that stay while the project is [parked](parking).
+    pub(in super::super) fn make_lasting_folder(&self) -> Result<PathBuf, ClusterError> {
+        let folder = self.make_folder()?.join(LASTING);
+        fs::create_dir_all(&folder).map_err(ClusterError::io(format!("making {}", folder.display())))?;
+        Ok(folder)
+    }
+
+    /// Records the owner and the watchdog of another project as its own.
+    pub(super) fn pass_to(&self, other: &Project) -> io::Result<()> {
+        let copy = |file| fs::copy(other.folder().join(file), self.folder().join(file)).map(drop);
+        [WATCHDOG_FILE, OWNER_FILE].into_iter().try_for_each(copy)
+    }
+
     /// Records this process as the owner.
     pub(super) fn claim(&self) -> Result<(), ClusterError> {
         self.record(OWNER_FILE, &Owner::own()?)
@@ -104,7 +127,7 @@ impl Project {
     pub(super) fn claimed() -> impl Iterator<Item = (Project, String)> {
         let entries = fs::read_dir(FOLDERS).into_iter().flatten().flatten();
         entries.filter(|entry| is_own(&entry.path())).filter_map(|entry| {
-            let project = Project::from_words("plugin", entry.file_name().to_str()?)?;
+            let project = Project::named(Compose::Plugin, entry.file_name().to_str()?)?;
             Some((project, fs::read_to_string(entry.path().join(OWNER_FILE)).ok()?))
         })
     }
@@ -119,16 +142,27 @@ impl Project {
         Ok(folder)
     }
 
-    /// Unmounts and removes the disks. The kernel frees a loop device with its last mount.
-    fn remove_disks(&self) -> Result<(), ClusterError> {
+    /// Removes the disks and all other entries of the folder, except the `kept` ones.
+    fn clear_folder(&self, kept: &[&str]) -> Result<(), ClusterError> {
+        let entries = fs::read_dir(self.folder()).into_iter().flatten().flatten();
+        let entries = entries.filter(|entry| kept.iter().all(|name| entry.file_name() != *name));
+        let paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+        for path in &paths {
+            // An error means that it is no mount point. The kernel frees a loop device with its last mount.
+            let _ = umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW);
+        }
+        paths.iter().try_for_each(|path| {
+            let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+            removed.map_err(ClusterError::io(format!("removing {}", path.display())))
+        })
+    }
+
+    fn remove_folder(&self) -> Result<(), ClusterError> {
         let folder = self.folder();
         if !is_own(&folder) {
             return Ok(());
         }
-        for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
-            // An error means that it is no mount point.
-            let _ = umount2(&entry.path(), MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW);
-        }
+        self.clear_folder(&[OWNER_FILE])?;
         fs::remove_dir_all(&folder).map_err(ClusterError::io(format!("removing {}", folder.display())))
     }
 
@@ -158,19 +192,41 @@ impl Project {
         docker(["rmi", "--force"].into_iter().chain(built)).await.map(drop)
     }
 
-    /// Removes all parts of the project: servers, harness, machines, disks and network, and everything that another
-    /// compose file created.
+    /// Removes the parts that each run makes anew: helper containers, copies and disks. `stop` must end all other containers.
+    pub(in super::super) async fn vacate(
+        &self,
+        stop: impl Future<Output = Result<(), ClusterError>>,
+    ) -> Result<(), ClusterError> {
+        self.stop_compose();
+        self.remove_servers().await?;
+        let used_images = self.images_for_copies().await;
+        stop.await?;
+        self.remove_copies(&used_images).await;
+        self.clear_folder(&[OWNER_FILE, WATCHDOG_FILE, LASTING])
+    }
+
+    /// Removes all parts of the project: servers, harness, machines, disks and network, everything that another
+    /// compose file created, and the projects that are parked with it.
     ///
     /// # Errors
     /// The first error. The remaining steps are still attempted.
     pub(in super::super) async fn remove(&self) -> Result<(), ClusterError> {
+        let names = if is_own(&self.folder()) { parking::close(&self.folder()) } else { Vec::new() };
+        let parked: Vec<Project> =
+            names.iter().filter_map(|name| Project::named(self.compose, name)).collect();
+        let removed = join_all(parked.iter().map(Project::remove_own_parts)).await;
+        let own = self.remove_own_parts().await;
+        removed.into_iter().collect::<Result<(), _>>().and(own)
+    }
+
+    async fn remove_own_parts(&self) -> Result<(), ClusterError> {
         let servers = self.remove_servers().await;
         let used_images = self.images_for_copies().await;
         let labelled = self.remove_labelled().await;
         self.remove_copies(&used_images).await;
         let images = self.remove_images().await;
         // Without the claim, which ends with the folder, `assay clean` would not find the remaining parts.
-        servers.and(labelled).and(images).and(self.remove_disks()).inspect_err(|_| drop(self.claim()))
+        servers.and(labelled).and(images).and(self.remove_folder()).inspect_err(|_| drop(self.claim()))
     }
 
     /// The images of the project's containers, if these may have written files that this user cannot remove.
@@ -211,17 +267,22 @@ impl Project {
                 let _ = docker(["network", "disconnect", "--force", &network, &own]).await;
             }
         }
-        for (list, remove) in [
-            (&["ps", "--all"][..], &["rm", "--force", "--volumes"][..]),
-            (&["network", "ls"], &["network", "rm"]),
-            (&["volume", "ls"], &["volume", "rm"]),
-        ] {
-            let found = self.labelled(list).await?;
-            if !found.is_empty() {
-                docker(remove.iter().copied().chain(found.iter().map(String::as_str))).await?;
-            }
+        self.remove_containers().await?;
+        self.remove_listed(&["network", "ls"], &["network", "rm"]).await
+    }
+
+    /// Removes compose's containers with their volumes. The networks stay.
+    pub(in super::super) async fn remove_containers(&self) -> Result<(), ClusterError> {
+        self.remove_listed(&["ps", "--all"], &["rm", "--force", "--volumes"]).await?;
+        self.remove_listed(&["volume", "ls"], &["volume", "rm"]).await
+    }
+
+    async fn remove_listed(&self, list: &[&str], remove: &[&str]) -> Result<(), ClusterError> {
+        let found = self.labelled(list).await?;
+        if found.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        docker(remove.iter().copied().chain(found.iter().map(String::as_str))).await.map(drop)
     }
 
     async fn remove_servers(&self) -> Result<(), ClusterError> {
@@ -249,11 +310,18 @@ impl Project {
             "program" => Compose::Program,
             _ => return None,
         };
-        // The name is also that of a folder, and the start of the names of images.
-        let (pid, time) = name.strip_prefix("assay-")?.split_once('-')?;
-        (pid.parse::<u32>().is_ok() && u32::from_str_radix(time, 16).is_ok())
-            .then(|| Project { compose, name: name.to_owned() })
+        Project::named(compose, name)
     }
+
+    /// `None` for a name that [`Project::new`] does not make. It is also that of a folder, and the start of the names of images.
+    pub(super) fn named(compose: Compose, name: &str) -> Option<Project> {
+        creator_in(name).map(|_| Project { compose, name: name.to_owned() })
+    }
+}
+
+fn creator_in(name: &str) -> Option<u32> {
+    let (pid, time) = name.strip_prefix("assay-")?.split_once('-')?;
+    pid.parse().ok().filter(|_| u32::from_str_radix(time, 16).is_ok())
 }
 
 /// Whether this is a folder of this user, and no link.

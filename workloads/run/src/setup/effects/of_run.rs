@@ -115,9 +115,14 @@ const RULES: &[Rule] = &[
         .because("only faults of different families overlap; name more with --faults"),
     Rule::harmless("--data-folder")
         .when(|run| {
-            !run.faults.iter().any(|fault| fault.needs_disks() || fault.needs().contains(&Need::DataFiles))
+            let uses_folder = |need: &Need| [Need::DataFiles, Need::Syscalls].contains(need);
+            !run.request.has_steps()
+                && !run
+                    .faults
+                    .iter()
+                    .any(|fault| fault.needs_disks() || fault.needs().iter().any(uses_folder))
         })
-        .because("the run has no faults of disks or files; name some with --faults"),
+        .because("the run has no faults of disks, files or system calls; name some with --faults"),
     Rule::harmless("--impatient")
         .when(|run| run.processes < 3)
         .because("it is for every third client process; use --concurrency 3 or more"),

@@ -11,7 +11,8 @@ use checker::online::Check;
 use cluster::NodeIndex;
 use cluster::faults::{Fault, Plan, Planned};
 use cluster::testbed::{Need, Testbed};
-use external::{AssertionFile, Chosen, Complaint, Remarks, Subject};
+use external::{AssertionFile, Chosen, Complaint, CrashImages, Remarks, Subject};
+use harness::scenario::Branching;
 use harness::{Driver, Flag, Job, Settings};
 use judge::words::counted;
 use judge::{Answers, Breach, Ended, StoreTerms};
@@ -111,7 +112,13 @@ impl PreparedStore for ProtocolStore {
         collected.lock().set_nodes(names.iter().map(node).collect());
         collected.lock().observed.other_nodes = subject.nodes()[subject.members()..].to_vec();
         let refuse = |error: external::RunError| collected.lock().usage = Some(error.to_string());
-        let create = external::Store::create_for(subject, &self.workloads, &faults, &folder, spec.seed);
+        let images = match spec.scenario.as_ref().map(|scenario| &scenario.steps.branching) {
+            Some(Branching { image: Some(image), .. }) => CrashImages::Restored(image),
+            Some(Branching { branches, .. }) if !branches.is_empty() => CrashImages::Taken,
+            Some(_) | None => CrashImages::Unused,
+        };
+        let create =
+            external::Store::create_for(subject, &self.workloads, &faults, images, &folder, spec.seed);
         let store =
             stop.run_until_cancelled(progress.follow_start(&doing, create)).await?.map_err(refuse).ok()?;
         if let Some(namespace) = store.namespace() {

@@ -1,0 +1,193 @@
+//! Returns the containers of a project to their state before the first start, so that a later run can start them again.
+//!
+//! A value that survives in them would look like an anomaly there. So all containers and volumes are removed unless each of them is
+//! known to be as new, and compose creates them again. Containers refer to each other's ids, so none is replaced alone.
+
+use super::super::daemon;
+use super::super::engine::{Engine, EngineError};
+use super::super::host::Project;
+use super::super::labels::PROJECT;
+use super::description::Description;
+use super::{others, volume};
+use cluster::ClusterError;
+use futures_util::future::try_join_all;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+/// The length of the name that docker gives an anonymous volume.
+const ANONYMOUS_NAME_LENGTH: usize = 64;
+/// The places of the program for `init: true`. Source: moby, daemon/oci_linux.go.
+const INIT: [&str; 2] = ["/sbin/docker-init", "/usr/sbin/docker-init"];
+
+/// Ends a run's use of a project. `first` describes its containers right after their creation.
+pub(super) async fn stop(engine: &Engine, project: &Project, first: &[Value]) -> Result<(), ClusterError> {
+    let running = others::describe_all(engine, project.name()).await?;
+    try_join_all(running.iter().map(|container| kill(engine, container))).await?;
+    let restored = match running.len() == first.len() && running.iter().zip(first).all(is_same) {
+        true => restore(engine, project, first).await,
+        false => Ok(false),
+    };
+    keep_only_if(restored, project).await
+}
+
+/// Prepares a stopped project for its next run. Most stopped projects get none, so the slow steps are here.
+pub(super) async fn resume(engine: &Engine, project: &Project) -> Result<(), ClusterError> {
+    let all = others::describe_all(engine, project.name()).await?;
+    let prepared = async {
+        for container in &all {
+            let changes = engine.changes(&Description::of(container).name).await?;
+            if !changes.iter().all(|path| is_mount_point(container, path)) {
+                return Ok(false);
+            }
+        }
+        for container in &all {
+            fill_volumes(engine, project, container).await?;
+        }
+        Ok(true)
+    };
+    keep_only_if(prepared.await, project).await
+}
+
+async fn keep_only_if(is_as_new: Result<bool, EngineError>, project: &Project) -> Result<(), ClusterError> {
+    tracing::debug!(project = project.name(), ?is_as_new, "resetting containers");
+    if let Ok(true) = is_as_new { Ok(()) } else { project.remove_containers().await }
+}
+
+async fn kill(engine: &Engine, container: &Value) -> Result<(), ClusterError> {
+    let name = Description::of(container).name;
+    // An error means that it does not run. The wait shows any other cause.
+    let _ = engine.kill(&name, "KILL").await;
+    engine.wait(&name).await.map_err(|error| error.during(format!("ending {name}")))
+}
+
+/// Faults replace containers, and change their memory limits for good.
+fn is_same((now, first): (&Value, &Value)) -> bool {
+    now["Id"] == first["Id"] && now["HostConfig"]["Memory"] == first["HostConfig"]["Memory"]
+}
+
+/// Turns the restart policies on again, and empties the volumes. Returns `false` if that is not possible.
+async fn restore(engine: &Engine, project: &Project, first: &[Value]) -> Result<bool, EngineError> {
+    let volumes: BTreeSet<&str> =
+        first.iter().flat_map(volume::writable).filter_map(|mount| mount["Name"].as_str()).collect();
+    let can_refill = daemon::can_enter() && first.iter().all(has_plain_volumes) && engine.is_docker().await?;
+    if !volumes.is_empty() && !can_refill {
+        return Ok(false);
+    }
+    for name in volumes {
+        if !folder_of(project, &engine.volume(name).await?).is_some_and(|folder| empty(folder).is_ok()) {
+            return Ok(false);
+        }
+    }
+    for container in first.iter().filter(|container| Description::of(container).has_restart_policy) {
+        let policy = &container["HostConfig"]["RestartPolicy"];
+        engine.set_restart_policy(&Description::of(container).name, policy).await?;
+    }
+    Ok(true)
+}
+
+/// Whether each volume of a container begins with the content that its image has at that place.
+fn has_plain_volumes(container: &Value) -> bool {
+    let settings = &container["HostConfig"];
+    let mounts = format!("{}{}", settings["Binds"], settings["Mounts"]).to_lowercase();
+    settings["VolumesFrom"].as_array().is_none_or(Vec::is_empty)
+        && !mounts.contains("nocopy")
+        && !mounts.contains("subpath")
+}
+
+/// The place of a volume, if it is a plain folder that belongs to the project.
+fn folder_of<'a>(project: &Project, volume: &'a Value) -> Option<&'a Path> {
+    let name = volume["Name"].as_str()?;
+    let is_own = name.starts_with(project.name()) || name.len() == ANONYMOUS_NAME_LENGTH;
+    let is_plain =
+        volume["Driver"] == "local" && volume["Options"].as_object().is_none_or(|all| all.is_empty());
+    (is_own && is_plain).then_some(Path::new(volume["Mountpoint"].as_str()?))
+}
+
+/// Also resets the owner and the mode, which entry points change. Source of the mode: moby, volume/local/local.go.
+fn empty(folder: &Path) -> std::io::Result<()> {
+    fs::remove_dir_all(folder)?;
+    fs::create_dir(folder)?;
+    fs::set_permissions(folder, PermissionsExt::from_mode(0o755))
+}
+
+/// Docker copies the image's content into an empty volume only when it creates a container. So this creates one, and never starts it.
+/// Source: moby, daemon/create_unix.go, `populateVolumes`.
+async fn fill_volumes(engine: &Engine, project: &Project, container: &Value) -> Result<(), EngineError> {
+    let all = container["Mounts"].as_array().into_iter().flatten();
+    let mounts: Vec<Value> = all
+        .filter(|mount| mount["Type"] == "volume")
+        .map(|mount| json!({ "Type": "volume", "Source": mount["Name"], "Target": mount["Destination"], "ReadOnly": mount["RW"] == false }))
+        .collect();
+    if mounts.is_empty() {
+        return Ok(());
+    }
+    let settings = json!({
+        "Image": container["Image"],
+        "Cmd": ["none"],
+        "Labels": { PROJECT: project.name() },
+        "HostConfig": { "Mounts": mounts, "NetworkMode": "none" },
+    });
+    let id = engine.create(&format!("{}.filler", project.name()), &settings).await?;
+    engine.remove_with_volumes(&id).await
+}
+
+/// Whether docker itself creates a path in the container's writable layer, or one below it.
+fn is_mount_point(container: &Value, path: &Path) -> bool {
+    let mounts = container["Mounts"].as_array().into_iter().flatten().map(|mount| &mount["Destination"]);
+    let in_memory = container["HostConfig"]["Tmpfs"].as_object().into_iter().flatten();
+    let places = mounts.chain([&container["Config"]["WorkingDir"]]).filter_map(Value::as_str);
+    let mut places = places.chain(in_memory.map(|(place, _)| place.as_str())).chain(INIT);
+    places.any(|place| Path::new(place).starts_with(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::super::host::Compose;
+    use super::*;
+
+    #[test]
+    fn only_mount_points_leave_a_container_as_new() {
+        let container = json!({
+            "Mounts": [{ "Destination": "/var/lib/db" }],
+            "HostConfig": { "Tmpfs": { "/scratch": "" } },
+            "Config": { "WorkingDir": "/work" },
+        });
+        for path in ["/var", "/var/lib/db", "/scratch", "/work"] {
+            assert!(is_mount_point(&container, Path::new(path)), "{path}");
+        }
+        for path in ["/var/lib/db.lock", "/var/log", "/work/state", "/tmp"] {
+            assert!(!is_mount_point(&container, Path::new(path)), "{path}");
+        }
+    }
+
+    #[test]
+    fn only_plain_volumes_of_the_project_are_emptied() {
+        let project = Project::new(Compose::Plugin);
+        let own = format!("{}_data", project.name());
+        for (name, driver, options, is_emptied) in [
+            (&*own, "local", Value::Null, true),
+            (&"a".repeat(ANONYMOUS_NAME_LENGTH), "local", json!({}), true),
+            ("shop_data", "local", Value::Null, false),
+            (&own, "local", json!({ "device": "/home" }), false),
+            (&own, "nfs", Value::Null, false),
+        ] {
+            let volume = json!({ "Name": name, "Driver": driver, "Options": options, "Mountpoint": "/v" });
+            assert_eq!(folder_of(&project, &volume).is_some(), is_emptied, "{volume}");
+        }
+    }
+
+    #[test]
+    fn volumes_with_another_first_content_are_not_plain() {
+        assert!(has_plain_volumes(&json!({ "HostConfig": { "Binds": ["v:/data:rw"], "VolumesFrom": [] } })));
+        for settings in [
+            json!({ "Binds": ["v:/data:nocopy"] }),
+            json!({ "Mounts": [{ "VolumeOptions": { "Subpath": "one" } }] }),
+            json!({ "VolumesFrom": ["db:rw"] }),
+        ] {
+            assert!(!has_plain_volumes(&json!({ "HostConfig": settings })), "{settings}");
+        }
+    }
+}
