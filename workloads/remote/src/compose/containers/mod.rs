@@ -22,6 +22,7 @@ mod namespace;
 mod networks;
 mod others;
 mod readiness;
+mod recreate;
 mod reset;
 mod resolved;
 mod route;

@@ -14,7 +14,7 @@ use super::services::{self, container_name};
 use super::setup::{Builder, Replacements, Setup};
 use super::shaping::Purpose;
 use super::starter::Starter;
-use super::{clocks, lack, mapping, others, readiness, reset, route, scripts, volume};
+use super::{lack, others, readiness, reset, route, scripts, volume};
 use async_trait::async_trait;
 use cluster::linux::disk::Disk;
 use cluster::linux::place::Place;
@@ -31,24 +31,21 @@ use std::{fs, io};
 use tokio::net::TcpStream;
 use tokio::process::Child;
 
-/// The settings of a service that follow a change of its variables.
-const SWITCHED_KEYS: [&str; 5] = ["command", "entrypoint", "environment", "healthcheck", "image"];
-
 /// The containers of a compose project. [`Hosts::remove`] removes them, or keeps them for the next run of a search. The watchdog does so if this value is dropped, or
 /// this process is killed.
 #[derive(Debug)]
 pub struct Containers {
-    setup: Setup,
-    compose: Compose,
-    derived: Arc<Derived>,
-    engine: Engine,
-    survey: Survey,
-    descriptions: Vec<Mutex<Description>>,
+    pub(super) setup: Setup,
+    pub(super) compose: Compose,
+    pub(super) derived: Arc<Derived>,
+    pub(super) engine: Engine,
+    pub(super) survey: Survey,
+    pub(super) descriptions: Vec<Mutex<Description>>,
     /// For each node, the folder in its container that has its data, if that is certain.
     data_folders: Vec<Option<String>>,
     /// For each node, the variables that [`Containers::switch`] has changed.
-    switched: Mutex<BTreeMap<NodeIndex, Variables>>,
-    own: Replacements,
+    pub(super) switched: Mutex<BTreeMap<NodeIndex, Variables>>,
+    pub(super) own: Replacements,
     links: Arc<Links>,
     /// Starts the clients' processes.
     place: Place,
@@ -234,89 +231,7 @@ impl Containers {
         self.engine.describe(&name).await.map_err(|error| error.during(format!("looking at {name}")))
     }
 
-    /// Gives a node that does not run another image, or other values of variables. The variables apply to its service in the
-    /// files, and to its container. It keeps its addresses and its data.
-    ///
-    /// # Errors
-    /// If the image is missing, or compose fails.
-    pub async fn switch(
-        &self,
-        node: NodeIndex,
-        image: Option<&str>,
-        variables: &Variables,
-    ) -> Result<(), ClusterError> {
-        if let Some(new) = image
-            && self.engine.image(new).await.is_err()
-        {
-            self.engine.pull(new).await.map_err(|error| error.during(format!("fetching image {new}")))?;
-        }
-        let mut files = self.setup.files.clone();
-        let mut switched = self.switched.lock().get(&node).cloned().unwrap_or_default();
-        files.variables.extend(switched.clone());
-        let before = Config::read(self.compose, &files, &self.setup.services).await?;
-        switched.extend(variables.clone());
-        files.variables.extend(switched.clone());
-        let after = Config::read(self.compose, &files, &self.setup.services).await?;
-        let Replica { name, service, .. } = &self.replicas()[node.0];
-        let old = before.service(service);
-        let mut new = after.service(service).clone();
-        let changed: Vec<&str> = SWITCHED_KEYS.into_iter().filter(|key| old[key] != new[key]).collect();
-        self.own.moves.iter().for_each(|moved| moved.apply(&mut new));
-        self.derived.edit(|content| {
-            let service = &mut content["services"][name];
-            changed.into_iter().for_each(|key| service[key] = new[key].take());
-            for (variable, value) in &switched {
-                service["environment"][variable] = value.replace('$', "$$").into();
-            }
-            if self.setup.clocks {
-                clocks::set_variables(service, &self.setup.log(name));
-            }
-            if let Some(image) = image {
-                service["image"] = image.into();
-            }
-        })?;
-        self.switched.lock().insert(node, switched);
-        // Compose hands anonymous volumes on to the new container. A file of this program has its data elsewhere.
-        if !self.setup.starts {
-            self.remove_container(node).await?;
-        }
-        self.create_again(node).await
-    }
-
-    async fn remove_container(&self, node: NodeIndex) -> Result<(), ClusterError> {
-        let name = self.container(node);
-        self.engine.remove_with_volumes(&name).await.map_err(|error| error.during(format!("removing {name}")))
-    }
-
-    /// Lets compose create a node's container from the present file.
-    async fn create_again(&self, node: NodeIndex) -> Result<(), ClusterError> {
-        let service = &self.replicas()[node.0].name;
-        self.derived.edit(|content| {
-            mapping::remove(&mut content["services"][service], &["restart"]);
-            if let Some(deploy) = content["services"][service].get_mut("deploy") {
-                mapping::remove(deploy, &["restart_policy"]);
-            }
-        })?;
-        let arguments = ["up", "--no-start", "--no-deps", "--force-recreate", service];
-        self.derived.compose(&arguments, self.survey.start_limit).await?;
-        *self.descriptions[node.0].lock() = Description::of(&self.describe(node).await?);
-        Ok(())
-    }
-
-    /// Gives the volumes and folders of a node that was removed their first content. Those of several services stay.
-    async fn clear_mounts(&self, container: &Value) -> Result<(), ClusterError> {
-        let others = others::describe_all(&self.engine, self.project().name()).await?;
-        let mounts = others.iter().flat_map(|other| other["Mounts"].as_array()).flatten();
-        let shared: Vec<&str> = mounts.filter_map(|mount| mount["Source"].as_str()).collect();
-        for source in volume::writable(container).filter_map(|mount| mount["Source"].as_str()) {
-            if shared.iter().all(|other| !Path::new(other).starts_with(source)) {
-                self.own.copies.renew(Path::new(source), &self.own.moves).await?;
-            }
-        }
-        volume::remove_named(self.project().name(), container).await
-    }
-
-    fn project(&self) -> &Project {
+    pub(super) fn project(&self) -> &Project {
         &self.derived.project
     }
 
@@ -434,15 +349,8 @@ impl Hosts for Containers {
         self.own.disks[node.0].as_ref().map(|volume| &volume.disk)
     }
 
-    /// The container is as it was before its first start.
     async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {
-        let description = self.describe(node.index).await?;
-        self.remove_container(node.index).await?;
-        let cleared = match &self.own.disks[node.index.0] {
-            Some(volume) => volume.reset().await,
-            None => self.clear_mounts(&description).await,
-        };
-        self.create_again(node.index).await.and(cleared)
+        self.renew(node.index).await
     }
 
     async fn remove(&self) -> Vec<String> {
