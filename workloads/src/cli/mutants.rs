@@ -8,6 +8,10 @@ use run::output::print;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// CPU time of each random search without a bug in the subset. Such a search uses all its time, whereas `--cpu-limit` is set for the
+/// slowest bug on a busy machine. The full matrix gives it the whole limit.
+const CONTROL_TIME: Duration = Duration::from_secs(10);
+
 /// Arguments of `assay mutants`.
 #[derive(Debug, clap::Args)]
 pub(super) struct MutantsArgs {
@@ -116,8 +120,9 @@ fn ci(args: &MutantsArgs) -> Result<u8, Failure> {
             }
         }
     }
+    let of_control = Limits { cpu_limit: args.cpu_limit.min(CONTROL_TIME), ..args.limits() };
     for method in Method::ALL {
-        let cell = search(&args.limits(), Mutant::None, method);
+        let cell = search(&of_control, Mutant::None, method);
         print(&format!("no bug: {method}: {}\n", cell.text()))?;
         if cell.is_found() {
             complaints.push(format!("{method} finds a bug where none is planted\n"));
