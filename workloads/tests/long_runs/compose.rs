@@ -512,7 +512,8 @@ fn runs_of_one_command_share_an_image_and_unchanged_containers() {
     let db = format!("{{build: ., volumes: [/data], environment: [DIRTY], command: {TELLS_STATE}}}");
     project.write("b.yml", &format!("services: {{db: {db}, peer: {{scale: 0}}}}"));
     fs::create_dir(project.folder.path().join("suite")).unwrap();
-    let (steps, dirty) = ("steps = [{ request = 'write' }]", "env = { DIRTY = 'yes' }");
+    let steps = "steps = [{ request = 'write' }]";
+    let dirty = "env = { DIRTY = 'yes' }";
     for (name, keys) in [("a", ""), ("b", ""), ("c", dirty), ("d", dirty)] {
         project.write(&format!("suite/{name}.toml"), &format!("{steps}\n{keys}"));
     }

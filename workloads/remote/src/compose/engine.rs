@@ -199,12 +199,6 @@ struct Top {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Change {
-    path: PathBuf,
-}
-
-#[derive(Debug, Deserialize)]
 struct Complaint {
     message: String,
 }
@@ -237,12 +231,6 @@ impl Engine {
 
     pub(super) async fn volume(&self, name: &str) -> Result<Value, EngineError> {
         self.get(&format!("/volumes/{name}")).await
-    }
-
-    /// The paths in which a container differs from its image, with the folders above them.
-    pub(super) async fn changes(&self, container: &str) -> Result<Vec<PathBuf>, EngineError> {
-        let changes: Option<Vec<Change>> = self.get(&format!("/containers/{container}/changes")).await?;
-        Ok(changes.into_iter().flatten().map(|change| change.path).collect())
     }
 
     /// Podman has the same API, and another name for this component.

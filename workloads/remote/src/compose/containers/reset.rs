@@ -13,42 +13,39 @@ use cluster::ClusterError;
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::{fs, io};
 
 /// The length of the name that docker gives an anonymous volume.
 const ANONYMOUS_NAME_LENGTH: usize = 64;
 /// The places of the program for `init: true`. Source: moby, daemon/oci_linux.go.
 const INIT: [&str; 2] = ["/sbin/docker-init", "/usr/sbin/docker-init"];
+/// The files that fuse-overlayfs puts into each folder that it creates.
+const NEW_FOLDER_MARKS: [&str; 2] = [".wh..wh..opq", ".wh..opq"];
 
 /// Ends a run's use of a project. `first` describes its containers right after their creation.
 pub(super) async fn stop(engine: &Engine, project: &Project, first: &[Value]) -> Result<(), ClusterError> {
-    let running = others::describe_all(engine, project.name()).await?;
-    try_join_all(running.iter().map(|container| kill(engine, container))).await?;
-    let restored = match running.len() == first.len() && running.iter().zip(first).all(is_same) {
-        true => restore(engine, project, first).await,
-        false => Ok(false),
-    };
-    keep_only_if(restored, project).await
+    let all = others::describe_all(engine, project.name()).await?;
+    let are_same = all.len() == first.len() && all.iter().zip(first).all(is_same);
+    // The layers and volumes are folders of the daemon. Podman would not fill an emptied volume again.
+    if !are_same || !daemon::can_enter() || !engine.is_docker().await.unwrap_or(false) {
+        return project.remove_containers().await;
+    }
+    try_join_all(all.iter().map(|container| kill(engine, container))).await?;
+    keep_only_if(restore(engine, project, first).await, project).await
 }
 
-/// Prepares a stopped project for its next run. Most stopped projects get none, so the slow steps are here.
+/// Gives the volumes of a stopped project their first content. Many stopped projects get no further run, so [`stop`] leaves that out.
 pub(super) async fn resume(engine: &Engine, project: &Project) -> Result<(), ClusterError> {
     let all = others::describe_all(engine, project.name()).await?;
-    let prepared = async {
-        for container in &all {
-            let changes = engine.changes(&Description::of(container).name).await?;
-            if !changes.iter().all(|path| is_mount_point(container, path)) {
-                return Ok(false);
-            }
-        }
+    let filled = async {
         for container in &all {
             fill_volumes(engine, project, container).await?;
         }
         Ok(true)
     };
-    keep_only_if(prepared.await, project).await
+    keep_only_if(filled.await, project).await
 }
 
 async fn keep_only_if(is_as_new: Result<bool, EngineError>, project: &Project) -> Result<(), ClusterError> {
@@ -70,12 +67,11 @@ fn is_same((now, first): (&Value, &Value)) -> bool {
 
 /// Turns the restart policies on again, and empties the volumes. Returns `false` if that is not possible.
 async fn restore(engine: &Engine, project: &Project, first: &[Value]) -> Result<bool, EngineError> {
-    let volumes: BTreeSet<&str> =
-        first.iter().flat_map(volume::writable).filter_map(|mount| mount["Name"].as_str()).collect();
-    let can_refill = daemon::can_enter() && first.iter().all(has_plain_volumes) && engine.is_docker().await?;
-    if !volumes.is_empty() && !can_refill {
+    if !first.iter().all(|container| has_plain_volumes(container) && has_clean_layer(container)) {
         return Ok(false);
     }
+    let volumes: BTreeSet<&str> =
+        first.iter().flat_map(volume::writable).filter_map(|mount| mount["Name"].as_str()).collect();
     for name in volumes {
         if !folder_of(project, &engine.volume(name).await?).is_some_and(|folder| empty(folder).is_ok()) {
             return Ok(false);
@@ -107,7 +103,7 @@ fn folder_of<'a>(project: &Project, volume: &'a Value) -> Option<&'a Path> {
 }
 
 /// Also resets the owner and the mode, which entry points change. Source of the mode: moby, volume/local/local.go.
-fn empty(folder: &Path) -> std::io::Result<()> {
+fn empty(folder: &Path) -> io::Result<()> {
     fs::remove_dir_all(folder)?;
     fs::create_dir(folder)?;
     fs::set_permissions(folder, PermissionsExt::from_mode(0o755))
@@ -134,6 +130,28 @@ async fn fill_volumes(engine: &Engine, project: &Project, container: &Value) -> 
     engine.remove_with_volumes(&id).await
 }
 
+/// Whether a container has written only to its mounts. `docker diff` would compare all files of the image, which takes longer than
+/// creating a container. Only the overlay drivers name the folder of the writable layer.
+fn has_clean_layer(container: &Value) -> bool {
+    fn is_clean(container: &Value, folder: &Path, inside: &Path) -> io::Result<bool> {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            if NEW_FOLDER_MARKS.iter().any(|mark| entry.file_name() == *mark) {
+                continue;
+            }
+            let path = inside.join(entry.file_name());
+            if !is_mount_point(container, &path)
+                || entry.file_type()?.is_dir() && !is_clean(container, &entry.path(), &path)?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+    let layer = container["GraphDriver"]["Data"]["UpperDir"].as_str();
+    layer.is_some_and(|layer| is_clean(container, Path::new(layer), Path::new("/")).unwrap_or(false))
+}
+
 /// Whether docker itself creates a path in the container's writable layer, or one below it.
 fn is_mount_point(container: &Value, path: &Path) -> bool {
     let mounts = container["Mounts"].as_array().into_iter().flatten().map(|mount| &mount["Destination"]);
@@ -149,18 +167,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_mount_points_leave_a_container_as_new() {
-        let container = json!({
-            "Mounts": [{ "Destination": "/var/lib/db" }],
-            "HostConfig": { "Tmpfs": { "/scratch": "" } },
-            "Config": { "WorkingDir": "/work" },
-        });
-        for path in ["/var", "/var/lib/db", "/scratch", "/work"] {
-            assert!(is_mount_point(&container, Path::new(path)), "{path}");
+    fn only_mount_points_leave_a_layer_clean() {
+        let is_clean_with = |path: &str| {
+            let layer = tempfile::tempdir().unwrap();
+            fs::create_dir_all(layer.path().join(path)).unwrap();
+            has_clean_layer(&json!({
+                "Mounts": [{ "Destination": "/var/lib/db" }],
+                "HostConfig": { "Tmpfs": { "/scratch": "" } },
+                "Config": { "WorkingDir": "/work" },
+                "GraphDriver": { "Data": { "UpperDir": layer.path() } },
+            }))
+        };
+        for path in ["var/lib/db", "scratch", "work/.wh..opq"] {
+            assert!(is_clean_with(path), "{path}");
         }
-        for path in ["/var/lib/db.lock", "/var/log", "/work/state", "/tmp"] {
-            assert!(!is_mount_point(&container, Path::new(path)), "{path}");
+        for path in ["var/lib/db.lock", "var/log", "work/state", "work/.wh.removed", "tmp"] {
+            assert!(!is_clean_with(path), "{path}");
         }
+        assert!(!has_clean_layer(&json!({ "GraphDriver": { "Data": null } })));
     }
 
     #[test]

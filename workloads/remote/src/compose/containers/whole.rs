@@ -112,7 +112,8 @@ impl Containers {
         let own =
             Builder { setup: &setup, derived: &derived, engine: &engine, config, replicas }.create().await?;
         let first = others::describe_all(&engine, project.name()).await?;
-        let (mut descriptions, mut data_folders) = (Vec::new(), Vec::new());
+        let mut descriptions = Vec::new();
+        let mut data_folders = Vec::new();
         for replica in replicas {
             let name = container_name(project.name(), &replica.name);
             let found =

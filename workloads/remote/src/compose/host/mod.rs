@@ -5,6 +5,7 @@ mod front;
 mod leftovers;
 mod owner;
 pub(super) mod parent;
+mod parked_list;
 pub(super) mod parking;
 mod project;
 mod rootless;

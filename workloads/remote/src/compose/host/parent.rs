@@ -2,19 +2,16 @@
 //! that they build, the files as compose has resolved them, and the [parked](super::parking) projects. Its watchdog removes them.
 
 use super::docker::Compose;
-use super::parking;
-use super::project::Project;
+use super::project::{PARENT_VARIABLE, Project};
 use super::watchdog::Watchdog;
+use super::{parked_list, parking};
 use cluster::ClusterError;
 use parking_lot::Mutex;
-use std::env;
 use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-/// The environment variable that gives a run the name of that project.
-const VARIABLE: &str = "ASSAY_PARENT_PROJECT";
 const LOCK_POLL: Duration = Duration::from_millis(100);
 
 static OWN: Mutex<Option<(Project, Watchdog)>> = Mutex::new(None);
@@ -24,7 +21,7 @@ static OWN: Mutex<Option<(Project, Watchdog)>> = Mutex::new(None);
 /// # Errors
 /// If the watchdog cannot be started.
 pub fn share_with(command: &mut Command) -> Result<(), ClusterError> {
-    if inherited().is_some() {
+    if Project::of_parent().is_some() {
         return Ok(());
     }
     let mut own = OWN.lock();
@@ -32,10 +29,11 @@ pub fn share_with(command: &mut Command) -> Result<(), ClusterError> {
         // It never calls compose, so the variant does not matter.
         let project = Project::new(Compose::Plugin);
         let watchdog = Watchdog::post(&project)?;
-        parking::open(&project)?;
+        let folder = project.make_folder()?;
+        parked_list::open(&folder).map_err(ClusterError::io(format!("writing to {}", folder.display())))?;
         *own = Some((project, watchdog));
     }
-    command.envs(own.as_ref().map(|(project, _)| (VARIABLE, project.name())));
+    command.envs(own.as_ref().map(|(project, _)| (PARENT_VARIABLE, project.name())));
     Ok(())
 }
 
@@ -54,7 +52,7 @@ pub fn end_sharing() {
 
 /// The project whose name the images of a run have. The run may build them while it holds the returned file.
 pub(in super::super) async fn lock_images(own: &Project) -> Result<(Project, File), ClusterError> {
-    let project = inherited().unwrap_or_else(|| own.clone());
+    let project = Project::of_parent().unwrap_or_else(|| own.clone());
     let path = project.make_folder()?.join("images.lock");
     let locking = || ClusterError::io(format!("locking {}", path.display()));
     let file = File::create(&path).map_err(locking())?;
@@ -70,9 +68,5 @@ pub(in super::super) async fn lock_images(own: &Project) -> Result<(Project, Fil
 
 /// A private folder that this run shares with the other runs of its parent.
 pub(in super::super) fn shared_folder() -> Option<PathBuf> {
-    inherited().map(|project| project.folder())
-}
-
-pub(super) fn inherited() -> Option<Project> {
-    Project::named(Compose::Plugin, &env::var(VARIABLE).ok()?)
+    Project::of_parent().map(|project| project.folder())
 }

@@ -4,7 +4,7 @@ use super::super::daemon;
 use super::super::labels::{COMPOSE_PROJECT, PROJECT};
 use super::docker::{Compose, docker};
 use super::owner::Owner;
-use super::parking;
+use super::parked_list;
 use cluster::ClusterError;
 use cluster::linux::proc;
 use futures_util::future::join_all;
@@ -14,11 +14,13 @@ use nix::unistd::{Pid, geteuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, DirBuilder};
-use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::{env, io};
 
+/// The environment variable that gives a run the name of its [parent's](super::parent) project.
+pub(super) const PARENT_VARIABLE: &str = "ASSAY_PARENT_PROJECT";
 const FOLDERS: &str = "/var/tmp";
 /// The file in a project's folder that names its [`Owner`]. The containers of a user's file have no label for that.
 const OWNER_FILE: &str = "owner";
@@ -43,6 +45,11 @@ impl Project {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let name = format!("assay-{}-{:05x}", std::process::id(), since.subsec_micros());
         Project { compose, name }
+    }
+
+    /// The project of the command that has started this run, if that shares its parts.
+    pub(super) fn of_parent() -> Option<Project> {
+        Project::named(Compose::Plugin, &env::var(PARENT_VARIABLE).ok()?)
     }
 
     pub(in super::super) fn name(&self) -> &str {
@@ -92,7 +99,7 @@ impl Project {
         Path::new(FOLDERS).join(&self.name)
     }
 
-    /// Creates the folder for files that stay while the project is [parked](parking).
+    /// Creates the folder for files that stay while the project is [parked](super::parking).
     pub(in super::super) fn make_lasting_folder(&self) -> Result<PathBuf, ClusterError> {
         let folder = self.make_folder()?.join(LASTING);
         fs::create_dir_all(&folder).map_err(ClusterError::io(format!("making {}", folder.display())))?;
@@ -211,7 +218,7 @@ impl Project {
     /// # Errors
     /// The first error. The remaining steps are still attempted.
     pub(in super::super) async fn remove(&self) -> Result<(), ClusterError> {
-        let names = if is_own(&self.folder()) { parking::close(&self.folder()) } else { Vec::new() };
+        let names = if is_own(&self.folder()) { parked_list::close(&self.folder()) } else { Vec::new() };
         let parked: Vec<Project> =
             names.iter().filter_map(|name| Project::named(self.compose, name)).collect();
         let removed = join_all(parked.iter().map(Project::remove_own_parts)).await;
