@@ -517,7 +517,7 @@ fn runs_of_one_command_share_an_image_and_unchanged_containers() {
     for (name, keys) in [("a", ""), ("b", ""), ("c", dirty), ("d", dirty)] {
         project.write(&format!("suite/{name}.toml"), &format!("{steps}\n{keys}"));
     }
-    project.write("suite/e.toml", "steps = [{ sleep = '5m' }]");
+    project.write("suite/e.toml", &format!("steps = [{{ sleep = '5m' }}]\n{dirty}"));
     let mut suite = project.run("--scenario suite");
     let log = |name: &str| project.read(&format!("{name}/nodes/db.log"));
     suite.wait_for("the first container", || log("a").contains("mode"));
@@ -532,8 +532,9 @@ fn runs_of_one_command_share_an_image_and_unchanged_containers() {
         assert_eq!([lines(name, "found "), lines(name, "mode ")], [["/data/seed /left*"], ["755"]], "{name}");
         lines(name, "id ")
     });
-    assert!(a == b && a == e && a != c && c != d, "{a:?} {b:?} {c:?} {d:?} {e:?}");
+    assert!(a == b && b != c && c != d && d != e, "{a:?} {b:?} {c:?} {d:?} {e:?}");
 
+    // The container of the first two runs is parked.
     let own = format!("assay-{}-", suite.0.id());
     let with_image = |list: &[&str]| {
         let output = String::from_utf8(docker(list).stdout).unwrap();
@@ -568,6 +569,26 @@ fn crash_image_of_a_container_shows_a_lost_write_again() {
     assert_eq!(status("run --system-file store.toml --scenario images.toml --out out"), Some(1));
     assert!(project.read("results.json").contains("restarted from a crash image"));
     assert_eq!(status("run --replay out --out again"), Some(1));
+}
+
+#[test]
+fn anonymous_volume_is_removed_after_an_upgrade() {
+    let Some(project) = UsersProject::new(11) else { return };
+    let command = "[/usr/bin/sh, -c, '/usr/bin/grep /_data /proc/self/mountinfo; exec /usr/bin/python3 /app/server.py']";
+    let db = format!("{{volumes: [/data], environment: [V], command: {command}}}");
+    project.write("b.yml", &format!("services: {{db: {db}, peer: {{scale: 0}}}}"));
+    let keys =
+        "port = 37000\nadapter = './adapter'\ncompose = { files = ['a.yml', 'b.yml'], nodes = ['db'] }";
+    let versions = "environment.V = '1'\nupgrade = { environment.V = '2', version = 'echo $V' }";
+    project.write("store.toml", &format!("{keys}\n{versions}"));
+    project.write("steps.toml", "steps = [{ request = 'write' }, { upgrade = 'db' }]");
+    let status = project.assay("run --system-file store.toml --scenario steps.toml --out out").status();
+    assert!(matches!(status.unwrap().code(), Some(0 | 3)));
+    let log = project.read("nodes/db.log");
+    let volumes: Vec<&str> =
+        log.lines().filter_map(|line| line.split_once("/_data")?.0.rsplit('/').next()).collect();
+    assert!(volumes.len() >= 2 && volumes[0] == volumes[1], "{log}");
+    assert!(!docker(&["volume", "inspect", volumes[0]]).status.success());
 }
 
 #[test]

@@ -126,7 +126,7 @@ impl Parts {
 }
 
 impl Ground<'_> {
-    pub(crate) fn needs(&self, need: Need) -> bool {
+    pub(super) fn needs(&self, need: Need) -> bool {
         self.faults.iter().any(|fault| fault.needs().contains(&need))
     }
 
@@ -135,12 +135,12 @@ impl Ground<'_> {
     }
 
     /// Assay can reach the files of a container only if they are on a disk that it has created.
-    pub(crate) fn needs_volumes(&self) -> bool {
+    pub(super) fn needs_volumes(&self) -> bool {
         self.needs_disks() || self.needs(Need::DataFiles) || self.images != CrashImages::Unused
     }
 
     /// The address that the first node must have, since the data of an image may contain it.
-    pub(crate) fn first_address(&self) -> Option<IpAddr> {
+    pub(super) fn first_address(&self) -> Option<IpAddr> {
         let CrashImages::Restored(image) = self.images else { return None };
         cluster::images::first_address(image)
     }

@@ -104,7 +104,7 @@ impl Form for System {
     }
 
     async fn create(&self, ground: &Ground<'_>, _: &mut JoinSet<()>) -> Result<Parts, RunError> {
-        let Ground { members, spares, folder, .. } = *ground;
+        let Ground { ids, members, spares, folder, .. } = *ground;
         let placement = &self.placement;
         let mut file = SystemFile::clone(&self.file);
         file.spares = spares;
@@ -118,7 +118,12 @@ impl Form for System {
         let mut sdk_files = None;
         let layout = match placement {
             Placement::ThisMachine(Kind::Compose) => {
-                let (made, layout) = containers::of_system(file, ground).await?;
+                let equipment = containers::Equipment {
+                    disks: ground.needs_volumes(),
+                    clocks: ground.needs(Need::TimeOfDay),
+                    first_address: ground.first_address(),
+                };
+                let (made, layout) = containers::of_system(file, (ids, members), folder, equipment).await?;
                 containers = Some(made);
                 layout
             }

@@ -1,13 +1,13 @@
 //! Containers as nodes: those of the user's compose files, or those made for a system file with an image.
 
-use crate::form::Ground;
 use crate::system_file::compose_file;
 use crate::{RunError, SystemFile};
 use async_trait::async_trait;
-use cluster::testbed::{Database, Hosts, Launch, Layout, Limits, Need};
+use cluster::testbed::{Database, Hosts, Launch, Layout, Limits};
 use cluster::{ClusterError, Node, NodeIndex};
 use remote::compose::{Containers, Files, Setup, free_subnet};
 use std::fs;
+use std::net::IpAddr;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -20,19 +20,26 @@ pub(crate) async fn create(setup: Setup) -> Result<(Arc<Containers>, Layout), Ru
     Ok((Arc::clone(&containers), Layout::new(containers, nodes, servers)))
 }
 
+/// The needs of a run's faults and steps. See the fields of [`Setup`].
+pub(crate) struct Equipment {
+    pub(crate) disks: bool,
+    pub(crate) clocks: bool,
+    pub(crate) first_address: Option<IpAddr>,
+}
+
 /// Starts the services of a system file with `[compose]`. For one with `image`, creates a container for each node, and starts none.
 pub(crate) async fn of_system(
     file: &SystemFile,
-    ground: &Ground<'_>,
+    (ids, members): (&[String], usize),
+    folder: &Path,
+    Equipment { disks, clocks, first_address }: Equipment,
 ) -> Result<(Arc<Containers>, Layout), RunError> {
-    let Ground { ids, members, folder, .. } = *ground;
-    let disks = ground.needs_volumes();
     let mut setup = match file.compose_setup(folder, disks) {
         Some(setup) => setup,
         None => setup_of_image(file, (ids, members), folder, disks).await?,
     };
-    setup.clocks = ground.needs(Need::TimeOfDay);
-    setup.first_address = ground.first_address();
+    setup.clocks = clocks;
+    setup.first_address = first_address;
     let (containers, mut layout) = create(setup).await?;
     for (node, role) in layout.nodes.iter_mut().zip(file.roles(members)) {
         let address = containers.address(node.index);

@@ -39,9 +39,9 @@ pub(super) fn rename(config: &mut Config, project: &str) -> Vec<String> {
 /// another, so all get a new name then.
 fn recipe(config: &Config) -> u64 {
     let builders = config.services().filter(|(_, service)| !service["build"].is_null());
-    resolved::key(&Vec::from_iter(
-        builders.map(|(name, service)| (name, &service["build"], &service["platform"])),
-    ))
+    let recipes: Vec<_> =
+        builders.map(|(name, service)| (name, &service["build"], &service["platform"])).collect();
+    resolved::key(&recipes)
 }
 
 /// Removes the instructions to build or pull, so that compose runs the images as they are. Returns the services that run an image.

@@ -1,5 +1,6 @@
 //! Replaces the container of a node: with other settings for an upgrade, or with its first data for a wipe.
 
+use super::super::host::removal;
 use super::config::{Config, Replica};
 use super::description::Description;
 use super::files::Variables;
@@ -74,8 +75,7 @@ impl Containers {
     }
 
     async fn remove_container(&self, node: NodeIndex) -> Result<(), ClusterError> {
-        let name = self.container(node);
-        self.engine.remove_with_volumes(&name).await.map_err(|error| error.during(format!("removing {name}")))
+        removal::remove_with_volumes(&[self.container(node)]).await
     }
 
     /// Lets compose create a node's container from the present file.

@@ -5,7 +5,7 @@
 
 use super::super::daemon;
 use super::super::engine::{Engine, EngineError};
-use super::super::host::Project;
+use super::super::host::{Project, removal};
 use super::super::labels::PROJECT;
 use super::description::Description;
 use super::{others, volume};
@@ -17,8 +17,6 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::{fs, io};
 
-/// The length of the name that docker gives an anonymous volume.
-const ANONYMOUS_NAME_LENGTH: usize = 64;
 /// The places of the program for `init: true`. Source: moby, daemon/oci_linux.go.
 const INIT: [&str; 2] = ["/sbin/docker-init", "/usr/sbin/docker-init"];
 /// The files that fuse-overlayfs puts into each folder that it creates.
@@ -96,7 +94,7 @@ fn has_plain_volumes(container: &Value) -> bool {
 /// The place of a volume, if it is a plain folder that belongs to the project.
 fn folder_of<'a>(project: &Project, volume: &'a Value) -> Option<&'a Path> {
     let name = volume["Name"].as_str()?;
-    let is_own = name.starts_with(project.name()) || name.len() == ANONYMOUS_NAME_LENGTH;
+    let is_own = name.starts_with(project.name()) || removal::is_anonymous(name);
     let is_plain =
         volume["Driver"] == "local" && volume["Options"].as_object().is_none_or(|all| all.is_empty());
     (is_own && is_plain).then_some(Path::new(volume["Mountpoint"].as_str()?))
@@ -193,7 +191,7 @@ mod tests {
         let own = format!("{}_data", project.name());
         for (name, driver, options, is_emptied) in [
             (&*own, "local", Value::Null, true),
-            (&"a".repeat(ANONYMOUS_NAME_LENGTH), "local", json!({}), true),
+            (&"a".repeat(64), "local", json!({}), true),
             ("shop_data", "local", Value::Null, false),
             (&own, "local", json!({ "device": "/home" }), false),
             (&own, "nfs", Value::Null, false),

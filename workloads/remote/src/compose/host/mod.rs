@@ -8,6 +8,7 @@ pub(super) mod parent;
 mod parked_list;
 pub(super) mod parking;
 mod project;
+pub(super) mod removal;
 mod rootless;
 mod shared;
 mod subnet;

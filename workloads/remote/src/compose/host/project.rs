@@ -4,7 +4,7 @@ use super::super::daemon;
 use super::super::labels::{COMPOSE_PROJECT, PROJECT};
 use super::docker::{Compose, docker};
 use super::owner::Owner;
-use super::parked_list;
+use super::{parked_list, removal};
 use cluster::ClusterError;
 use cluster::linux::proc;
 use futures_util::future::join_all;
@@ -275,21 +275,22 @@ impl Project {
             }
         }
         self.remove_containers().await?;
-        self.remove_listed(&["network", "ls"], &["network", "rm"]).await
+        self.remove_all("network").await
     }
 
     /// Removes compose's containers with their volumes. The networks stay.
     pub(in super::super) async fn remove_containers(&self) -> Result<(), ClusterError> {
-        self.remove_listed(&["ps", "--all"], &["rm", "--force", "--volumes"]).await?;
-        self.remove_listed(&["volume", "ls"], &["volume", "rm"]).await
+        removal::remove_with_volumes(&self.labelled(&["ps", "--all"]).await?).await?;
+        self.remove_all("volume").await
     }
 
-    async fn remove_listed(&self, list: &[&str], remove: &[&str]) -> Result<(), ClusterError> {
-        let found = self.labelled(list).await?;
+    /// `kind` is `network` or `volume`.
+    async fn remove_all(&self, kind: &str) -> Result<(), ClusterError> {
+        let found = self.labelled(&[kind, "ls"]).await?;
         if found.is_empty() {
             return Ok(());
         }
-        docker(remove.iter().copied().chain(found.iter().map(String::as_str))).await.map(drop)
+        docker([kind, "rm"].into_iter().chain(found.iter().map(String::as_str))).await.map(drop)
     }
 
     async fn remove_servers(&self) -> Result<(), ClusterError> {
