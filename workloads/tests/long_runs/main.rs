@@ -5,6 +5,7 @@ mod browser;
 mod check_adapter;
 mod clocks;
 mod compose;
+mod compose_files;
 mod guest;
 mod load;
 mod operations;
