@@ -208,7 +208,7 @@ impl Containers {
     /// must listen on a port.
     ///
     /// # Errors
-    /// What was observed instead.
+    /// The reason why the node does not count as healthy.
     pub async fn check_health(&self, node: NodeIndex, serves: bool) -> Result<(), String> {
         readiness::check(&self.engine, &self.place, &self.description(node), serves).await.map(drop)
     }
