@@ -15,22 +15,38 @@ FILE = Path(os.environ["DATA"], "register")
 lock = threading.Lock()
 
 
+def sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    os.fsync(descriptor)
+    os.close(descriptor)
+
+
 def get() -> dict:
-    return json.loads(FILE.read_text()) if FILE.exists() else {"value": None, "version": 0}
+    return register
 
 
 def put(value: int, version: int) -> bool:
+    global register
     if get()["version"] != version:
         return False
     with lock:
         # Another put may have won while this one waited for the lock. The bug omits this second comparison.
         if os.environ["BUG"] != "yes" and get()["version"] != version:
             return False
+        changed = {"value": value, "version": version + 1}
         draft = FILE.with_suffix(".new")
-        draft.write_text(json.dumps({"value": value, "version": version + 1}))
+        draft.write_text(json.dumps(changed))
+        sync(draft)
         time.sleep(0.01)  # stands for a slow disk, or for replication
         draft.replace(FILE)
+        sync(FILE.parent)
+        register = changed
         return True
+
+
+# A killed server may have left a rename that it had not synced yet.
+sync(FILE.parent)
+register = json.loads(FILE.read_text()) if FILE.exists() else {"value": None, "version": 0}
 
 
 class Connection(socketserver.StreamRequestHandler):

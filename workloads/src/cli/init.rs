@@ -1,7 +1,6 @@
 //! `assay init`: writes a system file with a small example.
 
 mod compose;
-mod promise;
 
 use clap::ValueEnum as _;
 use report::shell::quote;
@@ -250,8 +249,7 @@ impl Found {
         let found = if path.is_file() { fs::read_to_string(path).unwrap_or_default() } else { String::new() };
         let writes_it = |example: Example<'_>| {
             let (system_file, programs) = example.texts();
-            found == promise::for_this_machine(&system_file).0
-                || programs.iter().any(|(_, program)| found == *program)
+            found == system_file || programs.iter().any(|(_, program)| found == *program)
         };
         if found == text {
             Found::Same
@@ -331,15 +329,18 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
     let (text, mut programs) = example.texts();
     let is_plain = args.store.eq_ignore_ascii_case("example") && !args.model && !args.tests;
     let of_compose = if is_plain { compose::system_file(folder)? } else { None };
-    let (text, left_out) = match of_compose {
+    let (text, advice) = match of_compose {
         Some(text) => {
             programs.retain(|(name, _)| *name != "server.py");
             let text = example
                 .compiled()
                 .map_or(text.clone(), |own| text.replace("python3 adapter.py", own.program));
-            (text, "Check `nodes` and `port` in the system file, and make the adapter use your store's client.\n".to_owned())
+            (
+                text,
+                "Check `nodes` and `port` in the system file, and make the adapter use your store's client.\n",
+            )
         }
-        None => promise::for_this_machine(&text),
+        None => (text, ""),
     };
     let purpose = "the system file: how the servers start, and which faults they must survive";
     let mut files = vec![File::new(args.file.clone(), &text, purpose)];
@@ -359,7 +360,7 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
         output += "The kept files differ from the example. To get the example's, delete them and repeat this command.\n";
     }
     if files[0].found != Found::UsersOwn {
-        output += &left_out;
+        output += advice;
     }
     output += &next_steps(example, &args.file);
     print(&output)?;
@@ -387,4 +388,21 @@ fn next_steps(example: Example<'_>, system_file: &Path) -> String {
         steps += &format!("with a bug: {run} --env BUG=yes\n");
     }
     steps
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use run::setup::promise::BASIC;
+
+    #[test]
+    fn examples_promise_what_assay_would_assume() {
+        let examples = Example::all().into_iter().filter(|example| Entry::named(example.store).is_none());
+        for text in examples.map(|example| example.texts().0).chain([external::TEMPLATE_COMPOSE.to_owned()]) {
+            let file: toml::Table = toml::from_str(&text).unwrap();
+            let basic = toml::Value::from(BASIC.split(',').collect::<Vec<_>>());
+            assert!(file.get("faults").is_none_or(|faults| *faults == basic), "{text}");
+            assert!(!file.contains_key("promises"), "{text}");
+        }
+    }
 }

@@ -83,13 +83,10 @@ fn promise_that_needs_namespaces_is_unknown_until_the_user_accepts_less() {
 }
 
 #[test]
-fn init_promises_only_what_the_machine_can_inject() {
+fn init_writes_the_same_promise_on_every_machine() {
     let folder = Folder::new();
-    without_namespaces(&folder, "init")
-        .exits(0)
-        .prints("left out of the promise: partition, disk-power-loss, disk-power-loss-all, since");
-    assert!(folder.read("store.toml").contains(r#"faults = ["kill", "kill-all", "pause"]"#));
-    without_namespaces(&folder, "init --model").exits(0).prints("replaced:  store.toml");
+    folder.run("init").exits(0);
+    without_namespaces(&folder, "init").exits(0).prints("unchanged: store.toml");
 }
 
 #[test]
