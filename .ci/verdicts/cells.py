@@ -82,7 +82,7 @@ def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
     elif row.kills:
         words += ["--faults", "kill-one", "--time-limit", "4s", *(["--nemesis-interval", "1s"] if mode == "test" else ["--fault-time", "500ms"])]
     else:
-        words += ["--time-limit", "3s"]
+        words += ["--faults", "none", "--time-limit", "3s"]
     if mode == "model":
         words += model_flags(cell.workload)
     if mode == "virtual-time":

@@ -27,6 +27,8 @@ pub struct Subject {
     pub(crate) has_own_client: bool,
     /// Replaces `final-reads` of a system file.
     final_limit: Option<Duration>,
+    /// The default of `--faults` for a store without a system file.
+    assumed_faults: Option<String>,
 }
 
 fn numbered(nodes: usize) -> Vec<String> {
@@ -161,6 +163,7 @@ impl Subject {
             members,
             has_own_client: false,
             final_limit: None,
+            assumed_faults: None,
         })
     }
 
@@ -221,6 +224,15 @@ impl Subject {
     #[must_use]
     pub fn with_final_limit(self, final_limit: Option<Duration>) -> Subject {
         Subject { final_limit, ..self }
+    }
+
+    #[must_use]
+    pub fn with_assumed_faults(self, names: String) -> Subject {
+        Subject { assumed_faults: Some(names), ..self }
+    }
+
+    pub fn assumed_faults(&self) -> Option<&str> {
+        self.assumed_faults.as_deref()
     }
 
     /// The time that the user gives the store after healing. It replaces both the usual limit and the long wait.

@@ -45,7 +45,7 @@ pub struct Coverage {
     pub(super) left_out: Counts,
     /// The promised faults and families that the hosts cannot inject.
     #[serde(default)]
-    pub(super) impossible_faults: BTreeSet<String>,
+    pub impossible_faults: BTreeSet<String>,
     /// The old and the new version of each upgrade.
     #[serde(default)]
     pub(super) versions: BTreeSet<[String; 2]>,

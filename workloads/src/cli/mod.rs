@@ -10,6 +10,7 @@ mod clean;
 mod compare;
 mod containers;
 mod events;
+mod folder_store;
 mod gallery;
 mod help;
 mod init;
@@ -148,7 +149,8 @@ enum Command {
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args = arguments::with_secrets_hidden(args.into_iter().collect());
     let program = args.first().cloned().unwrap_or_else(|| "assay".into()).to_string_lossy().into_owned();
-    let cli = match parse_with_replay(&args) {
+    let with_store = folder_store::added_to(&args);
+    let cli = match parse_with_replay(with_store.as_ref().unwrap_or(&args)) {
         Ok(cli) => cli,
         Err(Replay::Arguments(error)) => return refuse(&error),
         Err(Replay::Folder(text)) => return fail(&text, USAGE),
@@ -197,6 +199,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     remote::compose::end_sharing();
     match outcome {
         Ok(code) => ExitCode::from(code),
+        Err(Failure::Usage(text)) if with_store.is_some() => {
+            fail(&format!("{text}\n{}", folder_store::REMARK), USAGE)
+        }
         Err(Failure::Usage(text)) => fail(&text, USAGE),
         Err(Failure::Unknown(text)) => fail(&text, UNKNOWN),
     }

@@ -77,7 +77,7 @@ pub(super) fn run(request: Request, given: &Given, program: &str) -> Result<u8, 
     if request.store.own_client {
         Forwarding::prepare()?;
     }
-    let tested = stores::open(&request, &mut notes)?;
+    let tested = setup::assume_promise(&request, stores::open(&request, &mut notes)?)?;
     notes.extend(setup::choose_clock(&mut request, &*tested, None)?);
     setup::pin_clock_start(&mut request);
     let request = &request;

@@ -4,7 +4,7 @@ use futures_util::future::try_join_all;
 use remote::kubernetes::{Kubectl, Namespace};
 use remote::{RemoteError, Shell};
 use run::failure::Failure;
-use run::request::{On, Remote, Request};
+use run::request::{On, Remote, Request, StoreName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use tokio::process::Command;
@@ -92,6 +92,10 @@ pub(crate) fn request_of_worker(request: &Request) -> Result<Request, Failure> {
         request.series.on = None;
         request.hosts.remote = Remote::default();
         request.seed = None;
+        // Otherwise the worker would take a `store.toml` in its own folder.
+        if !request.store.speaks_protocol() && request.running.endpoints.is_empty() {
+            request.store.name.get_or_insert_with(|| StoreName::named("assay".to_owned()));
+        }
         request.output.out = None;
     }))
 }

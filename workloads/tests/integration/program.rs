@@ -42,7 +42,8 @@ fn several_workloads_end_with_the_worst_verdict() {
     }
     let dir = Folder::new();
     dir.write("w.toml", "[unique-ids]\nrate = 70\n[lock]\nrate = 90");
-    dir.run("run --program @single_node.py --workload-file w.toml --time-limit 2s --out out").exits(1);
+    dir.run("run --program @single_node.py --workload-file w.toml --faults none --time-limit 2s --out out")
+        .exits(1);
     for (workload, rate) in [("unique-ids", "--rate 70"), ("lock", "--rate 90")] {
         let results = fs::read_to_string(dir.join("out").join(workload).join("results.json")).unwrap();
         assert!(results.contains(rate) && results.contains("--workload-file w.toml"), "{results}");
@@ -86,7 +87,7 @@ fn workloads_run_side_by_side_on_their_own_keys() {
         return;
     }
     let dir = Folder::new();
-    let flags = "--nodes 1 --time-limit 2s --rate 600 --seed 1 --out run";
+    let flags = "--nodes 1 --faults none --time-limit 2s --rate 600 --seed 1 --out run";
     dir.run(&format!("run --program @single_node.py -w register+append+set+bank {flags}")).exits(0);
     assert!(dir.read("run/bank/history.jsonl").contains("300000000"));
 }
@@ -114,7 +115,8 @@ fn lucky_read_does_not_end_the_wait_for_a_lagging_replica() {
     }
     let dir = Folder::new();
     dir.write_program("node.py", TWO_REPLICAS);
-    dir.run("run --program ./node.py -w g-set --nodes 1 --time-limit 2s --seed 1 --out run").exits(0);
+    dir.run("run --program ./node.py -w g-set --nodes 1 --faults none --time-limit 2s --seed 1 --out run")
+        .exits(0);
 }
 
 /// Each node numbers its writes by the clock, and passes on all but the first few. The latest write of a key wins.
@@ -145,7 +147,7 @@ fn nodes_must_agree_at_a_weak_level() {
     let dir = Folder::new();
     dir.write_program("node.py", GAPPED_REPLICA);
     let run = "run --program ./node.py -w txn --level read-committed --nodes 2 --load uses-per-key=10 --rate 100 \
-               --time-limit 3s --deadline 20s --final-reads 10s --seed 1";
+               --faults none --time-limit 3s --deadline 20s --final-reads 10s --seed 1";
     dir.run(&format!("{run} --out whole -- 0")).exits(0);
     let gapped = dir.run(&format!("{run} --out gapped -- 40"));
     gapped.exits(3).says("n1 and n2 do not agree after healing").says("read different values of key");

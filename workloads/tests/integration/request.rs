@@ -14,6 +14,7 @@ fn request(nodes: usize) -> Request {
     request.load.workload = Some("lin-kv".into());
     request.load.time_limit = Some(Duration::from_secs(2));
     request.load.deadline = Some(Duration::from_secs(20));
+    request.faults.names = Some("none".into());
     request.seed = Some(1);
     request
 }

@@ -28,7 +28,7 @@ fn write_model(dir: &Folder, method: &str) {
     dir.write("m.py", &format!("{MODEL}class Own(Base):\n    {method}\nOwn().run()\n"));
 }
 
-const RUN: &str = "run --model m.py --time-limit 1s --seed 1 --program @single_node.py";
+const RUN: &str = "run --model m.py --faults none --time-limit 1s --seed 1 --program @single_node.py";
 
 #[test]
 fn broken_model_gives_no_verdict() {
@@ -90,7 +90,8 @@ fn bank_with_debt_may_overdraw_but_keeps_its_total() {
     }
     let dir = Folder::new();
     dir.write("w.toml", "[bank-with-debt]");
-    let run = "run --nodes 1 --time-limit 2s --final-reads 10s --seed 1 --program @broken_node.py";
+    let run =
+        "run --nodes 1 --faults none --time-limit 2s --final-reads 10s --seed 1 --program @broken_node.py";
     for (flags, status, part) in [
         ("--workload-file w.toml --out run -- transfer-overdraws", 0, "--workload bank-with-debt"),
         ("-w bank-with-debt -- transfer-only-debits", 1, "wrong-total in bank-with-debt"),
@@ -181,7 +182,7 @@ fn replaced_checks_are_named_and_can_be_kept() {
     };
     write_judge("");
     // Each node has data of its own, which only the built-in check minds.
-    let run = "run -w lin-kv --time-limit 1s --seed 1 --program @single_node.py --nodes 2";
+    let run = "run -w lin-kv --faults none --time-limit 1s --seed 1 --program @single_node.py --nodes 2";
     let replaced = "the usual checks of lin-kv, which the model m.py replaces";
     dir.run(&format!("{run} --model m.py --out alone")).exits(0).says(replaced);
     for file in ["results.json", "junit.xml", "summary.md", "report.html"] {

@@ -84,7 +84,15 @@ fn judge(case: &Case, seed: &str, lane: &Mutex<()>) -> Result<(), String> {
     let (mut failure, mut has_other_anomaly) = (String::new(), false);
     for (millis, rate) in ATTEMPTS {
         let mut command = assay_command();
-        command.args(["run", "--program", &example("broken_node.py"), "--arg", &case.change]);
+        command.args([
+            "run",
+            "--program",
+            &example("broken_node.py"),
+            "--arg",
+            &case.change,
+            "--faults",
+            "none",
+        ]);
         command.args(["--workload", &case.workload, "--seed", seed, "--time-limit", &format!("{millis}ms")]);
         command.args([
             "--rate",

@@ -221,7 +221,7 @@ fn image_that_exists_is_built_again_and_named() {
     write("Dockerfile", &format!("FROM {}\nENV SOURCES=new DB_PASSWORD=sesame\n", project.image));
     write("b.yml", "services: {db: {build: ., volumes: [/data]}}");
     let old = docker(&["images", "--quiet", &project.image]).stdout;
-    assert!(matches!(project.run("--time-limit 1s").0.wait().unwrap().code(), Some(0 | 3)));
+    assert!(matches!(project.run("--faults none --time-limit 1s").0.wait().unwrap().code(), Some(0 | 3)));
     let results = project.read("results.json");
     assert!(results.contains("SOURCES=new") && results.contains("-image-1 (sha256:"), "{results}");
     assert!(!results.contains("sesame"), "{results}");

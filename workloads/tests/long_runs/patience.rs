@@ -9,7 +9,8 @@ fn loss_is_reported_only_after_the_long_wait() {
         return;
     }
     let dir = Folder::new();
-    let flags = "-w g-set --nodes 1 --time-limit 3s --rate 100 --deadline 20s --seed 1 --out out";
+    let flags =
+        "-w g-set --nodes 1 --faults none --time-limit 3s --rate 100 --deadline 20s --seed 1 --out out";
     let run = dir.run(&format!("run --program @broken_node.py {flags} -- element-lost")).exits(1);
     let run = run.says("lost-element").says("waiting up to").says("--final-reads");
     let seconds = dir.results("out", &run)["run"]["duration_s"].as_f64();

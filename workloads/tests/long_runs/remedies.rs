@@ -89,8 +89,7 @@ fn advice_of_each_kind_of_unknown_leads_to_a_verdict() {
     }
     let follow = |kind: DoubtKind, Situation { flags, advice, mended, status }| {
         let folder = folder();
-        let common =
-            "run --program ./node.py --workload lin-kv --nodes 1 --concurrency 20 --time-limit 4s --seed 1";
+        let common = "run --program ./node.py --workload lin-kv --nodes 1 --faults none --concurrency 20 --time-limit 4s --seed 1";
         let run = folder.run(&format!("{common} --out first {flags}")).exits(3);
         let doubts = folder.results("first", &run)["doubts"].to_string();
         assert!(doubts.contains(kind.name()), "{kind}: {}", run.text);

@@ -139,14 +139,14 @@ def lagging(message, dumps=json.dumps, begun=time.time()):
 json.dumps = lagging
 "#;
     let Some(folder) = Folder::new() else { return };
-    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 2s --rate 40 --seed 1";
+    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --faults none --time-limit 2s --rate 40 --seed 1";
     folder.expect(run, LAGS, 0, "valid");
 }
 
 #[test]
 fn anomaly_after_a_refusal_counts_only_if_real_time_shows_it() {
     let Some(folder) = Folder::new() else { return };
-    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 2s --rate 40 --seed 1 --final-reads 10s";
+    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --faults none --time-limit 2s --rate 40 --seed 1 --final-reads 10s";
     // `tee` moves no bytes here, and fails only on virtual time.
     let tries = "import ctypes; is_refused = ctypes.CDLL(None).syscall(276, 0, 1, 0, 0) < 0";
     let forgets = "json.loads = lambda text, loads=json.loads: loads(text) if '{' in text else -1";
@@ -162,8 +162,7 @@ fn anomaly_after_a_refusal_counts_only_if_real_time_shows_it() {
 #[test]
 fn clock_begins_now_and_a_replay_repeats_it() {
     let Some(folder) = Folder::new() else { return };
-    let run =
-        "--virtual-time --program ./node.py -w g-set --nodes 1 --time-limit 1s --rate 40 --seed 1 --out a";
+    let run = "--virtual-time --program ./node.py -w g-set --nodes 1 --faults none --time-limit 1s --rate 40 --seed 1 --out a";
     let is_later = "assert time.time() >= os.stat('node.py').st_mtime; random.seed(time.time())";
     folder.expect(run, is_later, 0, "--clock-start");
     folder.expect("--replay a", is_later, 0, "note: exact: the replayed run");

@@ -65,7 +65,7 @@ pub struct Faults {
     /// etcd and Assay's server that also holds for `kill`, `pause` and `partition`. For all other stores, each of these
     /// three and `delete` is one fault, which hits a minority: `kill` is `kill-minority`, or `kill-one` with fewer than
     /// three nodes. Write `kill-*` for the whole family. Default: kill, pause and partition for etcd and Assay's server;
-    /// those of the system file; otherwise none.
+    /// those of the system file; none for a StatefulSet; otherwise those that a search assumes, as far as one run has room.
     #[arg(id = "faults", long = "faults", alias = "nemesis", value_name = "NAMES")]
     #[serde(rename = "faults")]
     pub names: Option<String>,

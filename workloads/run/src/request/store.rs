@@ -19,8 +19,8 @@ pub struct Store {
     #[arg(long, alias = "bin", value_name = "FILE")]
     #[serde(with = "text")]
     pub program: Option<PathBuf>,
-    /// The store: assay (the default), etcd, or a ready store of `assay list`, such as nats or postgresql. A ready store
-    /// is a built-in --system-file with safe settings.
+    /// The store: assay, etcd, or a ready store of `assay list`, such as nats or postgresql. A ready store
+    /// is a built-in --system-file with safe settings [default: that of ./store.toml, or else assay].
     #[arg(id = "store", long = "store", value_name = "NAME", ignore_case = true, hide_possible_values = true, value_parser = stores::any())]
     #[serde(rename = "store", with = "text")]
     pub name: Option<StoreName>,

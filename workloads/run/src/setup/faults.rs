@@ -29,7 +29,7 @@ pub(crate) fn trigger_of(request: &Request, tested: &dyn StoreKind) -> Result<Op
     }
 }
 
-fn asks_for_all(request: &Request) -> bool {
+pub(super) fn asks_for_all(request: &Request) -> bool {
     fault_names(request).is_some_and(|names| split(names).any(|name| matches!(name, "all" | "*")))
 }
 
@@ -119,7 +119,7 @@ pub fn faults_of(
 }
 
 /// The parts of a promise that the hosts cannot give the store: whole families, and faults that were named one by one. The first line
-/// of the result names them. If the promise is the user's, they rule out `valid`.
+/// of the result names them, and they rule out `valid`.
 #[derive(Default)]
 pub(super) struct Gaps {
     pub(super) faults: FaultSet,
@@ -158,7 +158,7 @@ impl Gaps {
 }
 
 /// Whether the user has named the faults, by a flag or in a system file. `all` stands only for those that are possible.
-pub(super) fn is_users_promise(request: &Request, tested: &dyn StoreKind) -> bool {
+fn is_users_promise(request: &Request, tested: &dyn StoreKind) -> bool {
     let is_of_file =
         fault_names(request).is_none() && tested.properties().origin_of_faults == Origin::UsersFile;
     (request.faults.names.is_some() || is_of_file) && names_faults(request, tested)

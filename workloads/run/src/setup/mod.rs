@@ -1,5 +1,6 @@
 //! Turns a [`Request`](crate::request::Request) into runs: it opens the store, and chooses workloads, faults and settings.
 
+pub mod assumed;
 mod baseline;
 mod bounds;
 mod branching;
@@ -22,6 +23,7 @@ mod swarm;
 mod unmet;
 pub mod workloads;
 
+pub use assumed::assume_promise;
 pub use baseline::read_baseline;
 pub use bounds::{check_bounds, resolve};
 pub use clock_choice::choose_clock;

@@ -100,9 +100,9 @@ pub enum Origin {
     Sample,
     /// The promise of a ready store.
     ReadyStore,
-    /// The promise that Assay assumes for a system file that names no faults.
+    /// The promise that Assay assumes for a store of the user that names no faults.
     Assumed,
-    /// The promise in the user's system file. The verdict `valid` needs all of it.
+    /// The promise in the user's system file.
     UsersFile,
 }
 

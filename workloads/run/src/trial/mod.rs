@@ -5,6 +5,7 @@ mod child;
 mod cpu;
 mod interruption;
 mod machine;
+mod offline;
 
 use crate::failure::Failure;
 use crate::request::Request;
@@ -15,6 +16,7 @@ use cpu::Processes;
 pub use interruption::{GRACE, Interruption};
 use machine::Machine;
 pub use machine::Width;
+pub(crate) use offline::run_offline;
 use std::path::{Path, PathBuf};
 use std::task::Poll;
 use std::thread;

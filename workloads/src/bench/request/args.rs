@@ -14,8 +14,8 @@ use run::request::{Access, Given, Guarantee, Network, Remote, StoreName};
 use std::path::Path;
 use std::time::Duration;
 
-const STORE: &str = "The store: assay (the default), etcd, or a ready store of `assay list`. Other builds are \
-                     assay:PROGRAM and etcd:FOLDER";
+const STORE: &str = "The store: assay, etcd, or a ready store of `assay list`. Other builds are \
+                     assay:PROGRAM and etcd:FOLDER [default: that of ./store.toml, or else assay]";
 const WORKLOAD: &str = "A name from `--workload list`, or a TOML file. The default is put, or the system file's first workload \
                         if it has none for lin-kv";
 const FAULTS: &str =

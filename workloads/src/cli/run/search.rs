@@ -5,6 +5,7 @@ use crate::cli::interrupt;
 use crate::workers;
 use crate::workers::{Crew, Site, request_of_worker};
 use clap::Arg;
+use cluster::testbed::Need;
 use harness::duration;
 use run::failure::Failure;
 use run::out;
@@ -126,7 +127,11 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         if request.clock.virtual_time {
             cluster::virtual_time::choose();
         }
-        let tested = stores::open(request, &mut Vec::new())?;
+        let mut tested = stores::open(request, &mut Vec::new())?;
+        // The search has calm runs of its own, but they come too late to choose virtual time for power losses.
+        if tested.lack(Need::Disks).is_some() && request.workload() != "all" {
+            tested = setup::assume_promise(request, tested)?;
+        }
         let mut request = request.clone();
         print_notes(setup::choose_clock(&mut request, &*tested, args.without.as_deref())?.as_slice());
         let request = &request;
@@ -157,7 +162,9 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
             stop,
         }
         .run(&mut outcome)?;
-        if let Some(sentence) = setup::unmet_in_search(request, &*tested, args.without.as_deref()) {
+        let impossible = outcome.coverage.impossible_faults.iter();
+        if let Some(sentence) = setup::unmet_in_search(request, &*tested, args.without.as_deref(), impossible)
+        {
             outcome.doubt_promise(sentence);
         }
     }

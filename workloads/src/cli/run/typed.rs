@@ -1,5 +1,6 @@
 //! The command line as the user typed it.
 
+use crate::cli::folder_store;
 use run::failure::Failure;
 
 /// The words that repeat this command with a seed, and into a new folder.
@@ -8,7 +9,12 @@ pub(super) fn with_seed(subcommand: &str, seed: u64) -> Result<Vec<String>, Fail
         word.into_string()
             .map_err(|word| Failure::Usage(format!("{} is not UTF-8; rename it", word.display())))
     };
-    let words = std::env::args_os().skip(1).skip_while(|word| word == subcommand);
+    let args: Vec<_> = std::env::args_os().collect();
+    let words = folder_store::added_to(&args)
+        .unwrap_or(args)
+        .into_iter()
+        .skip(1)
+        .skip_while(|word| word == subcommand);
     let words: Vec<String> = words.map(text).collect::<Result<_, _>>()?;
     Ok([vec![subcommand.into(), "--seed".into(), seed.to_string()], without(&words, &["--seed", "--out"])]
         .concat())

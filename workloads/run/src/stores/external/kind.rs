@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::request::model::refused;
 use crate::request::{Cluster, Concurrency, Nodes, Profile, Request};
 use crate::runner::{PreparedStore, may_be_secret};
+use crate::setup::assumed::unassumed;
 use crate::setup::faults::{fault_names, faults_of};
 use crate::setup::promise;
 use crate::setup::rounds::{Choice, Space, Workload};
@@ -18,7 +19,7 @@ use cluster::testbed::Need;
 use cluster::{Delays, Kind, Lack, netns};
 use external::{Chosen, Mix, Source, Subject, WorkloadName};
 use harness::duration;
-use judge::Results;
+use judge::{Fact, Results};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,7 +52,7 @@ impl StoreKind for Subject {
                 let names = [promise::BASIC].into_iter().chain(custom).chain(file.clock_faults());
                 (names.collect::<Vec<_>>().join(","), Origin::Assumed)
             }
-            None => ("none".to_owned(), Origin::Assumed),
+            None => (self.assumed_faults().unwrap_or("none").to_owned(), Origin::Assumed),
         };
         Properties {
             file,
@@ -193,6 +194,7 @@ impl StoreKind for Subject {
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn PreparedStore>, Failure> {
         let Draft { request, notes, remarks, baseline, model, .. } = draft;
         fit_faults(request, self, seed, remarks)?;
+        remarks.extend(unassumed(self).into_iter().map(|what| Remark::Fact(Fact::Untested { what })));
         let workloads = protocol_workloads(request, self)?.swap_remove(0);
         // `resolve` has checked the others, which are built in.
         let workload = &workloads[0];
@@ -297,7 +299,8 @@ fn joined(run: &[Chosen]) -> String {
 fn lengthen_faults(request: &mut Request, subject: &Subject) -> Result<(), Failure> {
     let of_file = subject.default_fault_time();
     let may_grow = request.load.time_limit.is_none() && request.series.profile.is_none();
-    let is_default = may_grow && fault_names(request).is_none() && subject.system_file().is_some();
+    let has_promise = subject.system_file().is_some() || subject.assumed_faults().is_some();
+    let is_default = may_grow && fault_names(request).is_none() && has_promise;
     let is_timed =
         request.faults.fault_time.is_some() || request.replay.is_some() || request.faults.rough.is_some();
     if is_timed || of_file.is_none() && !is_default {
