@@ -1,0 +1,57 @@
+//! The drivers by name.
+
+use crate::driver::Driver;
+use crate::error::Error;
+use crate::settings::{COMMON_VARIABLES, Settings};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const DEFINITIONS: &[&Definition] = &[];
+
+#[derive(Debug)]
+pub struct Definition {
+    /// The value of the key `driver`.
+    pub name: &'static str,
+    /// The variables that it reads, besides those of logins and TLS.
+    pub variables: &'static [&'static str],
+    /// Checks the settings and the named requests. It sends nothing.
+    pub open: fn(Settings) -> Result<Arc<dyn Driver>, Error>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct DriverName(&'static Definition);
+
+impl DriverName {
+    pub fn name(self) -> &'static str {
+        self.0.name
+    }
+
+    pub fn reads(self, variable: &str) -> bool {
+        COMMON_VARIABLES.contains(&variable) || self.0.variables.contains(&variable)
+    }
+
+    /// # Errors
+    /// If a setting or a named request is wrong.
+    pub fn open(self, settings: Settings) -> Result<Arc<dyn Driver>, Error> {
+        (self.0.open)(settings)
+    }
+}
+
+impl TryFrom<String> for DriverName {
+    type Error = Error;
+
+    fn try_from(name: String) -> Result<DriverName, Error> {
+        let found = DEFINITIONS.iter().find(|definition| definition.name == name);
+        found.map(|definition| DriverName(definition)).ok_or_else(|| {
+            let names: Vec<&str> = DEFINITIONS.iter().map(|definition| definition.name).collect();
+            Error::setting(format!("there is no driver `{name}`; known are {}", names.join(", ")))
+        })
+    }
+}
+
+impl From<DriverName> for String {
+    fn from(name: DriverName) -> String {
+        name.name().to_owned()
+    }
+}

@@ -1,0 +1,30 @@
+//! Clients for the protocols of well-known stores, so that these need no adapter.
+//!
+//! A part of the program `assay`, and not meant to be used alone.
+//!
+//! A [`Driver`] connects [`Client`]s, and a [`Session`] gives each of them its time limits. A run reaches the sessions through
+//! [`serve`], in a process beside each node. A bench calls them on its own threads.
+
+mod catalog;
+mod driver;
+mod encryption;
+mod error;
+mod named;
+mod request;
+mod serve;
+mod session;
+mod settings;
+mod stream;
+mod template;
+
+pub use catalog::{Definition, DriverName};
+pub use driver::{Client, Driver, Operation, Usage};
+pub use encryption::Encryption;
+pub use error::{Error, ErrorKind};
+pub use named::{Argument, NamedRequest};
+pub use request::{Request, stored};
+pub use serve::{ORDER_VARIABLE, Order, serve};
+pub use session::Session;
+pub use settings::{Address, Settings};
+pub use stream::Stream;
+pub use template::{Part, Template};
