@@ -3,8 +3,8 @@
 #   docker compose up --abort-on-container-exit --exit-code-from harness
 #   docker compose down --volumes
 #
-# (with docker-compose 1.29: the same with a hyphen.) The exit status is the verdict, the report is in ./store/latest.
-# In a job of GitHub's: `cat store/latest/summary.md >>"$GITHUB_STEP_SUMMARY"` puts the summary on the job's page.
+# (with docker-compose 1.29: the same with a hyphen.) The exit status is the verdict, the report is in ./assay-results/latest.
+# In a job of GitHub's: `cat assay-results/latest/summary.md >>"$GITHUB_STEP_SUMMARY"` puts the summary on the job's page.
 # `assay run --cluster compose` does all of this by itself, in a project and a subnet of its own.
 #
 #   ASSAY_ARGS            more arguments of `assay run`, such as "--nodes 5 --time-limit 120s --seed 7"
@@ -64,14 +64,14 @@ services:
     environment:
       ASSAY_COMPOSE: inside
       ASSAY_PROGRAM: "${ASSAY_PROGRAM:-assay}"
-      ASSAY_STORE: "${ASSAY_STORE_INSIDE:-/assay/store}"
+      ASSAY_STORE: "${ASSAY_STORE_INSIDE:-/assay/assay-results}"
       SERVER_IMAGE: "${SERVER_IMAGE:-}"
       ETCD_IMAGE: "${ETCD_IMAGE:-}"
     depends_on: [n1, n2, n3, n4, n5]
     networks: {net: {ipv4_address: "${ASSAY_SUBNET:-10.213.0}.2"}}
     working_dir: "${ASSAY_DIR:-/assay}"
     volumes:
-      - "${ASSAY_STORE:-./store}:${ASSAY_STORE_INSIDE:-/assay/store}"
+      - "${ASSAY_STORE:-./assay-results}:${ASSAY_STORE_INSIDE:-/assay/assay-results}"
       - "${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock"
     security_opt: ["label=disable"]
     labels: *labels

@@ -17,7 +17,7 @@
 #
 # The job fails on an anomaly (exit 1) and on wrong usage (exit 2). A verdict that could not be reached (exit 3) is a
 # failure too, unless the job says `allow_failure: { exit_codes: 3 }`. Checks, objectives and faults are shown as tests, and the
-# whole folder of the run, report.html first of all, is kept as an artifact. A search keeps `store/ledger` in the cache.
+# whole folder of the run, report.html first of all, is kept as an artifact. A search keeps `assay-results/ledger` in the cache.
 .assay:
   # Any image with glibc will do, and `iproute2` and `iptables` in it give clusters in network namespaces.
   image: debian:bookworm-slim
@@ -63,7 +63,7 @@
   cache:
     # Each job has its own ledger. Give jobs the same key to let them go on from each other.
     key: assay-ledger-$CI_JOB_NAME_SLUG
-    paths: [store/ledger/]
+    paths: [assay-results/ledger/]
     # A search that fails has most to remember.
     when: always
   artifacts:

@@ -167,7 +167,7 @@ class Runner:
             os.chmod(copy, 0o755)
             folder = Path(copy, case.folder)
             done = self.execute(case.command, folder, seed)
-            results = folder / "store/latest/results.json"
+            results = folder / "assay-results/latest/results.json"
             verdict = json.loads(results.read_text())["verdict"] if results.exists() else "no verdict"
         if (verdict == VALID) != (done.returncode == 0):
             verdict += f" with exit status {done.returncode}"

@@ -125,7 +125,7 @@ def example_test(assay: Path, work: Path, language: str) -> Subject:
             # Builds of one crate in one folder must not overlap.
             lock = ["flock", str(work / "cargo.lock")] if language == "rust" else []
             done = subprocess.run([*lock, *command], cwd=folder, env=os.environ | variables, capture_output=True, check=False)
-            result = result_in(Path(folder, "store/latest"))
+            result = result_in(Path(folder, "assay-results/latest"))
             if done.returncode == 0:
                 return PASSES if result == "valid" else f"passes with {result}"
             return "refused" if result == "valid" else result

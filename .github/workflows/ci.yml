@@ -42,5 +42,5 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: store-${{ matrix.name }}
-          path: store
+          name: results-${{ matrix.name }}
+          path: assay-results

@@ -38,7 +38,7 @@ inputs:
     default: assay
   ledger:
     description: >-
-      Name of the cache that keeps `store/ledger` between searches; empty keeps nothing. Jobs with the same name go on from each other.
+      Name of the cache that keeps `assay-results/ledger` between searches; empty keeps nothing. Jobs with the same name go on from each other.
       Give the searches of different stores different names; in a matrix the name is followed by the job's number.
     default: ledger
 outputs:
@@ -105,7 +105,7 @@ runs:
     - if: steps.names.outputs.ledger != ''
       uses: actions/cache/restore@v4
       with:
-        path: store/ledger
+        path: assay-results/ledger
         key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
         restore-keys: ${{ steps.names.outputs.ledger }}
     - id: run
@@ -151,10 +151,10 @@ runs:
         fi
         exit "$status"
     # A search that fails has most to remember.
-    - if: always() && steps.names.outputs.ledger != '' && hashFiles('store/ledger/**') != ''
+    - if: always() && steps.names.outputs.ledger != '' && hashFiles('assay-results/ledger/**') != ''
       uses: actions/cache/save@v4
       with:
-        path: store/ledger
+        path: assay-results/ledger
         key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
     - id: upload
       if: always() && steps.names.outputs.artifact != ''

@@ -223,11 +223,11 @@ func preventCaching() error {
 	if log := flag.Lookup("test.testlogfile"); log != nil && log.Value.String() == "" {
 		return nil
 	}
-	marker := filepath.Join("store", ".not-cached")
+	marker := filepath.Join("assay-results", ".gitignore")
 	future := time.Now().AddDate(0, 1, 0)
 	err := os.MkdirAll(filepath.Dir(marker), 0o777)
 	if err == nil {
-		err = os.WriteFile(marker, nil, 0o666)
+		err = os.WriteFile(marker, []byte("# Results of Assay\n*\n"), 0o666)
 	}
 	if err == nil {
 		err = os.Chtimes(marker, future, future)

@@ -11,11 +11,14 @@ use std::time::SystemTime;
 use std::{fs, io};
 
 /// Default folder for runs.
-pub const STORE: &str = "store";
+pub const RESULTS: &str = "assay-results";
+/// Keeps a folder out of git, with no entry in the user's own files.
+const IGNORE_FILE: &str = ".gitignore";
+const IGNORE_ALL: &str = "# Results of Assay\n*\n";
 /// Maximum number of runs that start in the same second.
 const SAME_SECOND_MAX: u32 = 1000;
 
-/// Creates the folder: `out`, which must be empty or missing, or a new one below `store/NAME`. In the second case, the
+/// Creates the folder: `out`, which must be empty or missing, or a new one below `assay-results/NAME`. In the second case, the
 /// links named `latest` are updated.
 ///
 /// # Errors
@@ -32,23 +35,51 @@ fn create(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
             };
             fs::create_dir_all(out).map_err(usage)?;
             claim(out).map_err(usage)?;
-            if fs::read_dir(out).map_err(usage)?.next().is_some() {
+            if has_files(out).map_err(usage)? {
                 let text = format!("--out {}: the folder is not empty; name another", out.display());
                 return Err(Failure::Usage(text));
             }
+            ignore_in_git(out).map_err(usage)?;
             Ok(out.to_path_buf())
         }
-        None => below(Path::new(STORE), name, SystemTime::now()).map_err(|error| {
+        None => results().and_then(|results| below(results, name, SystemTime::now())).map_err(|error| {
             let remedy = match error.kind() {
                 // Docker creates missing folders as root when it mounts them.
                 io::ErrorKind::PermissionDenied => {
-                    format!("make it yours with `sudo chown -R \"$USER\" {STORE}`, or name another folder with --out")
+                    format!("make it yours with `sudo chown -R \"$USER\" {RESULTS}`, or name another folder with --out")
                 }
                 _ => "name another folder with --out".to_owned(),
             };
-            Failure::Usage(format!("no folder for the results can be made in {STORE}/: {error}; {remedy}"))
+            Failure::Usage(format!("no folder for the results can be made in {RESULTS}/: {error}; {remedy}"))
         }),
     }
+}
+
+/// Creates the default folder for results, if it is missing.
+pub fn results() -> io::Result<&'static Path> {
+    let folder = Path::new(RESULTS);
+    fs::create_dir_all(folder)?;
+    ignore_in_git(folder).map(|()| folder)
+}
+
+fn is_ignored(folder: &Path) -> bool {
+    fs::read(folder.join(IGNORE_FILE)).is_ok_and(|text| text == IGNORE_ALL.as_bytes())
+}
+
+/// A folder within other results needs no file of its own. A file of the user's stays as it is.
+fn ignore_in_git(folder: &Path) -> io::Result<()> {
+    if fs::canonicalize(folder)?.ancestors().any(is_ignored) {
+        return Ok(());
+    }
+    match fs::File::create_new(folder.join(IGNORE_FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        file => file?.write_all(IGNORE_ALL.as_bytes()),
+    }
+}
+
+/// Whether a folder has more than a command leaves that was refused.
+pub(crate) fn has_files(folder: &Path) -> io::Result<bool> {
+    Ok(fs::read_dir(folder)?.take(2).count() > usize::from(is_ignored(folder)))
 }
 
 /// Keeps other processes out of a folder that is still empty, until this one ends. The folder may exist, so creating it proves
@@ -133,5 +164,14 @@ mod tests {
         assert!(make(Some(&dir.path().join("new")), "x").is_ok());
         let Err(Failure::Usage(text)) = make(Some(dir.path()), "x") else { panic!("taken") };
         assert!(text.contains("not empty"), "{text}");
+    }
+
+    #[test]
+    fn only_the_outermost_folder_ignores_itself() {
+        let dir = tempfile::tempdir().unwrap();
+        let outer = make(Some(&dir.path().join("search")), "x").unwrap();
+        assert!(is_ignored(&outer) && !has_files(&outer).unwrap());
+        let inner = make(Some(&outer.join("round-1")), "x").unwrap();
+        assert!(!is_ignored(&inner) && has_files(&outer).unwrap());
     }
 }

@@ -118,7 +118,7 @@ mod tests {
     fn names(folder: &Path) -> BTreeSet<String> {
         let all =
             fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-        all.filter(|name| !["__pycache__", "store"].contains(&name.as_str())).collect()
+        all.filter(|name| !["__pycache__", crate::out::RESULTS].contains(&name.as_str())).collect()
     }
 
     #[test]

@@ -48,7 +48,7 @@ use crate::announce::announce;
 use accepted::Accepted;
 use cells::Cells;
 use kinds::{Kind, has_own_pace, were_futile};
-pub use memory::ledger_folder;
+pub use memory::open_ledger;
 use message_profile::MessageProfile;
 pub use outcome::Outcome;
 use remembered::Remembered;

@@ -73,8 +73,8 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
         let verdict = (gate != Gate::Open || check.verdict != Conclusion::Valid).then_some(check.verdict);
         [shown::trend::text(&trend, &check, verdict), shown::trend::page(&trend, &check, verdict)]
     };
-    let path = Path::new(run::out::STORE).join(PAGE);
-    let report = match fs::create_dir_all(run::out::STORE).and_then(|()| secrets::write(&path, page)) {
+    let path = Path::new(run::out::RESULTS).join(PAGE);
+    let report = match run::out::results().and_then(|_| secrets::write(&path, page)) {
         Ok(()) => format!("\nreport     {}\n", path.display()),
         Err(error) => {
             let _ = writeln!(

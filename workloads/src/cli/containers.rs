@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// Runs the same command in a container on the nodes' network, and returns its exit status.
 pub(super) fn front(request: &Request, system: System, nodes: usize, program: &str) -> Result<u8, Failure> {
     run::output::log();
-    let store = request.output.out.as_deref().unwrap_or(Path::new(run::out::STORE));
+    let store = request.output.out.as_deref().unwrap_or(Path::new(run::out::RESULTS));
     let built = std::env::current_exe().and_then(|program| program.metadata()?.modified());
     let front = compose::Front {
         arguments: request.command().into_iter().map(Into::into).collect(),

@@ -43,7 +43,11 @@ pub(super) fn events(args: &EventsArgs) -> Result<u8, Failure> {
         }
         None => request_of_tour(&typed),
     };
-    let out = out::make(typed.output.out.as_deref(), "events")?;
+    let mut out = out::make(typed.output.out.as_deref(), "events")?;
+    if typed.output.out.is_some() {
+        // This process has claimed the named folder, so the child needs another.
+        out.push("run");
+    }
     let mut order =
         Some(Order { request: tour, out: out.clone(), limit: Duration::MAX, is_alone: false, tag: () });
     let stop = interrupt::catch(|_| {})?;

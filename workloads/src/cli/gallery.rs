@@ -7,7 +7,7 @@ use run::failure::Failure;
 use run::output::{print, print_json};
 use run::request::{Format, stores};
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::SystemTime;
 
 use report::file_stamp;
@@ -41,7 +41,7 @@ pub(super) struct GalleryArgs {
     /// Seed of the first run. Each further run uses the next number.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Folder for the runs; default: store/gallery/TIME.
+    /// Folder for the runs; default: assay-results/gallery/TIME.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Output format.
@@ -54,9 +54,10 @@ pub(super) fn gallery(args: &GalleryArgs) -> Result<u8, Failure> {
         return Err(Failure::Usage("--finds and --tries must be at least 1".into()));
     }
     let cases = args.cases()?;
-    let out = args.out.clone();
-    let out =
-        out.unwrap_or_else(|| Path::new(out::STORE).join("gallery").join(file_stamp(SystemTime::now())));
+    let out = match &args.out {
+        Some(out) => out.clone(),
+        None => out::results()?.join("gallery").join(file_stamp(SystemTime::now())),
+    };
     let effort = Effort { finds: args.finds, tries: args.tries, controls: args.controls, seed: args.seed };
     let mut rows = Vec::new();
     let mut add = |row: Row| {
@@ -129,7 +130,7 @@ mod tests {
 
     #[test]
     fn cases_have_valid_command_lines() {
-        let cases = gallery::of_etcd(Path::new("releases"), true);
+        let cases = gallery::of_etcd(std::path::Path::new("releases"), true);
         for case in cases.into_iter().chain(STORES.iter().flat_map(gallery::of_store)) {
             for variant in case.affected.iter().chain([&case.control]) {
                 let faults = variant.request.faults.names.as_deref();

@@ -12,7 +12,7 @@ use search::Outcome;
 /// Arguments of `assay report`.
 #[derive(Debug, clap::Args)]
 pub(super) struct ReportArgs {
-    /// Folder of the run or the search, such as store/latest.
+    /// Folder of the run or the search, such as assay-results/latest.
     dir: PathBuf,
     /// Output format.
     #[arg(long, value_enum, default_value_t)]

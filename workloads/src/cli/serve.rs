@@ -3,7 +3,7 @@
 use crate::viewer;
 use cluster::task::WaitFor;
 use run::failure::Failure;
-use run::out::STORE;
+use run::out::RESULTS;
 use run::runner::Stop;
 use std::io::Write;
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 #[derive(Debug, clap::Args)]
 pub(super) struct ServeArgs {
     /// Folder with the runs.
-    #[arg(default_value = STORE)]
+    #[arg(default_value = RESULTS)]
     store: PathBuf,
     /// Address on which to listen. If other machines can reach it, they can read everything in the store.
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:8080")]

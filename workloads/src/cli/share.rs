@@ -39,7 +39,7 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
     let refuse = |why: &str| {
         Failure::Usage(format!("{}: {why}; name the folder of a failing run or search", args.dir.display()))
     };
-    // A link such as store/latest may move meanwhile.
+    // A link such as assay-results/latest may move meanwhile.
     let dir = args.dir.canonicalize().map_err(|error| refuse(&error.to_string()))?;
     let runs = Outcome::read(&dir).map_or_else(|_| vec![dir.clone()], |search| search.clearest_runs(&dir));
     if runs.is_empty() {

@@ -31,7 +31,7 @@ pub(super) struct ShrinkArgs {
 }
 
 pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
-    // The commands that are printed must still work when `store/latest` is another run.
+    // The commands that are printed must still work when `assay-results/latest` is another run.
     let args = &ShrinkArgs { dir: without_links(&args.dir), ..args.clone() };
     let usage = |text: String| Failure::Usage(format!("{}: {text}", args.dir.display()));
     let results = RunFolder::at(&args.dir)

@@ -35,7 +35,9 @@ pub(crate) struct Served {
 pub(crate) async fn serve(store: &FilePath, address: SocketAddr) -> Result<Served, String> {
     let opened = RunFolders::open(store).map_err(|error| {
         let store = store.display();
-        format!("{store}: {error}; name the folder that holds runs, which `assay run` makes as ./store")
+        format!(
+            "{store}: {error}; name the folder that holds runs, which `assay run` makes as ./assay-results"
+        )
     })?;
     let listener = TcpListener::bind(address).await.map_err(|error| {
         format!("--listen {address}: {error}; choose another port, or 0 for any that is free")

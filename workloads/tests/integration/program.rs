@@ -21,15 +21,15 @@ fn runs_of_programs_have_verdicts_and_reports() {
         );
         let run = dir.run(&format!("run --program @{name} {flags}"));
         let run = run.exits(status).prints(verdict).prints("--program");
-        let out = dir.join("store/latest");
+        let out = dir.join("assay-results/latest");
         for file in ["results.json", "report.html", "junit.xml", "summary.md", "nodes/n1.log"] {
             assert!(out.join(file).is_file(), "{file}");
         }
         if status != 3 {
-            dir.run(&format!("check store/latest/{workload}/history.jsonl")).exits(status);
+            dir.run(&format!("check assay-results/latest/{workload}/history.jsonl")).exits(status);
         }
         if status == 1 {
-            let again = dir.run("run --replay store/latest").exits(status);
+            let again = dir.run("run --replay assay-results/latest").exits(status);
             assert_eq!(again.stdout.lines().last(), run.stdout.lines().last(), "the same run");
         }
     }

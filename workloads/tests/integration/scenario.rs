@@ -197,7 +197,7 @@ fn mistake_is_refused_with_its_line_before_the_start() {
         dir.write("s.toml", &format!("steps = [\n  {{ sleep = \"1s\" }},\n  {step},\n]"));
         dir.run("run --program /bin/cat --scenario s.toml").refuses("s.toml:3:").refuses(text);
     }
-    assert!(!dir.join("store").exists());
+    assert!(!dir.join("assay-results").exists());
 }
 
 struct Session {
@@ -263,7 +263,7 @@ fn own_client_must_read_a_value_from_before_the_fault() {
     let answer = session.ask(json!({"verdict": true}));
     assert!(answer["reasons"].to_string().contains("no value from before"), "{answer}");
     assert_eq!(session.assay.wait().unwrap().code(), Some(3));
-    dir.run("run --replay store/latest").refuses("only that test can repeat it");
+    dir.run("run --replay assay-results/latest").refuses("only that test can repeat it");
 }
 
 #[test]

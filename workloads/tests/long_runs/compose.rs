@@ -246,7 +246,7 @@ async fn killed_run_heals_and_leaves_no_containers() {
     let mut command = assay(&arguments);
     command.current_dir(dir.path()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut run = Run(command.spawn().expect("assay runs"));
-    let history = dir.path().join("store/register/latest/register/history.jsonl");
+    let history = dir.path().join("assay-results/register/latest/register/history.jsonl");
     run.wait_for("a partition", || has_partition(&history));
     assert!(!of_child(run.0.id()).is_empty(), "it has made containers");
 

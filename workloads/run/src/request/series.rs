@@ -44,7 +44,7 @@ pub struct Series {
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Output {
-    /// Folder for the results; default: store/NAME/TIME.
+    /// Folder for the results; default: assay-results/NAME/TIME.
     #[arg(long, value_name = "DIR")]
     #[serde(with = "text")]
     pub out: Option<PathBuf>,

@@ -55,7 +55,7 @@ pub trait StoreKind: Any + Send + Sync {
     fn enter(&self, request: &Request, faults: &FaultSet) -> Result<Option<Instead>, Failure>;
     /// The request of each run of a command.
     fn runs(&self, request: &Request) -> Result<Vec<Request>, Failure>;
-    /// The name of a run's folder below `store`.
+    /// The name of a run's folder below `assay-results`.
     fn folder_name(&self, request: &Request) -> Result<String, Failure>;
     /// Configures the store for one run.
     fn prepare(&self, draft: &mut Draft, seed: u64) -> Result<Arc<dyn PreparedStore>, Failure>;

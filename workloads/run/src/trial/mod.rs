@@ -277,7 +277,7 @@ impl Request {
         // The parser knows the bounds of the values, and the fields that exclude each other.
         Request::of_command(&self.command())?;
         // The child would refuse the folder, and leave the results of an earlier run in it.
-        if out.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        if crate::out::has_files(out).unwrap_or(false) {
             return Err(Failure::Usage(format!("{}: the folder is not empty; name another", out.display())));
         }
         let cannot_start =

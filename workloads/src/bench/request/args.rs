@@ -43,7 +43,7 @@ fn only_unset(value: &str) -> Result<bool, &'static str> {
 #[command(mut_arg("faults", |arg| arg.help(FAULTS).conflicts_with_all(["endpoints", "slo", "suite"])))]
 #[command(mut_arg("fault_time", |arg| arg.help("Duration of each fault [default: as in `assay run`]")))]
 #[command(mut_arg("verbose", |arg| arg.help("Print the figures of each interval, and all of them at the end").conflicts_with("suite")))]
-#[command(mut_arg("out", |arg| arg.help("Folder for the results; default: store/bench/TIME")))]
+#[command(mut_arg("out", |arg| arg.help("Folder for the results; default: assay-results/bench/TIME")))]
 pub(crate) struct BenchArgs {
     #[command(flatten)]
     pub(crate) given: Given,

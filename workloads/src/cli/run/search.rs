@@ -39,7 +39,7 @@ const SHOWN: [(&str, &str); 17] = [
     ("scenario", "Begin each round with the steps of this file, and draw what they leave open"),
     ("virtual_time", "Search on a virtual clock, so that findings repeat exactly"),
     ("disk_model", "What a power loss on virtual time may lose [default: ext4]"),
-    ("out", "Folder for the results [default: store/search/TIME]"),
+    ("out", "Folder for the results [default: assay-results/search/TIME]"),
     ("format", "Output format"),
     ("verbose", "Print everything that was and was not tested"),
 ];
@@ -113,8 +113,9 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     let seed = request.seed.unwrap_or_else(stores::fresh_seed);
     let mut outcome = Outcome::new(setup::command(program, &typed::with_seed("search", seed)?), seed);
     log();
-    let memory = std::env::var_os(workers::ledger::VARIABLE)
-        .map_or_else(|| search::ledger_folder(request), Into::into);
+    let memory = || {
+        std::env::var_os(workers::ledger::VARIABLE).map_or_else(|| search::open_ledger(request), Into::into)
+    };
     let out;
     if let Some(site) = Site::of(request.series.on.as_ref(), &request.hosts.remote)? {
         let flags = [request_of_worker(request)?.flags(), args.own_flags()].concat();
@@ -122,7 +123,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         let stop = interrupt::flag()?;
         let mut crew = Crew::start(&site, &stop)?;
         out = out::make(request.output.out.as_deref(), "search")?;
-        workers::rounds(&mut crew, &flags, !args.keep_going, (seed, &out, &memory), &mut outcome, &stop)?;
+        workers::rounds(&mut crew, &flags, !args.keep_going, (seed, &out, &memory()), &mut outcome, &stop)?;
     } else {
         if request.clock.virtual_time {
             cluster::virtual_time::choose();
@@ -158,7 +159,7 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
                 && cluster::netns::allows_virtual_time(),
             width,
             out: out.clone(),
-            memory: Some(memory),
+            memory: Some(memory()),
             stop,
         }
         .run(&mut outcome)?;

@@ -19,7 +19,7 @@ const SHOWN: [(&str, &str); 12] = [
     ("faults", "Faults, separated by commas: partition, or others of `assay list`"),
     ("latency", "Mean time that a message between servers takes, in ms"),
     ("seed", "Seed of all random choices [default: a new one]"),
-    ("out", "Folder for the results [default: store/WORKLOAD/TIME]"),
+    ("out", "Folder for the results [default: assay-results/WORKLOAD/TIME]"),
     ("verbose", "Print every check, fault and anomaly"),
     ("format", "Output format"),
 ];
