@@ -58,6 +58,20 @@ impl Store {
     /// # Errors
     /// If a program cannot be run, or a script of the system file fails.
     pub async fn start(&self) -> Result<bool, RunError> {
+        let outcome = self.start_processes().await;
+        match (outcome, self.containers.as_ref().and_then(|containers| containers.remedy())) {
+            (Err(RunError::Program(name, why)), Some(remedy)) => {
+                Err(RunError::Program(name, format!("{why}\n{remedy}")))
+            }
+            (Ok(false), Some(remedy)) => {
+                self.adapters_note.get_or_init(|| remedy);
+                Ok(false)
+            }
+            (outcome, _) => outcome,
+        }
+    }
+
+    async fn start_processes(&self) -> Result<bool, RunError> {
         if self.namespace().is_some() {
             self.create_namespace().await?;
             self.start_adapters().await?;

@@ -50,7 +50,7 @@ pub struct Store {
     pub(crate) containers: Option<Arc<remote::compose::Containers>>,
     /// Empty for a program.
     pub(crate) adapters: Vec<Arc<Adapter>>,
-    /// Why they do not run beside their nodes.
+    /// Why they do not run beside their nodes, or may have found no store.
     pub(crate) adapters_note: OnceLock<String>,
     /// The version of a cluster that was already up.
     pub(crate) endpoint_version: OnceLock<String>,

@@ -53,7 +53,7 @@ type Groups = &'static [(&'static str, &'static str)];
 const RUN: Groups = &[
     (
         "What to test",
-        "store etcd-bin program arg system-file env compose-file nodes-from targets adapter data-folder endpoints nodes cluster",
+        "store etcd-bin program arg system-file env compose-file nodes-from targets adapter data-folder allow-outside endpoints nodes cluster",
     ),
     (
         "Load",
@@ -78,7 +78,7 @@ const RUN: Groups = &[
 const BENCH: Groups = &[
     (
         "What to measure",
-        "store etcd-bin endpoints program system-file env compose-file nodes-from targets adapter data-folder nodes cluster",
+        "store etcd-bin endpoints program system-file env compose-file nodes-from targets adapter data-folder allow-outside nodes cluster",
     ),
     (
         "Load",

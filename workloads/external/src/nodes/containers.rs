@@ -62,8 +62,11 @@ async fn setup_of_image(
     let written = fs::create_dir_all(folder)
         .and_then(|()| fs::write(&path, compose_file::render(file, members, &subnet)));
     written.map_err(|error| RunError::Setting(format!("{}: {error}", path.display())))?;
-    let mut setup =
-        Setup::new(Files { paths: vec![path], ..Files::default() }, ids.to_vec(), folder.to_owned());
+    let mut setup = Setup::new(
+        Files { paths: vec![path], allows_outside: true, ..Files::default() },
+        ids.to_vec(),
+        folder.to_owned(),
+    );
     (setup.starts, setup.data) = (false, Some(compose_file::VOLUME.to_owned()));
     setup.disks = if disks { ids[..members].to_vec() } else { Vec::new() };
     Ok(setup)

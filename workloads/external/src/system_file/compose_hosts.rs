@@ -7,12 +7,19 @@ use std::path::{Path, PathBuf};
 impl SystemFile {
     /// The compose files of `[compose]`, with the variables of `[environment]`.
     pub fn compose_files(&self) -> Option<Files> {
-        let files = &self.compose.as_ref()?.files;
-        let mut paths: Vec<PathBuf> = files.iter().map(|file| self.folder().join(file)).collect();
+        let table = self.compose.as_ref()?;
+        let mut paths: Vec<PathBuf> = table.files.iter().map(|file| self.folder().join(file)).collect();
         if paths.is_empty() {
             paths.push(self.folder().to_owned());
         }
-        Some(Files { paths, variables: self.environment.clone() })
+        Some(Files { paths, variables: self.environment.clone(), allows_outside: table.allow_outside })
+    }
+
+    /// Lets the containers of `[compose]` reach beyond their project.
+    pub fn allow_outside(&mut self) {
+        if let Some(table) = &mut self.compose {
+            table.allow_outside = true;
+        }
     }
 
     pub(crate) fn compose_setup(&self, folder: &Path, has_disks: bool) -> Option<Setup> {
@@ -130,5 +137,7 @@ mod tests {
         assert_eq!(file.roles(2).map(|role| role.port).collect::<Vec<_>>(), [Some(1), Some(1), None]);
         let variables = file.variables(NodeIndex(1), 2, &["a", "b", "c"].map(str::to_owned));
         assert_eq!(["NODE", "SERVICE", "IPS"].map(|name| &*variables[name]), ["db-2", "db", "a b"]);
+        file.environment.insert("SERVICE".into(), "own".into());
+        assert_eq!(file.variables(NodeIndex(1), 2, &["a", "b", "c"].map(str::to_owned))["SERVICE"], "own");
     }
 }

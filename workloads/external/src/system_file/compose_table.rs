@@ -21,6 +21,8 @@ pub(crate) struct ComposeTable {
     #[serde(default)]
     pub(crate) spares: Vec<String>,
     pub(crate) data_folder: Option<String>,
+    #[serde(default)]
+    pub(super) allow_outside: bool,
     /// Empty until compose has read the files.
     #[serde(skip)]
     pub(crate) survey: Survey,

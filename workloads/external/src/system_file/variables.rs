@@ -99,12 +99,12 @@ impl SystemFile {
             let defaults = [("PORTS", &*ports), ("NAMESPACE", "assay"), ("LOGIN", ""), ("PASSWORD", "")];
             variables.extend(defaults.map(|(name, value)| (name.to_owned(), value.to_owned())));
         }
+        let replica = self.compose.as_ref().and_then(|table| table.survey.replicas.get(node.0));
+        variables.extend(replica.map(|replica| ("SERVICE".to_owned(), replica.service.clone())));
         variables.extend(self.common_variables());
         let own =
             own.into_iter().chain(self.running.iter().flat_map(|endpoints| endpoints.variables(node.0)));
         variables.extend(own.map(|(name, value)| (name.to_owned(), value)));
-        let replica = self.compose.as_ref().and_then(|table| table.survey.replicas.get(node.0));
-        variables.extend(replica.map(|replica| ("SERVICE".to_owned(), replica.service.clone())));
         let mut rest = &addresses[members..];
         for (GroupName(name), group) in &self.groups {
             let of_group = rest.split_off(..usize::from(group.nodes));

@@ -96,7 +96,7 @@ mod tests {
          --env B= --model ./m.py --generator ./g.py --keep-checks --maelstrom --availability 1 --nemesis-interval 2s --topology line \
          --load keys=3 --key-count 3 --max-txn-length 4 --max-writes-per-key 5 --arg=-x --arg=a,b --log-net-recv --log-net-send \
          --log-stderr --test-count 2 --final-reads 12s",
-        "run --compose-file a --compose-file b --nodes-from x,y --adapter z --targets t --data-folder /d --scenario calm \
+        "run --compose-file a --compose-file b --nodes-from x,y --adapter z --targets t --data-folder /d --allow-outside --scenario calm \
          --consistency-models serializable,read-committed",
         "run --endpoints a,b --cacert c --cert d --key e --user f:g --quota 9 --keep-keys --allow-compaction --profile soak --baseline h \
          --baseline-tolerance 5 --no-online --format json --keep-cluster 60s --out o --verbose --on local:2 --round",

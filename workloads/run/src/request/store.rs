@@ -5,6 +5,7 @@ use super::text::{self, variable};
 use crate::failure::Failure;
 use crate::ready_stores::Entry;
 use external::SystemFile;
+use remote::compose::Files;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
@@ -44,6 +45,9 @@ pub struct Store {
     /// Data folder in the containers of --nodes-from, for disk and file faults [default: the only writable volume].
     #[arg(long, value_name = "PATH", requires = "compose_file", conflicts_with_all = ["program", "store", "system_file"], value_parser = inner_folder)]
     pub data_folder: Option<String>,
+    /// Let the services of a compose file reach beyond their project: other machines, this one, and docker's socket.
+    #[arg(long)]
+    pub allow_outside: bool,
     /// Program that passes requests on to the services of the --compose-file. One runs for each of --nodes-from, or for
     /// each pod of a StatefulSet.
     #[arg(long, value_name = "FILE", requires = "adapted")]
@@ -111,20 +115,32 @@ impl Store {
     }
 
     /// `false` also if the system file has a mistake, which the run reports.
-    pub(crate) fn has_compose_files(&self) -> bool {
+    pub fn has_compose_files(&self) -> bool {
         let has_table = |(file, _): (SystemFile, _)| file.compose_files().is_some();
         !self.compose_file.is_empty()
             || self.system_file.is_some() && self.read_system_file().ok().flatten().is_some_and(has_table)
     }
 
     pub fn read_system_file(&self) -> Result<Option<(SystemFile, &Path)>, Failure> {
-        match &self.system_file {
+        let mut found = match &self.system_file {
             Some(path) if self.own_client => match SystemFile::read_for_own_client(path) {
-                Ok(file) => Ok(Some((file, path))),
-                Err(error) => Err(Failure::Usage(format!("--system-file: {error}"))),
+                Ok(file) => Some((file, &**path)),
+                Err(error) => return Err(Failure::Usage(format!("--system-file: {error}"))),
             },
-            Some(_) | None => stores::system_file(self.ready_store(), self.system_file.as_deref()),
+            Some(_) | None => stores::system_file(self.ready_store(), self.system_file.as_deref())?,
+        };
+        if let Some((file, _)) = &mut found
+            && self.allow_outside
+        {
+            file.allow_outside();
         }
+        Ok(found)
+    }
+
+    /// The input of compose for `--compose-file`.
+    pub fn compose_files(&self) -> Files {
+        let variables = self.env.iter().cloned().collect();
+        Files { paths: self.compose_file.clone(), variables, allows_outside: self.allow_outside }
     }
 
     /// The flag that names what is tested.

@@ -11,7 +11,6 @@ use cluster::task::WaitFor;
 use cluster::{Kind, netns, virtual_time};
 use external::{Endpoints, Placement, Program, RunError, Subject, SystemFile};
 use remote::Site;
-use remote::compose::Files;
 use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
@@ -149,7 +148,7 @@ pub fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, 
         (Some(adapter), _) if !store.compose_file.is_empty() => {
             join_rootless_daemon()?;
             let survey = Subject::compose(
-                Files { paths: store.compose_file.clone(), variables: store.env.iter().cloned().collect() },
+                store.compose_files(),
                 store.nodes_from.clone(),
                 store.targets.clone(),
                 adapter,

@@ -217,6 +217,11 @@ impl BenchArgs {
                 "nodes-from targets adapter data-folder",
                 "it belongs to --compose-file",
             ),
+            (
+                !self.store.has_compose_files(),
+                "allow-outside",
+                "it belongs to the services of a compose file",
+            ),
             (!self.store.speaks_protocol(), "env", "it belongs to --program, --system-file or a ready store"),
             (
                 !self.any_store(|flags| flags.program.is_some())?,

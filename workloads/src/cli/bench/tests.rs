@@ -105,6 +105,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--adapter a", ""),
     ("--targets app", "c"),
     ("--data-folder /data", "c"),
+    ("--allow-outside", "c"),
     ("--workload-file w", "o"),
     ("--env A=1", "psoc"),
     ("--level serializable", ""),

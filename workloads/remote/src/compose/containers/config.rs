@@ -50,6 +50,8 @@ pub(super) struct Config {
     /// The name of the project if the user starts it.
     pub(super) name: String,
     pub(super) merged: Value,
+    /// See [`Files::allows_outside`].
+    pub(super) allows_outside: bool,
 }
 
 impl Config {
@@ -62,7 +64,8 @@ impl Config {
         let files = input.list()?;
         let first = path::absolute(files.first().cloned().unwrap_or_default());
         let folder = first.map_err(ClusterError::io("looking for the compose file"))?.with_file_name("");
-        let mut config = Config { files, folder, name: String::new(), merged: Value::Null };
+        let allows_outside = input.allows_outside;
+        let mut config = Config { files, folder, name: String::new(), merged: Value::Null, allows_outside };
         config.merged = config.resolve(compose, input, &[]).await?;
         if let Some(name) = config.merged["name"].as_str() {
             config.name = name.to_owned();
@@ -259,7 +262,13 @@ impl Config {
     #[cfg(test)]
     pub(super) fn of(text: &str) -> Config {
         let merged = serde_yaml_ng::from_str(text).unwrap();
-        Config { files: vec!["c.yml".into()], folder: "/".into(), name: "shop".into(), merged }
+        Config {
+            files: vec!["c.yml".into()],
+            folder: "/".into(),
+            name: "shop".into(),
+            merged,
+            allows_outside: false,
+        }
     }
 }
 

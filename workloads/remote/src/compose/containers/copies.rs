@@ -144,7 +144,7 @@ fn move_addresses(original: &Path, copy: &Path, moves: &[Move]) -> Result<(), Cl
 }
 
 /// The path without links, as far as it exists.
-fn resolved(path: &Path) -> PathBuf {
+pub(super) fn resolved(path: &Path) -> PathBuf {
     let through = |above: &Path| {
         let real = fs::canonicalize(above).ok()?;
         Some(real.components().chain(path.strip_prefix(above).ok()?.components()).collect())

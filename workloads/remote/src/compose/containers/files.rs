@@ -31,6 +31,8 @@ pub struct Files {
     pub paths: Vec<PathBuf>,
     /// They replace variables of this process's environment.
     pub variables: Variables,
+    /// Whether the containers may reach other machines, this one, and its sockets.
+    pub allows_outside: bool,
 }
 
 impl Files {

@@ -13,6 +13,7 @@ mod derived;
 mod description;
 mod files;
 mod firewall;
+mod isolation;
 mod lack;
 mod likely;
 mod links;

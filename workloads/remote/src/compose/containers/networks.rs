@@ -1,6 +1,7 @@
 //! Derives the networks of a run. Each is a bridge of the run's own, on which the nodes keep their addresses after a restart.
 
 use super::super::host::{Subnet, exhausted, free};
+use super::isolation;
 use super::mapping::{entries, remove};
 use cluster::ClusterError;
 use serde_json::{Map, Value, json};
@@ -43,6 +44,21 @@ impl Move {
         }
         moved
     }
+}
+
+/// Makes the derived networks of a project lead nowhere else.
+pub(super) fn close(project: &mut Value) -> Result<(), ClusterError> {
+    let text = project.to_string();
+    for (_, network) in project["networks"].as_object_mut().into_iter().flatten() {
+        network["internal"] = true.into();
+        for pool in network["ipam"]["config"].as_array_mut().into_iter().flatten() {
+            let (first, bits) = bounds(pool)?;
+            let own = unused(pool, &text)?.next().ok_or_else(|| full(pool))?;
+            let usual_gateway = addresses(first, bits).next().unwrap_or(own);
+            isolation::close_pool(pool, usual_gateway, own);
+        }
+    }
+    Ok(())
 }
 
 /// Replaces the networks of a project, and fixes the addresses of the services `nodes`. The subnets avoid the `used` ones, and
@@ -169,39 +185,48 @@ fn fix_addresses(
 ) -> Result<(), ClusterError> {
     let text = format!("{project}{network}");
     for pool in network["ipam"]["config"].as_array().into_iter().flatten() {
-        let subnet = pool["subnet"].as_str().unwrap_or_default();
-        let parts =
-            subnet.split_once('/').and_then(|(first, bits)| first.parse().ok().zip(bits.parse().ok()));
-        let (first, bits): (IpAddr, u32) =
-            parts.ok_or_else(|| ClusterError::Spec(format!("{subnet} is no subnet; correct it")))?;
-        let family = if first.is_ipv4() { "ipv4_address" } else { "ipv6_address" };
-        let addresses = highest(first, bits).map(|address| address.to_string());
-        let mut unused = addresses.filter(|address| !text.contains(&format!("\"{address}\"")));
+        let family = if bounds(pool)?.0.is_ipv4() { "ipv4_address" } else { "ipv6_address" };
+        let mut spare = unused(pool, &text)?;
         for node in nodes {
             if let Some(endpoint) = project["services"][node]["networks"].get_mut(key)
                 && endpoint[family].is_null()
             {
-                let address = unused.next().ok_or_else(|| {
-                    ClusterError::Spec(format!("the subnet {subnet} is full; choose a larger one"))
-                })?;
-                endpoint[family] = address.into();
+                endpoint[family] = spare.next().ok_or_else(|| full(pool))?.to_string().into();
             }
         }
     }
     Ok(())
 }
 
-/// The addresses of a subnet from the top. Docker gives the lowest free ones to other containers, so it does not take
-/// that of a killed node.
-fn highest(first: IpAddr, bits: u32) -> impl Iterator<Item = IpAddr> {
+/// The first address of a pool, and the length of its prefix.
+fn bounds(pool: &Value) -> Result<(IpAddr, u32), ClusterError> {
+    let subnet = pool["subnet"].as_str().unwrap_or_default();
+    let parts = subnet.split_once('/').and_then(|(first, bits)| first.parse().ok().zip(bits.parse().ok()));
+    parts.ok_or_else(|| ClusterError::Spec(format!("{subnet} is no subnet; correct it")))
+}
+
+fn full(pool: &Value) -> ClusterError {
+    let subnet = pool["subnet"].as_str().unwrap_or_default();
+    ClusterError::Spec(format!("the subnet {subnet} is full; choose a larger one"))
+}
+
+/// The addresses of a pool that are no value in `text`, from the top. Docker gives the lowest free ones to other containers, so it
+/// does not take that of a killed node.
+fn unused(pool: &Value, text: &str) -> Result<impl Iterator<Item = IpAddr>, ClusterError> {
+    let (first, bits) = bounds(pool)?;
+    let above_gateway = addresses(first, bits).skip(1).rev();
+    Ok(above_gateway.filter(move |address| !text.contains(&format!("\"{address}\""))))
+}
+
+/// The addresses that the hosts of a subnet can have. Docker gives the first one to the gateway.
+fn addresses(first: IpAddr, bits: u32) -> impl DoubleEndedIterator<Item = IpAddr> + ExactSizeIterator {
     let (base, width) = match first {
         IpAddr::V4(first) => (u128::from(first.to_bits()), Ipv4Addr::BITS),
         IpAddr::V6(first) => (first.to_bits(), Ipv6Addr::BITS),
     };
     let mask = u128::MAX.checked_shr(128 - width + bits).unwrap_or(0);
-    // The first two are those of the subnet and the gateway, the last one is for broadcasts. Docker's allocator fails
-    // for large offsets in IPv6 subnets.
-    (2..mask.min(0xffff)).rev().map(move |offset| match first {
+    // The last one is for broadcasts. Docker's allocator fails for large offsets in IPv6 subnets.
+    (1..u16::try_from(mask).unwrap_or(u16::MAX)).map(u128::from).map(move |offset| match first {
         IpAddr::V4(_) => Ipv4Addr::from_bits((base & !mask | offset) as u32).into(),
         IpAddr::V6(_) => Ipv6Addr::from_bits(base & !mask | offset).into(),
     })
@@ -227,6 +252,17 @@ mod tests {
     }
 
     #[test]
+    fn closed_network_has_no_route_to_this_machine() {
+        let mut project =
+            derived("{services: {db: {networks: {a: {}}}}, networks: {a: {}}}", "10.0.0.0/24").unwrap();
+        close(&mut project).unwrap();
+        let pool = json!({
+            "subnet": "10.213.7.0/24", "gateway": "10.213.7.253", "aux_addresses": { "DefaultGatewayIPv4": "10.213.7.1" },
+        });
+        assert_eq!(project["networks"]["a"], json!({ "internal": true, "ipam": { "config": [pool] } }));
+    }
+
+    #[test]
     fn subnet_moves_with_its_addresses_only_if_it_is_taken() {
         let text = "{services: {db: {command: '10.5.1.3 110.5.1.3 10.5.0.0/16', networks: {a: {ipv4_address: 10.5.1.2}}}}, \
                     networks: {a: {ipam: {config: [{subnet: 10.5.0.0/16}]}}}}";
@@ -238,8 +274,9 @@ mod tests {
 
     #[test]
     fn addresses_are_taken_from_the_top() {
-        let top = |first: &str, bits| -> Vec<String> {
-            highest(first.parse().unwrap(), bits).take(2).map(|address| address.to_string()).collect()
+        let top = |first: &str, bits: u32| -> Vec<String> {
+            let pool = json!({ "subnet": format!("{first}/{bits}") });
+            unused(&pool, "").unwrap().take(2).map(|address| address.to_string()).collect()
         };
         assert_eq!(top("172.18.0.0", 16), ["172.18.255.254", "172.18.255.253"]);
         assert_eq!(top("10.0.0.5", 30), ["10.0.0.6"]);

@@ -27,6 +27,14 @@ pub(super) fn derive(config: &Config, project: &str, notes: &mut Vec<String>) ->
         }
         for (number, replica) in (1..).zip(config.replica_names(name)) {
             let mut service = original.clone();
+            if !config.allows_outside
+                && let Some(what) = way_out(&service)
+            {
+                return Err(config.mistake(format!(
+                    "the service `{name}` has {what}, which reaches beyond the run's containers; change that in a further compose \
+                     file, give the service a profile so that it does not start, or add --allow-outside"
+                )));
+            }
             redirect(config, &mut service).map_err(|what| {
                 config.mistake(format!(
                     "the service `{name}` has {what}, which reaches beyond the run's containers; change that in a further compose \
@@ -68,6 +76,15 @@ pub(super) fn hold_back(services: &mut Value, spare: &str, is_node: bool) {
     }
 }
 
+/// A setting with which a service runs beside the programs of this machine.
+fn way_out(service: &Value) -> Option<&'static str> {
+    if service["network_mode"] == "host" {
+        Some("`network_mode: host`")
+    } else {
+        service["provider"].is_object().then_some("a `provider`")
+    }
+}
+
 /// Makes a service refer to the derived services. The error is a setting that refers to something else.
 fn redirect(config: &Config, service: &mut Value) -> Result<(), String> {
     let first = |name: &str| config.replica_names(name).into_iter().next().unwrap_or_else(|| name.to_owned());
@@ -77,9 +94,6 @@ fn redirect(config: &Config, service: &mut Value) -> Result<(), String> {
             .find(|(_, other)| other["container_name"] == container)
             .map(|(name, _)| name.clone())
     };
-    if service["network_mode"] == "host" {
-        return Err("`network_mode: host`".to_owned());
-    }
     let mut dependencies = Map::new();
     for (name, condition) in
         entries(&service["depends_on"]).filter(|(name, _)| !config.service(name).is_null())

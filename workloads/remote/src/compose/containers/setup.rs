@@ -1,7 +1,7 @@
 //! Derives the project of a run from the user's files, and lets compose create it.
 
 use super::super::engine::Engine;
-use super::super::host::{docker, parent, used_subnets};
+use super::super::host::{docker, parent, socket, used_subnets};
 use super::super::labels::{PROJECT, SERVICE};
 use super::config::{Config, Replica};
 use super::copies::Copies;
@@ -10,11 +10,12 @@ use super::files::Files;
 use super::mounts::{self, Mount};
 use super::networks::{self, Move};
 use super::volume::Volume;
-use super::{builds, clocks, mapping, others, reset, resolved, services};
+use super::{builds, clocks, isolation, mapping, others, reset, resolved, services};
 use cluster::{ClusterError, NodeIndex, starting};
 use serde_json::Value;
+use std::fs;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Time limit for building all images, and for pulling them.
@@ -65,7 +66,7 @@ impl Setup {
         let Setup { files, services, folder: _, starts, spares, disks, data, clocks, first_address } = self;
         resolved::key(&(
             &config.merged,
-            &files.variables,
+            (&files.variables, files.allows_outside),
             services,
             starts,
             spares,
@@ -84,6 +85,11 @@ impl Setup {
     /// Whether compose starts the containers of this service at the beginning.
     pub(super) fn starts_at_first(&self, service: &str) -> bool {
         self.starts && self.spares.iter().all(|spare| spare != service)
+    }
+
+    /// Names the flag that opens the project, for a service that has failed.
+    pub(super) fn remedy(&self) -> Option<String> {
+        (!self.files.allows_outside).then(|| isolation::REMEDY.to_owned())
     }
 
     pub(super) fn log(&self, node: &str) -> PathBuf {
@@ -124,6 +130,11 @@ impl Builder<'_> {
             let is_node = self.setup.services.contains(spare);
             services::hold_back(&mut content["services"], spare, is_node);
         }
+        if !config.allows_outside {
+            let empty = derived.project.make_lasting_folder()?.join("empty");
+            fs::create_dir_all(&empty).map_err(ClusterError::io(format!("making {}", empty.display())))?;
+            isolation::close_services(&mut content, Path::new(&socket().await?), &empty, &mut own.notes);
+        }
         let folder = derived.project.copies();
         own.copies = Copies::make(folder, &mounts::paths_to_copy(&content), &mut own.notes).await?;
         mounts::use_copies(&mut content, &own.copies)
@@ -138,8 +149,10 @@ impl Builder<'_> {
         mounts::replace_volumes(&mut content, &config.name, &mut own.notes);
         if let Err(error) = self.up(&content, earlier, &mut own).await {
             let all = others::describe_all(self.engine, derived.project.name()).await.unwrap_or_default();
-            let lines =
-                [vec![error.to_string()], others::troubles(&all, derived.since).await, own.notes].concat();
+            let troubles = others::troubles(&all, derived.since).await;
+            let remedy = if troubles.is_empty() { None } else { self.setup.remedy() };
+            let mut lines = [vec![error.to_string()], troubles, own.notes].concat();
+            lines.extend(remedy);
             return Err(ClusterError::Spec(lines.join("\n")));
         }
         Ok(own)
@@ -233,6 +246,9 @@ impl Builder<'_> {
             used.retain(|subnet| !kept.contains(subnet));
             let moves = networks::derive(&mut complete, &nodes, used, choice * attempt);
             own.moves = moves.map_err(|why| self.config.mistake(why))?;
+            if !self.config.allows_outside {
+                networks::close(&mut complete).map_err(|why| self.config.mistake(why))?;
+            }
             own.copies.move_addresses(&own.moves)?;
             match earlier.take() {
                 Some(earlier) if earlier == complete => reset::resume(self.engine, project).await?,

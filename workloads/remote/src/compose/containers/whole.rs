@@ -241,6 +241,11 @@ impl Containers {
         &self.own.notes
     }
 
+    /// Names the flag that lets the containers reach beyond their project, unless they may.
+    pub fn remedy(&self) -> Option<String> {
+        self.setup.remedy()
+    }
+
     pub(crate) fn container(&self, node: NodeIndex) -> String {
         self.description(node).name
     }
@@ -358,6 +363,9 @@ impl Hosts for Containers {
         let (nodes, folder): (_, &Path) = (&self.setup.services, &self.setup.folder);
         let mut remarks = self.remarks.clone();
         remarks.extend(self.troubles(nodes).await.unwrap_or_else(|error| vec![error.to_string()]));
+        if !remarks.is_empty() {
+            remarks.extend(self.remedy());
+        }
         let log = |service: &str| {
             nodes.iter().all(|node| node != service).then(|| folder.join(format!("{service}.log")))
         };

@@ -125,6 +125,9 @@ const STORE: &[Rule] = &[
     Rule::harmless("--nodes-from --targets --data-folder")
         .when(|request| request.store.compose_file.is_empty())
         .because("it is for the services of a --compose-file; leave it out"),
+    Rule::harmless("--allow-outside")
+        .when(|request| !request.store.has_compose_files())
+        .because("it is for the services of a compose file; leave it out"),
     Rule::harmless("--adapter")
         .when(|request| !brings_hosts(request))
         .because("it is for a --compose-file or a --statefulset; a system file has the key `adapter`"),

@@ -164,6 +164,7 @@ impl Bed {
             outcome.add((&request.pods, &remote.context, &remote.image, &named.adapter));
         } else if !named.compose_file.is_empty() {
             outcome.add((&named.compose_file, &named.nodes_from, &named.targets, &named.adapter, &named.env));
+            outcome.add(named.allow_outside);
         } else if !named.speaks_protocol() && !request.running.endpoints.is_empty() {
             outcome.add((
                 &request.running.access.user,
