@@ -6,7 +6,7 @@ use crate::settings::{COMMON_VARIABLES, Settings};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-const DEFINITIONS: &[&Definition] = &[];
+const DEFINITIONS: &[&Definition] = &[&crate::postgresql::DEFINITION, &crate::mysql::DEFINITION];
 
 #[derive(Debug)]
 pub struct Definition {

@@ -9,11 +9,14 @@ mod catalog;
 mod driver;
 mod encryption;
 mod error;
+mod mysql;
 mod named;
+mod postgresql;
 mod request;
 mod serve;
 mod session;
 mod settings;
+mod sql;
 mod stream;
 mod template;
 
