@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-const timeout = time.Second
+// A store may repeat a request after an outage, but only while its client still waits.
+const timeout = 20 * time.Second
 
 func main() {
 	// Handlers run concurrently. Add one for each request of a further workload.
@@ -39,7 +40,7 @@ func cas(request Body) (Body, error) {
 // ask sends a request to the server on the same node, and returns the key's previous value.
 // Turn off the retries of your client library: a write that is sent twice can look like an anomaly.
 func ask(request Body) (before any, err error) {
-	connection, err := net.DialTimeout("tcp", net.JoinHostPort(os.Getenv("IP"), os.Getenv("PORT")), timeout)
+	connection, err := net.DialTimeout("tcp", net.JoinHostPort(os.Getenv("IP"), os.Getenv("PORT")), time.Second)
 	if err != nil {
 		return nil, Error{Unavailable, "nothing was sent: " + err.Error()}
 	}

@@ -17,6 +17,8 @@ def forward(request: Json) -> None:
     except OSError as error:
         node.error(request, 11, f"nothing was sent: {error}")
         return
+    # A store may repeat a request after an outage, but only while its client still waits.
+    connection.settimeout(20)
     # Exceptions are answered with code 13: the request may have an effect or not.
     with connection, connection.makefile() as answers:
         connection.sendall(json.dumps(request["body"]).encode() + b"\n")

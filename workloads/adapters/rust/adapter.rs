@@ -13,7 +13,8 @@ use std::{
     time::Duration,
 };
 
-const TIMEOUT: Duration = Duration::from_secs(1);
+/// A store may repeat a request after an outage, but only while its client still waits.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn main() {
     // Handlers run concurrently. Add one for each request of a further workload.
@@ -42,7 +43,7 @@ fn cas(request: &Value) -> Result<Value, Error> {
 /// Turn off the retries of your client library: a write that is sent twice can look like an anomaly.
 fn ask(request: Value) -> Result<Value, Error> {
     let address = SocketAddr::new(env::var("IP")?.parse()?, env::var("PORT")?.parse()?);
-    let mut connection = TcpStream::connect_timeout(&address, TIMEOUT)
+    let mut connection = TcpStream::connect_timeout(&address, Duration::from_secs(1))
         .map_err(|error| Error(Code::Unavailable, format!("nothing was sent: {error}")))?;
     // From here on the request may have an effect, so `?` is right: it answers with `Code::Crash`.
     connection.set_write_timeout(Some(TIMEOUT))?;

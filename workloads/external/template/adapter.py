@@ -19,6 +19,8 @@ def ask(**request):
         connection = socket.create_connection((os.environ["IP"], int(os.environ["PORT"])), timeout=1)
     except OSError as error:
         raise NotConnected(error)
+    # A store may repeat a request after an outage, but only while its client still waits.
+    connection.settimeout(20)
     with connection, connection.makefile("rw") as stream:
         stream.write(json.dumps(request) + "\n")
         stream.flush()

@@ -17,7 +17,7 @@ without_proxies = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 def ask(path, body):
     request = urllib.request.Request(f"http://{os.environ['IP']}:2379/v3/kv/{path}", json.dumps(body).encode())
-    with without_proxies.open(request, timeout=2) as answer:
+    with without_proxies.open(request, timeout=20) as answer:
         return json.load(answer)
 
 

@@ -125,6 +125,7 @@ impl Bench {
             preload(&self.plan, adapters, Part::WHOLE, stop)?;
             let workload = Workload { preload: false, ..(*self.plan.workload).clone() };
             self.plan.workload = Arc::new(workload);
+            self.plan.is_preloaded = true;
         }
         Ok(())
     }
@@ -149,7 +150,9 @@ impl Bench {
     ) -> Result<PartResults, BenchError> {
         let background = (part.index == 0).then(|| BackgroundTasks::start(&self.plan)).transpose()?;
         let mut collected = self.collector(self.names(None));
-        drive_part(&self.plan, part, Box::new(begin), &Arc::default(), end, stop, &mut |interval| {
+        let plan =
+            Plan { is_preloaded: self.plan.is_preloaded || self.plan.workload.preload, ..self.plan.clone() };
+        drive_part(&plan, part, Box::new(begin), &Arc::default(), end, stop, &mut |interval| {
             collected.count(&interval);
             each(interval);
         });

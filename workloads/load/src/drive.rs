@@ -15,6 +15,7 @@ use super::source::{KeySpace, Source, Sweep};
 use super::trace::Trace;
 use super::transport::{Pace, Transport};
 use super::worker::{Settings, Worker};
+use super::written::Written;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::mpsc::{self, Receiver};
@@ -86,6 +87,10 @@ pub struct Plan {
     pub began: Arc<OnceLock<Instant>>,
     /// Set while the initial keys are written.
     pub sweep: Option<Arc<Sweep>>,
+    /// Whether the store has acknowledged a write of each initial key.
+    pub is_preloaded: bool,
+    /// Whether the store's level lets a read miss a write that was just acknowledged.
+    pub reads_may_lag: bool,
 }
 
 impl Plan {
@@ -107,11 +112,27 @@ impl Plan {
             budget: None,
             began: Arc::default(),
             sweep: None,
+            is_preloaded: false,
+            reads_may_lag: false,
         }
     }
 
     pub(super) fn end(&self) -> End {
         End::at(self.duration)
+    }
+
+    /// The keys of one part of the load.
+    pub(super) fn key_space(&self, part: Part) -> Arc<KeySpace> {
+        let Workload { mix, key_count, .. } = &*self.workload;
+        let preloaded = if self.is_preloaded { *key_count } else { 0 };
+        let written = if mix.0.iter().any(|(action, _)| *action == Action::Delete) {
+            Written::default()
+        } else if self.reads_may_lag || mix.0.iter().all(|(action, _)| !action.writes()) {
+            Written::before_load(preloaded)
+        } else {
+            Written::at_any_time(preloaded)
+        };
+        Arc::new(KeySpace::of_part(*key_count, part, self.sweep.clone(), written))
     }
 
     pub(super) fn warmup_ns(&self) -> u64 {
@@ -150,6 +171,8 @@ impl Plan {
             duration: Duration::from_secs(24 * 3600),
             workload: Arc::new(workload),
             began: Arc::default(),
+            // A sweep asks whether the store serves, and a history judges its answers.
+            is_preloaded: false,
             ..self.clone()
         }
     }
@@ -173,7 +196,7 @@ pub(super) fn drive_part(
     each: &mut dyn FnMut(Interval),
 ) {
     assert!(!plan.endpoints.is_empty(), "a load needs an endpoint");
-    let space = Arc::new(KeySpace::of_part(plan.workload.key_count, part, plan.sweep.clone()));
+    let space = plan.key_space(part);
     let workers = plan.workers.max(1);
     let connections = plan.connections.max(workers);
     let transport = |number| {

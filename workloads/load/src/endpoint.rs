@@ -7,7 +7,8 @@ use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{AuthenticateRequest, StatusRequest};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, InconsistentKeys, RootCertStore};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -42,7 +43,9 @@ impl Security {
             .with_safe_default_protocol_versions()
             .map_err(|error| format!("no version of TLS can be spoken: {error}"))?;
         let builder = if self.accept_any_certificate {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(tls::Anybody { provider }))
+            builder
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(tls::Anybody { provider: Arc::clone(&provider) }))
         } else {
             let Some(ca) = &self.ca else {
                 return Err("https endpoints need --cacert FILE, or --insecure-skip-tls-verify; without TLS write http://".into());
@@ -58,9 +61,13 @@ impl Security {
             Some((certificate, key)) => {
                 let wrong = |error: &dyn fmt::Display| format!("{}: {error}", key.display());
                 let own = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(&error))?;
-                builder
-                    .with_client_auth_cert(certificates(certificate)?, own)
-                    .map_err(|error| wrong(&error))?
+                let own = provider.key_provider.load_private_key(own).map_err(|error| wrong(&error))?;
+                let identity = CertifiedKey::new(certificates(certificate)?, own);
+                // Only the server judges the certificate. rustls cannot parse those of version 1, which etcd accepts.
+                if identity.keys_match() == Err(InconsistentKeys::KeyMismatch.into()) {
+                    return Err(wrong(&format!("it is not the key of {}", certificate.display())));
+                }
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
             }
         };
         config.alpn_protocols = vec![b"h2".to_vec()];

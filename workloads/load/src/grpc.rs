@@ -103,7 +103,7 @@ impl Transport for Grpc {
         if !self.admits(method) {
             return false;
         }
-        self.send(ledger, at, Token::first(op, key, due_ns, now), method);
+        self.send(ledger, at, self.source.token(op, key, due_ns, now), method);
         true
     }
 
@@ -227,6 +227,8 @@ impl Grpc {
             let tracer = &mut self.tracer;
             let received = connection.receive(&self.buffer[..length], |token, outcome| {
                 complete(tracer, &token, &outcome);
+                let outcome =
+                    outcome.and_then(|answer| source.on_answer(&token, answer, &mut ledger.interval));
                 if let Ok(answer) = &outcome
                     && source.may_follow_up(&token)
                 {

@@ -30,6 +30,9 @@ pub struct Tally {
     pub service: Histogram<u64>,
     /// Total size of the response messages, in bytes.
     pub answer_bytes: u64,
+    /// Number of reads that found their key, and that did not.
+    pub hits: u64,
+    pub misses: u64,
     /// Time from the due time to any other failure. Most tallies have none, and a histogram is large.
     refused: Option<FailureTimes>,
 }
@@ -43,6 +46,8 @@ impl Tally {
             response: histogram(),
             service: histogram(),
             answer_bytes: 0,
+            hits: 0,
+            misses: 0,
             refused: None,
         }
     }
@@ -72,6 +77,8 @@ impl Tally {
             add(self.refused_mut(), refused);
         }
         self.answer_bytes += other.answer_bytes;
+        self.hits += other.hits;
+        self.misses += other.misses;
     }
 }
 
@@ -227,6 +234,12 @@ impl Interval {
         let mut all = Tally::new();
         self.operations().iter().for_each(|tally| all.add(tally));
         all
+    }
+
+    pub(super) fn count_read(&mut self, op: u8, is_hit: bool) {
+        self.ensure_tallies(usize::from(op) + 1);
+        let tally = &mut self.tallies[usize::from(op)];
+        *if is_hit { &mut tally.hits } else { &mut tally.misses } += 1;
     }
 
     /// Records the outcome of an operation that was sent. A success that was due before `first_due_ns` and ends after it is counted

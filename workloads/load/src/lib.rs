@@ -53,6 +53,7 @@ mod transport;
 mod values;
 mod watchers;
 mod worker;
+mod written;
 
 pub use adapter::{ADAPTER_SUFFIX, Adapters, Nodes, Pipes, Requests};
 pub use bench::{Bench, Client, files_not_written};

@@ -1,6 +1,6 @@
 //! A server without a store, to measure the generator and to test the measurements.
 //!
-//! It implements just enough HTTP/2 to send an empty etcd response to any unary call. Its response times follow a known
+//! It implements just enough HTTP/2 to send a minimal etcd response to any unary call. Its response times follow a known
 //! model, so the generator's results can be verified.
 
 use ::http2::frame::{self, HEAD_BYTES, Head, flag, kind, setting};
@@ -234,8 +234,8 @@ impl ClientConnection<'_> {
 
     /// Writes the responses that are due, as far as the client's flow-control windows allow.
     fn answer(&mut self) {
-        // gRPC's prefix, and an etcd response header with revision 7.
-        const MESSAGE: [u8; 9] = [0, 0, 0, 0, 4, 0x0a, 2, 0x18, 7];
+        // gRPC's prefix, and an etcd response header with revision 7, and a key with that mod revision.
+        const MESSAGE: [u8; 13] = [0, 0, 0, 0, 8, 0x0a, 2, 0x18, 7, 0x12, 2, 0x18, 7];
         // Only indexed fields and literals that are not added to the table, so the bytes are the same for every
         // response.
         const HEADERS: &[u8] = b"\x88\x0f\x10\x10application/grpc";

@@ -3,7 +3,7 @@
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 use procfs_core::FromRead;
-use procfs_core::process::{Io, Stat};
+use procfs_core::process::{Io, Schedstat, Stat};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,6 +26,9 @@ pub struct Usage {
     pub t_s: f64,
     /// CPU time in s; 0 if the process is not visible.
     pub cpu_s: f64,
+    /// Time in s that its threads were ready, and waited for a CPU.
+    #[serde(default)]
+    pub cpu_wait_s: f64,
     /// Resident memory in MiB.
     pub memory_mib: f64,
     /// Data written to disks, in MiB.
@@ -186,6 +189,7 @@ fn find_restarted(server: &mut MonitoredServer) {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Reading {
     cpu_s: Option<f64>,
+    cpu_wait_s: Option<f64>,
     memory_mib: Option<f64>,
     written_mib: Option<f64>,
     fsyncs: Option<f64>,
@@ -210,6 +214,7 @@ impl Series {
             // The sums drop if a descendant leaves the tree. That must not look like a restart.
             let keep = |value: Option<f64>, known: Option<f64>| Some(value?.max(known.unwrap_or(0.0)));
             reading.cpu_s = keep(reading.cpu_s, self.known.cpu_s);
+            reading.cpu_wait_s = keep(reading.cpu_wait_s, self.known.cpu_wait_s);
             reading.written_mib = keep(reading.written_mib, self.known.written_mib);
         }
         self.usages.push(Usage { t_s, ..Usage::default() });
@@ -227,6 +232,7 @@ impl Series {
         };
         let known = &mut self.known;
         fill(&mut known.cpu_s, reading.cpu_s, |usage| &mut usage.cpu_s);
+        fill(&mut known.cpu_wait_s, reading.cpu_wait_s, |usage| &mut usage.cpu_wait_s);
         fill(&mut known.memory_mib, reading.memory_mib, |usage| &mut usage.memory_mib);
         fill(&mut known.written_mib, reading.written_mib, |usage| &mut usage.written_mib);
         fill(&mut known.fsyncs, reading.fsyncs, |usage| &mut usage.fsyncs);
@@ -259,6 +265,7 @@ fn read_tree(pid: u32) -> Reading {
         let (other, add) =
             (read_proc(other), |own: Option<f64>, more: Option<f64>| Some(own? + more.unwrap_or(0.0)));
         reading.cpu_s = add(reading.cpu_s, other.cpu_s);
+        reading.cpu_wait_s = add(reading.cpu_wait_s, other.cpu_wait_s);
         reading.memory_mib = add(reading.memory_mib, other.memory_mib);
         reading.written_mib = add(reading.written_mib, other.written_mib);
     }
@@ -295,13 +302,26 @@ fn read_proc(pid: u32) -> Reading {
     let kib = status
         .lines()
         .find_map(|line| line.strip_prefix("VmRSS:")?.split_whitespace().next()?.parse::<f64>().ok());
+    // On Linux, these times are in hundredths of a second on all platforms of Rust's std.
+    let cpu_s = ticks.map(|ticks| ticks as f64 / 100.0);
     Reading {
-        // On Linux, these times are in hundredths of a second on all platforms of Rust's std.
-        cpu_s: ticks.map(|ticks| ticks as f64 / 100.0),
+        cpu_s,
+        cpu_wait_s: cpu_s.map(|cpu_s| cpu_wait_s(pid, cpu_s)),
         memory_mib: kib.map(|kib| kib / 1024.0),
         written_mib: Io::from_file(format!("/proc/{pid}/io")).ok().map(|io| io.write_bytes as f64 / MIB),
         ..Reading::default()
     }
+}
+
+/// The time that a process with this CPU time has waited for a CPU. The kernel forgets the waits of ended threads, which are
+/// taken to be like those of the others. Source: the kernel's sched-stats.rst.
+fn cpu_wait_s(pid: u32, cpu_s: f64) -> f64 {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let stats = threads.filter_map(|thread| Schedstat::from_file(thread.path().join("schedstat")).ok());
+    let [ran_s, waited_s] = stats.fold([0.0; 2], |[ran_s, waited_s], stat| {
+        [ran_s + stat.sum_exec_runtime as f64 / 1e9, waited_s + stat.run_delay as f64 / 1e9]
+    });
+    if ran_s > 0.0 { waited_s * (cpu_s / ran_s).max(1.0) } else { 0.0 }
 }
 
 /// Reads the metrics page that etcd serves on its client address.

@@ -1,6 +1,7 @@
 //! Generates operations, and encodes them as requests.
 
-use super::http2::{Answer, Method};
+use super::http2::{Answer, Failure, Method};
+use super::interval::Interval;
 use super::keys::Keys;
 use super::mix::{Action, Workload};
 use super::part::Part;
@@ -8,6 +9,7 @@ use super::request::{self, RangeOptions};
 use super::stamp::Stamp;
 use super::trace::Act;
 use super::values::Values;
+use super::written::Written;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashMap;
@@ -39,11 +41,23 @@ pub(super) struct Token {
     pub node: u16,
     /// Index of the call in the recorded history; 0 if it is not recorded.
     pub trace: u32,
+    /// Whether the store had acknowledged a write of the key when the operation began.
+    pub must_exist: bool,
 }
 
 impl Token {
     pub(super) fn first(op: u8, key: u64, due_ns: u64, now_ns: u64) -> Token {
-        Token { due_ns, sent_ns: now_ns, call_ns: now_ns, key, op, calls: 0, node: 0, trace: 0 }
+        Token {
+            due_ns,
+            sent_ns: now_ns,
+            call_ns: now_ns,
+            key,
+            op,
+            calls: 0,
+            node: 0,
+            trace: 0,
+            must_exist: false,
+        }
     }
 }
 
@@ -64,15 +78,16 @@ pub(super) struct KeySpace {
     count: AtomicU64,
     part: Part,
     sweep: Option<Arc<Sweep>>,
+    written: Written,
 }
 
 impl KeySpace {
     pub(super) fn new(count: u64) -> KeySpace {
-        KeySpace::of_part(count, Part::WHOLE, None)
+        KeySpace::of_part(count, Part::WHOLE, None, Written::default())
     }
 
-    pub(super) fn of_part(count: u64, part: Part, sweep: Option<Arc<Sweep>>) -> KeySpace {
-        KeySpace { next: AtomicU64::new(count), count: AtomicU64::new(count), part, sweep }
+    pub(super) fn of_part(count: u64, part: Part, sweep: Option<Arc<Sweep>>, written: Written) -> KeySpace {
+        KeySpace { next: AtomicU64::new(count), count: AtomicU64::new(count), part, sweep, written }
     }
 }
 
@@ -161,6 +176,43 @@ impl Source {
 
     pub(super) fn action(&self, op: u8) -> Action {
         self.workload.mix.0[usize::from(op)].0
+    }
+
+    /// The token of an operation's first call.
+    pub(super) fn token(&self, op: u8, key: u64, due_ns: u64, now_ns: u64) -> Token {
+        let written = &self.space.written;
+        let may_lag = self.action(op) == Action::GetSerializable;
+        let must_exist = if may_lag { written.is_preloaded(key) } else { written.contains(key) };
+        Token { must_exist, ..Token::first(op, key, due_ns, now_ns) }
+    }
+
+    /// Counts a read as a hit or a miss, and notes a write. A miss of a key that must exist fails the operation.
+    pub(super) fn on_answer(
+        &self,
+        token: &Token,
+        answer: Answer,
+        interval: &mut Interval,
+    ) -> Result<Answer, Failure> {
+        let is_first_of_pair = token.calls.is_multiple_of(2);
+        match self.action(token.op) {
+            Action::Get | Action::GetSerializable | Action::Scan | Action::List => {}
+            Action::ReadModifyWrite | Action::Stm if is_first_of_pair => {}
+            // A conditional write fails only if the key exists.
+            Action::Put | Action::Insert | Action::ReadModifyWrite | Action::Stm | Action::Update => {
+                self.space.written.insert(token.key);
+                return Ok(answer);
+            }
+            Action::Count | Action::Delete | Action::TxnPut | Action::Event => return Ok(answer),
+        }
+        let is_hit = answer.mod_revision != 0;
+        interval.count_read(token.op, is_hit);
+        if is_hit || !token.must_exist {
+            return Ok(answer);
+        }
+        interval
+            .error
+            .get_or_insert_with(|| format!("a read missed key {}, which the bench had written", token.key));
+        Err(Failure::Missing)
     }
 
     /// Restricts all values to characters that JSON strings hold without escapes.
@@ -384,6 +436,26 @@ mod tests {
         assert_eq!(update.known_revisions[&7], 4);
         assert_eq!(update.follow_up(&token(1), &Answer { number: 1, ..answer }), None);
         assert_eq!(update.known_revisions[&7], 9);
+    }
+
+    #[test]
+    fn miss_fails_only_after_an_acknowledged_write() {
+        let workload = Workload { mix: "get,put".parse().unwrap(), ..Workload::named("mix").unwrap() };
+        let space = KeySpace::of_part(100, Part::WHOLE, None, Written::at_any_time(10));
+        let source = Source::new(Arc::new(workload), Arc::new(space), 5, 0, 1);
+        let mut interval = Interval::new(0, 2);
+        let mut answer = |token: Token, mod_revision| {
+            source.on_answer(&token, Answer { mod_revision, ..Answer::default() }, &mut interval).err()
+        };
+        let read = |key| source.token(0, key, 0, 0);
+        assert_eq!(answer(read(9), 0), Some(Failure::Missing));
+        let concurrent = read(70);
+        assert_eq!(answer(source.token(1, 70, 0, 0), 0), None);
+        assert_eq!(answer(concurrent, 0), None);
+        assert_eq!(answer(read(70), 0), Some(Failure::Missing));
+        assert_eq!(answer(read(70), 4), None);
+        assert_eq!(answer(read(71), 0), None);
+        assert_eq!((interval.tallies[0].hits, interval.tallies[0].misses), (1, 4));
     }
 
     #[test]

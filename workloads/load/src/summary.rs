@@ -86,6 +86,11 @@ pub struct OpSummary {
     pub refused: Quantiles,
     /// Total size of the response messages, in bytes.
     pub answer_bytes: u64,
+    /// Number of reads that found their key, and that did not. Releases before 0.3.0 have not counted them.
+    #[serde(default)]
+    pub hits: u64,
+    #[serde(default)]
+    pub misses: u64,
 }
 
 impl OpSummary {
@@ -99,6 +104,8 @@ impl OpSummary {
             service: Quantiles::of(&tally.service),
             refused: tally.refused().map(Quantiles::of).unwrap_or_default(),
             answer_bytes: tally.answer_bytes,
+            hits: tally.hits,
+            misses: tally.misses,
         }
     }
 }

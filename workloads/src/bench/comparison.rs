@@ -124,21 +124,16 @@ impl System {
     }
 }
 
-/// The outcomes of a comparison that make the command fail.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The results of figures that rule out `valid`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Gate {
-    Open,
     Worse,
     WorseOrUndecided,
 }
 
 impl Gate {
-    pub(crate) fn of(fail_on_regression: Option<f64>, fail_on_undecided: bool) -> Gate {
-        match (fail_on_regression, fail_on_undecided) {
-            (_, true) => Gate::WorseOrUndecided,
-            (Some(_), false) => Gate::Worse,
-            (None, false) => Gate::Open,
-        }
+    pub(crate) fn of(fail_on_undecided: bool) -> Gate {
+        if fail_on_undecided { Gate::WorseOrUndecided } else { Gate::Worse }
     }
 }
 
@@ -169,6 +164,13 @@ impl Figures {
 
     fn timings(&mut self) -> impl Iterator<Item = &mut Comparison> {
         self.metrics.iter_mut().chain(self.latencies.iter_mut().map(|one| &mut one.comparison))
+    }
+
+    fn leave_timings_open(&mut self) {
+        for metric in self.timings() {
+            metric.verdict = Verdict::Undecided;
+            metric.interval = (0.0, f64::INFINITY);
+        }
     }
 
     fn regressions(&self) -> Vec<String> {
@@ -216,7 +218,6 @@ impl Figures {
 pub(crate) struct Compared {
     pub before: String,
     pub after: String,
-    /// The outcome, whatever the gate.
     pub verdict: Conclusion,
     pub sentence: String,
     #[serde(flatten)]
@@ -248,16 +249,32 @@ struct Findings {
 impl Compared {
     /// For benches that have run at any time.
     pub(crate) fn of_benches(before: &System, after: &System, rules: Rules, gate: Gate) -> Compared {
-        let sides = [before, after];
+        let is_repeated = before.entries.len() > 1 && after.entries.len() > 1;
+        Compared::of_stored([before, after], is_repeated, rules, gate)
+    }
+
+    /// For a bench of a trend against the first one. The other benches show how much runs differ, so a regression counts only if
+    /// the trend has one too.
+    pub(crate) fn of_trend(sides: [&System; 2], has_worsened: bool, rules: Rules, gate: Gate) -> Compared {
+        let compared = Compared::of_stored(sides, true, rules, gate);
+        if compared.verdict == Conclusion::Anomaly && !has_worsened {
+            return Compared::of_benches(sides[0], sides[1], rules, gate);
+        }
+        compared
+    }
+
+    fn of_stored(sides: [&System; 2], is_repeated: bool, rules: Rules, gate: Gate) -> Compared {
         let mut figures = Figures::new(compare, sides.map(System::runs), rules);
         let mut remedy = "run longer, compare more runs, or allow a larger share".to_owned();
-        if let [Some(one), Some(other)] = sides.map(System::others_share)
+        if !is_repeated {
+            figures.leave_timings_open();
+            remedy = "a single bench does not show how much runs differ, so name several of each system, as in A1,A2,A3 B1,B2,B3, or use \
+                      `assay bench --vs`"
+                .to_owned();
+        } else if let [Some(one), Some(other)] = sides.map(System::others_share)
             && (one - other).abs() > OTHERS_DIFFERENCE_MAX
         {
-            for metric in figures.timings() {
-                metric.verdict = Verdict::Undecided;
-                metric.interval = (0.0, f64::INFINITY);
-            }
+            figures.leave_timings_open();
             let [one, other] = [one, other].map(|share| share * 100.0);
             remedy = format!(
                 "other programs took {one:.0} % and {other:.0} % of the machine, so alternate the runs with `assay bench --vs`"
@@ -386,13 +403,12 @@ pub(crate) fn flaws(compared: &[Compared]) -> impl Iterator<Item = &String> {
     compared.iter().flat_map(|one| &one.flaws).collect::<BTreeSet<_>>().into_iter().take(FLAWS_SHOWN)
 }
 
-/// The check that gives the exit status. An open gate lets every outcome pass, but no run that is not valid.
-pub(crate) fn judge(compared: &[Compared], gate: Gate) -> Check {
+/// The check that gives the exit status.
+pub(crate) fn judge(compared: &[Compared]) -> Check {
     let mut check = Check { name: "comparison".to_owned(), verdict: Conclusion::Valid, ..Check::default() };
     for Compared { before, after, verdict, sentence, .. } in compared {
         let sentence = format!("{after} against {before}: {sentence}");
         match verdict {
-            _ if gate == Gate::Open => continue,
             Conclusion::Valid => {}
             Conclusion::Unknown => check.reasons.push(sentence),
             Conclusion::Anomaly => check.anomalies.push(Anomaly {
@@ -416,7 +432,7 @@ pub(super) mod tests {
     use load::{Collected, Interval, Journal, rewrite_results};
     use std::time::UNIX_EPOCH;
 
-    const GATES: [Gate; 3] = [Gate::Open, Gate::Worse, Gate::WorseOrUndecided];
+    const GATES: [Gate; 2] = [Gate::Worse, Gate::WorseOrUndecided];
 
     /// Stores and reads a bench of 20 s. The rate of its gets varies by `noise`, and `failed` in 30 of its puts fail.
     pub(crate) fn bench(rate: u64, noise: u64, failed: u64) -> Entry {
@@ -456,26 +472,39 @@ pub(super) mod tests {
         new: fn(&System, &System, Rules, Gate) -> Compared,
         before: &System,
         after: &System,
-    ) -> [u8; 3] {
-        GATES.map(|gate| judge(&[new(before, after, Rules::default(), gate)], gate).verdict.exit_code())
+    ) -> [u8; 2] {
+        GATES.map(|gate| judge(&[new(before, after, Rules::default(), gate)]).verdict.exit_code())
     }
 
     #[test]
     fn gate_decides_which_outcomes_fail() {
         let base = bench(10_000, 1, 0);
         for (after, expected) in [
-            (base.clone(), [0, 0, 0]),
-            (bench(5000, 1, 0), [0, 1, 1]),
-            (bench(13_000, 1, 30), [0, 1, 1]),
-            (bench(2000, 8000, 0), [0, 3, 3]),
-            (flawed(&bench(5000, 1, 0)), [3, 3, 3]),
-            (Entry { miss: Some("too many errors".to_owned()), ..base.clone() }, [3, 3, 3]),
+            (base.clone(), [0, 0]),
+            (bench(5000, 1, 0), [1, 1]),
+            (bench(13_000, 1, 30), [1, 1]),
+            (flawed(&bench(5000, 1, 0)), [3, 3]),
+            (Entry { miss: Some("too many errors".to_owned()), ..base.clone() }, [3, 3]),
         ] {
             assert_eq!(
-                statuses(Compared::of_benches, &system(&[(&base, 1)]), &system(&[(&after, 1)])),
+                statuses(Compared::of_benches, &system(&[(&base, 4)]), &system(&[(&after, 4)])),
                 expected
             );
         }
+    }
+
+    #[test]
+    fn single_benches_decide_no_timing_unless_a_trend_confirms_it() {
+        let [fast, slow] = [10_000, 5000].map(|rate| system(&[(&bench(rate, 1, 0), 1)]));
+        for after in [&fast, &slow] {
+            assert_eq!(statuses(Compared::of_benches, &fast, after), [3, 3]);
+        }
+        let in_trend = |after, has_worsened| {
+            Compared::of_trend([&fast, after], has_worsened, Rules::default(), Gate::Worse)
+                .verdict
+                .exit_code()
+        };
+        assert_eq!([in_trend(&fast, false), in_trend(&slow, false), in_trend(&slow, true)], [0, 3, 1]);
     }
 
     #[test]
@@ -483,8 +512,8 @@ pub(super) mod tests {
         let [fast, slow] = [10_000, 5000].map(|rate| bench(rate, 1, 0));
         let base = system(&[(&fast, 6)]);
         for new in [Compared::of_benches, Compared::of_rounds] {
-            assert_eq!(statuses(new, &base, &system(&[(&slow, 5), (&flawed(&slow), 1)])), [3, 1, 1]);
-            assert_eq!(statuses(new, &base, &system(&[(&fast, 1), (&flawed(&slow), 5)])), [3; 3]);
+            assert_eq!(statuses(new, &base, &system(&[(&slow, 5), (&flawed(&slow), 1)])), [1, 1]);
+            assert_eq!(statuses(new, &base, &system(&[(&fast, 1), (&flawed(&slow), 5)])), [3; 2]);
         }
     }
 
@@ -496,7 +525,7 @@ pub(super) mod tests {
                 &before,
                 &system(&[(&bench(20_000, 1, failed), 5)]),
                 Rules::default(),
-                Gate::Open,
+                Gate::Worse,
             );
             assert_eq!(compared.figures.with(Verdict::Better).is_empty(), !is_better, "{compared:?}");
         }
@@ -504,17 +533,17 @@ pub(super) mod tests {
 
     #[test]
     fn busier_machine_is_no_regression() {
-        let on = |rate, share| system(&[(&Entry { others_share: Some(share), ..bench(rate, 1, 0) }, 1)]);
-        assert_eq!(statuses(Compared::of_benches, &on(10_000, 0.05), &on(5000, 0.6)), [0, 3, 3]);
+        let on = |rate, share| system(&[(&Entry { others_share: Some(share), ..bench(rate, 1, 0) }, 4)]);
+        assert_eq!(statuses(Compared::of_benches, &on(10_000, 0.05), &on(5000, 0.6)), [3, 3]);
     }
 
     #[test]
     fn lag_in_rounds_hides_no_regression_and_gives_no_pass() {
         let late = |rate| Entry { lag: Some("late".to_owned()), ..bench(rate, 1, 0) };
         let base = system(&[(&late(10_000), 5)]);
-        assert_eq!(statuses(Compared::of_rounds, &base, &system(&[(&late(5000), 5)])), [0, 1, 1]);
-        assert_eq!(statuses(Compared::of_rounds, &base, &base), [0, 3, 3]);
-        assert_eq!(statuses(Compared::of_rounds, &system(&[(&bench(10_000, 1, 0), 5)]), &base), [0, 0, 0]);
+        assert_eq!(statuses(Compared::of_rounds, &base, &system(&[(&late(5000), 5)])), [1, 1]);
+        assert_eq!(statuses(Compared::of_rounds, &base, &base), [3, 3]);
+        assert_eq!(statuses(Compared::of_rounds, &system(&[(&bench(10_000, 1, 0), 5)]), &base), [0, 0]);
     }
 
     /// A run of a round whose adapter was the limit. It has this outcome of its due rate.

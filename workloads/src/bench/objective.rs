@@ -104,6 +104,7 @@ impl Session<'_> {
             // Each attempt logs in and looks for the leader anew. Adapters stay, since they may still owe answers.
             let mut generator = self.generator(&self.first, started, None)?;
             let plan = &mut generator.bench.plan;
+            plan.is_preloaded = plan.workload.preload && route.is_some();
             Arc::make_mut(&mut plan.workload).preload &= route.is_none();
             plan.load = Load::Open { shape: Shape::Constant { per_s: rate }, arrivals };
             if !longer {

@@ -113,6 +113,7 @@ impl<'a> Session<'a> {
         let mut bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
         bench.plan.interval =
             self.args.objective().as_ref().and_then(Slo::interval).unwrap_or(bench.plan.interval);
+        bench.plan.reads_may_lag = started.level().is_some_and(|level| level != "linearizable");
         let stop = Arc::clone(&self.is_stopped);
         let show = Box::new(self.show(turn));
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };

@@ -5,7 +5,7 @@ use crate::bench::report as shown;
 use crate::bench::request::{flag_of, share};
 use crate::bench::trend::{Point, Trend};
 use judge::Conclusion;
-use load::statistics::{Rules, Run};
+use load::statistics::{Change, Rules, Run};
 use report::inert_line;
 use run::failure::Failure;
 use run::output::{print, print_json};
@@ -32,11 +32,11 @@ pub(super) struct CompareArgs {
     /// Accepted probability of a false alarm.
     #[arg(long, value_name = "P", default_value_t = 0.01)]
     alpha: f64,
-    /// Exit with 1 if the throughput, or the latency or the errors of any kind of operation, are worse by this share, such as 5%, and
-    /// with 3 if that is not ruled out.
+    /// Exit with 1 if the throughput, or the latency or the errors of any kind of operation, are worse by this share, and with 3 if
+    /// that is not ruled out [default: --min-effect].
     #[arg(long, value_name = "SHARE", value_parser = share)]
     fail_on_regression: Option<f64>,
-    /// Exit with 3 if anything is undecided, and with 1 if anything is worse.
+    /// Exit with 3 if any figure is undecided.
     #[arg(long)]
     fail_on_undecided: bool,
     /// Output format.
@@ -53,25 +53,29 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
         effect_min: args.fail_on_regression.unwrap_or(args.min_effect),
         ..Rules::default()
     };
-    let gate = Gate::of(args.fail_on_regression, args.fail_on_undecided);
+    let gate = Gate::of(args.fail_on_undecided);
     let (systems, points) = read(&args.dirs)?;
     let (first, others) = systems.split_first().expect("clap asks for two");
-    let mut compared: Vec<Compared> =
-        others.iter().map(|other| Compared::of_benches(first, other, rules, gate)).collect();
-    let check = comparison::judge(&compared, gate);
-    let [text, page] = if let [only] = &compared[..] {
-        [
-            shown::comparison::text(only, &check),
-            shown::comparison_page::page(only, [first, &others[0]], &check, ""),
-        ]
-    } else {
-        let trend = Trend::new(points, rules);
+    let trend = (others.len() > 1).then(|| Trend::new(points, rules));
+    let compare = |other| match &trend {
+        Some(trend) => {
+            Compared::of_trend([first, other], trend.changes.iter().any(Change::is_worse), rules, gate)
+        }
+        None => Compared::of_benches(first, other, rules, gate),
+    };
+    let mut compared: Vec<Compared> = others.iter().map(compare).collect();
+    let check = comparison::judge(&compared);
+    let [text, page] = if let Some(trend) = &trend {
         for one in &mut compared {
             let own = trend.changes.iter().filter(|change| trend.points[change.at].name == one.after);
             one.changed = own.map(|change| change.figure.to_string()).collect();
         }
-        let verdict = (gate != Gate::Open || check.verdict != Conclusion::Valid).then_some(check.verdict);
-        [shown::trend::text(&trend, &check, verdict), shown::trend::page(&trend, &check, verdict)]
+        [shown::trend::text(trend, &check), shown::trend::page(trend, &check)]
+    } else {
+        [
+            shown::comparison::text(&compared[0], &check),
+            shown::comparison_page::page(&compared[0], [first, &others[0]], &check, ""),
+        ]
     };
     let path = Path::new(run::out::RESULTS).join(PAGE);
     let report = match run::out::results().and_then(|_| secrets::write(&path, page)) {

@@ -59,13 +59,10 @@ fn notes_of_a_release_without_facts_become_facts() {
 #[test]
 fn benches_compare() {
     let dir = unpacked();
-    // The generator was late in the first and in the last bench, so their comparisons are `unknown`.
-    for (benches, status) in [
-        ("2f37a6e/bench 2f37a6e/bench", 3),
-        ("64fcb07/bench 0.1.0/bench", 0),
-        ("0.1.0/workers 0.1.0/workers", 3),
-    ] {
-        dir.run(&format!("compare {benches}")).exits(status).prints("throughput");
+    // Single benches decide nothing, so their comparisons are `unknown`.
+    for benches in ["2f37a6e/bench 2f37a6e/bench", "64fcb07/bench 0.1.0/bench", "0.1.0/workers 0.1.0/workers"]
+    {
+        dir.run(&format!("compare {benches}")).exits(3).prints("throughput");
     }
 }
 

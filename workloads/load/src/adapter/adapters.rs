@@ -14,7 +14,7 @@ use crate::interval::Interval;
 use crate::mix::{Action, Workload};
 use crate::part::Part;
 use crate::resources::FindProcess;
-use crate::source::{KeySpace, Source};
+use crate::source::Source;
 use crate::summary::BenchResults;
 use crate::trace::Tracer;
 use parking_lot::{Mutex, MutexGuard};
@@ -127,8 +127,7 @@ impl Adapters {
         let generator = match requests {
             Some(requests) => Generator::Own(&mut **requests),
             None => {
-                let space =
-                    Arc::new(KeySpace::of_part(plan.workload.key_count, Part::WHOLE, plan.sweep.clone()));
+                let space = plan.key_space(Part::WHOLE);
                 let source = Source::new(Arc::clone(&plan.workload), space, plan.seed, 0, 1);
                 Generator::LinKv(Box::new(LinKv::new(source)))
             }

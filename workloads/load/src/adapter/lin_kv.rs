@@ -2,6 +2,7 @@
 
 use super::message::{Body, KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, push_number};
 use crate::http2::{Answer, Failure};
+use crate::interval::Interval;
 use crate::mix::{Action, Kind, Workload};
 use crate::source::{CALLS_MAX, Source, Token};
 
@@ -73,7 +74,7 @@ impl LinKv {
 
     pub(super) fn draw(&mut self, due_ns: u64, now: u64) -> (Token, Request<'static>) {
         let (op, key) = self.source.choose();
-        let token = Token::first(op, key, due_ns, now);
+        let token = self.source.token(op, key, due_ns, now);
         (token, Request::of(self.source.action(op), &token))
     }
 
@@ -102,6 +103,16 @@ impl LinKv {
         }
         out.extend_from_slice(value.get(out.len() - start..).unwrap_or_default());
         out.push(b'"');
+    }
+
+    /// See [`Source::on_answer`].
+    pub(super) fn count(
+        &self,
+        token: &Token,
+        answer: Answer,
+        interval: &mut Interval,
+    ) -> Result<Answer, Failure> {
+        self.source.on_answer(token, answer, interval)
     }
 
     /// Judges the answer to a call. Also returns the operation's next call, if it needs one.

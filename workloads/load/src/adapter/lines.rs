@@ -266,7 +266,7 @@ impl<'a> Lines<'a> {
     }
 
     fn answer(&mut self, ledger: &mut Ledger, call: &Call, line: &[u8], reply: &Reply<'_>, now: u64) {
-        let (outcome, next) = match &mut self.generator {
+        let (outcome, mut next) = match &mut self.generator {
             Generator::LinKv(lin_kv) => lin_kv.answer(&call.token, &reply.body),
             Generator::Own(requests) => {
                 let fits = requests.complete(call.client, Reply::raw_body(line));
@@ -282,6 +282,12 @@ impl<'a> Lines<'a> {
         let link = &mut self.links[call.node];
         link.in_flight -= 1;
         complete(&mut self.tracer, &call.token, &outcome);
+        let outcome = match &self.generator {
+            Generator::LinKv(lin_kv) => {
+                outcome.and_then(|answer| lin_kv.count(&call.token, answer, &mut ledger.interval))
+            }
+            Generator::Own(_) => outcome,
+        };
         if let (Err(failure), None) = (outcome, &ledger.interval.error) {
             let text = match failure {
                 Failure::Malformed => format!("the answer does not fit its request: {}", quote(line)),
@@ -289,7 +295,7 @@ impl<'a> Lines<'a> {
             };
             ledger.interval.error = Some(format!("{}: {text}", link.name));
         }
-        match next {
+        match next.take_if(|_| outcome.is_ok()) {
             Some((token, request)) => {
                 self.send(Call { token: Token { call_ns: now, trace: 0, ..token }, ..*call }, request);
             }

@@ -202,6 +202,20 @@ fn recorded_history_shows_lost_writes() {
 }
 
 #[test]
+fn read_that_misses_a_written_key_fails() {
+    for (mix, is_preloaded) in [("get", true), ("rmw", true), ("stm", true), ("get,put", false)] {
+        let (adapters, _) = store(0);
+        let sum = run(&adapters, &Plan { is_preloaded, ..plan(mix, Size::Constant(8), 1, 100) });
+        let missing = sum.all().errors.get(&crate::http2::Failure::Missing).copied().unwrap_or(0);
+        assert!(
+            missing > 30 && sum.all().misses >= missing && sum.all().hits == 0,
+            "{mix}: {:?}",
+            errors(&sum)
+        );
+    }
+}
+
+#[test]
 fn loads_that_need_the_api_of_etcd_are_refused() {
     let fits = |name: &&str| Adapters::check(&Workload::named(name).unwrap()).is_ok();
     let fitting: Vec<&str> = Workload::NAMES.iter().map(|(name, _)| *name).filter(fits).collect();

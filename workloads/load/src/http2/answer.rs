@@ -36,6 +36,8 @@ pub enum Failure {
     Deadline,
     /// The call was not sent in time, because no connection had capacity.
     NotSent,
+    /// A read did not find a key whose write the store had acknowledged.
+    Missing,
 }
 
 impl Failure {
@@ -84,8 +86,23 @@ impl Failure {
     }
 
     /// The failures that end a wait: for the answer, for a connection, or inside the store. Any other one is a refusal.
-    pub(crate) const TIMEOUTS: [Failure; 4] =
-        [Failure::Deadline, Failure::NotSent, Failure::Status(4), Failure::Status(Failure::ADAPTER_BASE)];
+    /// An adapter reports its own timeout with code 13.
+    pub(crate) const TIMEOUTS: [Failure; 5] = [
+        Failure::Deadline,
+        Failure::NotSent,
+        Failure::Status(4),
+        Failure::Status(Failure::ADAPTER_BASE),
+        Failure::Status(Failure::ADAPTER_BASE + 13),
+    ];
+
+    /// Whether a failure of this [kind](Failure::kind) came before the deadline, and the store may still work on the request.
+    pub(crate) fn is_cut_short(kind: &str) -> bool {
+        // 504 is the timeout of a gateway. Adapters' own codes leave the outcome open, as in Maelstrom.
+        let others = [Failure::Lost, Failure::Http(504)];
+        let mut known = Failure::TIMEOUTS.iter().chain(&others);
+        kind.starts_with("code-")
+            || known.any(|one| !matches!(one, Failure::Deadline | Failure::NotSent) && one.kind() == kind)
+    }
 
     /// Name of the error kind in results.
     pub fn kind(self) -> String {
@@ -106,13 +123,14 @@ impl Failure {
             Failure::Lost => "connection-lost".to_owned(),
             Failure::Deadline => "client-deadline".to_owned(),
             Failure::NotSent => "not-sent".to_owned(),
+            Failure::Missing => "key-missing".to_owned(),
         }
     }
 
     /// Whether the call definitely had no effect, and never will.
     pub(crate) fn is_without_effect(self) -> bool {
         match self {
-            Failure::Unprocessed | Failure::NotSent => true,
+            Failure::Unprocessed | Failure::NotSent | Failure::Missing => true,
             Failure::Status(status) if status >= Failure::ADAPTER_BASE => {
                 let code = status - Failure::ADAPTER_BASE;
                 Failure::ADAPTER_CODES.iter().any(|(known, _, is_definite)| *known == code && *is_definite)

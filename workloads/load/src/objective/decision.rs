@@ -1,5 +1,6 @@
 //! The input of the judge, and its decision on one objective.
 
+use super::overload::overload;
 use crate::flaw::{Flaw, FlawKind};
 use crate::outage::Timeline;
 use crate::summary::BenchResults;
@@ -71,6 +72,19 @@ impl Decision {
             self.outcome = Outcome::Undecided;
             self.remarks =
                 vec!["but operations waited for --in-flight, so raise it or leave it out".to_owned()];
+        }
+        self
+    }
+
+    /// For a miss that other programs can explain, because they took the CPU from the store.
+    pub(super) fn blame_machine(mut self, results: &BenchResults) -> Decision {
+        if self.outcome == Outcome::Missed
+            && self.despite < Despite::Overhead
+            && let Some(cause) = overload(results)
+        {
+            self.outcome = Outcome::Undecided;
+            self.remarks =
+                vec![format!("but the machine was overloaded: {cause}; free it, and measure again")];
         }
         self
     }

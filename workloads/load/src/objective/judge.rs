@@ -65,7 +65,7 @@ pub(super) fn judge(
             // The written objectives report the flaws.
             decision
         } else {
-            decision.weigh(measurement.flaws)
+            decision.blame_machine(results).weigh(measurement.flaws)
         };
         let sentence = [vec![figure], remarks].concat().join("; ");
         all.push(Judged { objective: objective.to_owned(), outcome, sentence, is_implied });

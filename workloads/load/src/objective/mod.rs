@@ -4,6 +4,7 @@ mod counts;
 mod decision;
 mod implied;
 mod judge;
+mod overload;
 mod periods;
 mod response_time;
 mod sample;

@@ -61,15 +61,16 @@ pub(super) fn percentile(
         response.at_ms(at.saturating_sub((share * lag.count as f64).ceil() as u64)) - lag_ms
     });
     let slow = response.count_from(limit_ms);
-    let cut_short =
+    let timed_out =
         response.count_from(deadline_ms(sample, measurement)).saturating_sub(slow).min(*unanswered);
+    let most = count + sample.cut_short;
     let figure = Figure {
         name,
         measured: response.at_ms(at),
         without_lag: without_lag.into_iter().fold(service.at_ms(rank(percent, service.len())), f64::max),
         without_queue: inside(sample, measurement)
             .map(|times| times.at_ms((percent * times.len() as f64 / 100.0) as u64)),
-        is_open: slow + cut_short > count - at,
+        is_open: slow + timed_out + sample.cut_short > most - rank(percent, most),
     };
     let mut decision = decide(&figure, limit_ms, sample, measurement);
     if decision.outcome == Outcome::Missed
@@ -94,7 +95,7 @@ pub(super) fn mean(limit_ms: f64, sample: &Sample<'_>, measurement: Measurement<
         measured,
         without_lag: service.mean_ms().max(measured - lag_ms),
         without_queue: inside(sample, measurement).map(|times| times.mean_ms()),
-        is_open: *unanswered > 0,
+        is_open: unanswered + sample.cut_short > 0,
     };
     decide(&figure, limit_ms, sample, measurement)
 }
@@ -104,14 +105,15 @@ fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Meas
     let most = if is_open { f64::INFINITY } else { measured };
     let outcome = Outcome::below(without_lag.min(measured), most, limit_ms);
     let is_bound = is_open
-        && sample.unanswered > 0
+        && sample.unanswered + sample.cut_short > 0
         && (measured < limit_ms || measured >= deadline_ms(sample, measurement));
     let at_least = if is_bound { "at least " } else { "" };
     let mut decision =
         Decision::new(outcome, format!("the {name} response time was {at_least}{measured:.3} ms"));
     let mut remark = |text: String| decision.remarks.push(text);
-    if sample.quick_failures > 0 {
-        remark(format!("{} of them failed sooner than the limit, and do not count", sample.quick_failures));
+    let refused = sample.quick_failures - sample.cut_short;
+    if refused > 0 {
+        remark(format!("{refused} of them failed sooner than the limit, and do not count"));
     }
     if sample.slow_failures > 0 {
         remark(format!("{} of them failed later than the limit, and count as slow", sample.slow_failures));
@@ -123,6 +125,11 @@ fn decide(figure: &Figure, limit_ms: f64, sample: &Sample<'_>, measurement: Meas
         Outcome::Undecided if is_of_events(sample) => {
             remark(format!("{} of them never came", sample.unanswered))
         }
+        Outcome::Undecided if sample.cut_short > 0 => remark(format!(
+            "{} of them ended early with an unknown outcome, so their time is unknown: if the adapter gave up, let it wait \
+             longer than the limit",
+            sample.cut_short
+        )),
         Outcome::Undecided => remark(format!(
             "{} of them got no answer, so their time is unknown: limit a percentile, with a --deadline above the limit",
             sample.unanswered

@@ -22,6 +22,8 @@ pub(super) struct Sample<'a> {
     pub(super) left_out: u64,
     /// Number of the errors that came sooner than the objective's limit for response times. They must not help to meet it.
     pub(super) quick_failures: u64,
+    /// Number of those whose outcome is unknown. The store may have needed any time for them.
+    pub(super) cut_short: u64,
     /// Number of the errors that came later, and so count as slow.
     pub(super) slow_failures: u64,
     /// Empty unless the objective limits them. The response times lack the quick failures.
@@ -45,6 +47,7 @@ impl<'a> Sample<'a> {
             unanswered: 0,
             left_out: 0,
             quick_failures: 0,
+            cut_short: 0,
             slow_failures: 0,
             response: Times::default(),
             service: Times::default(),
@@ -89,7 +92,11 @@ impl<'a> Sample<'a> {
         }
         self.count += count(response);
         if matches!(self.objective.bound, Bound::Percentile(..) | Bound::Mean(_) | Bound::Outage(_)) {
+            let quick_before = self.quick_failures;
             self.take_response_times(response, shortest(cell.failed, refused).collect());
+            let cut_short = op.errors.iter().filter(|(kind, _)| Failure::is_cut_short(kind));
+            self.cut_short +=
+                cut_short.map(|(_, count)| count).sum::<u64>().min(self.quick_failures - quick_before);
             // Service times serve as lower bounds, so a part of a cell gets the shortest ones.
             self.service.extend(shortest(cell.service, count(response)));
         }

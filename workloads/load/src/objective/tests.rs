@@ -370,3 +370,19 @@ fn bench_without_objectives_allows_few_errors_outside_faults() {
     assert_eq!(missed(|second, number| second == 5 || (second, number) == (2, 0)), [""; 0]);
     assert_eq!(missed(|_, number| number < 5), ["errors{put,outside-faults}<=1%"]);
 }
+
+#[test]
+fn request_with_an_unknown_outcome_meets_no_limit() {
+    fn unknown(results: &mut BenchResults) {
+        for op in results.rows.iter_mut().flat_map(|row| row.ops.values_mut()) {
+            op.errors = [(Failure::of_adapter(13).kind(), op.failed)].into();
+        }
+    }
+    let outcomes = |adjust| {
+        let text = "p50<500ms,p99<500ms,mean<500ms,errors<10%";
+        let judged = judged_with(text, &[], adjust, |_, _, number| (0, 100, number >= 2));
+        judged[..3].iter().map(|one| one.outcome).collect::<Vec<_>>()
+    };
+    assert_eq!(outcomes(|_| {}), [Met, Met, Met]);
+    assert_eq!(outcomes(unknown), [Met, Undecided, Undecided]);
+}

@@ -45,6 +45,11 @@ impl LoadClock {
 }
 
 pub(super) trait Caller {
+    /// Fails an answer that the store must not give.
+    fn judge(&self, _: &Token, answer: Answer, _: &mut Interval) -> Result<Answer, Failure> {
+        Ok(answer)
+    }
+
     fn begin(&mut self, due_ns: u64, clock: LoadClock) -> Call;
 
     /// The next call of an operation after an outcome; `None` if the operation is complete.
@@ -190,6 +195,8 @@ impl<C: Caller> Pacer<C> {
 
     fn on_outcome(&mut self, mut outcome: Outcome) {
         self.interval.error = outcome.error.take().or(self.interval.error.take());
+        outcome.result =
+            outcome.result.and_then(|answer| self.caller.judge(&outcome.token, answer, &mut self.interval));
         if let Some(call) = self.caller.follow(&outcome, self.clock) {
             self.calls.spawn_local(call);
             return;

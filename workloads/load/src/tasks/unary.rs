@@ -5,7 +5,9 @@ use super::pacer::{Call, Caller, LoadClock, Outcome};
 use crate::budget::WriteBudget;
 use crate::drive::Plan;
 use crate::http2::{Answer, Failure, Method};
-use crate::source::{KeySpace, Source, Token};
+use crate::interval::Interval;
+use crate::part::Part;
+use crate::source::{Source, Token};
 use proto::bytes_codec::BytesCodec;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -34,7 +36,7 @@ pub(super) struct Unary {
 
 impl Unary {
     pub(super) fn new(plan: &Plan, due_events: &Arc<AtomicU64>) -> Result<Unary, String> {
-        let space = Arc::new(KeySpace::new(plan.workload.key_count));
+        let space = plan.key_space(Part::WHOLE);
         let mut channels = Vec::new();
         for endpoint in plan.endpoints.iter().cycle().take(plan.connections.max(1)) {
             let mut metadata = MetadataMap::new();
@@ -90,7 +92,11 @@ impl Caller for Unary {
     fn begin(&mut self, due_ns: u64, clock: LoadClock) -> Call {
         let (op, key, method) = self.source.draw();
         let now = clock.now_ns();
-        self.call(Token::first(op, key, due_ns, now), method, clock)
+        self.call(self.source.token(op, key, due_ns, now), method, clock)
+    }
+
+    fn judge(&self, token: &Token, answer: Answer, interval: &mut Interval) -> Result<Answer, Failure> {
+        self.source.on_answer(token, answer, interval)
     }
 
     fn follow(&mut self, outcome: &Outcome, clock: LoadClock) -> Option<Call> {

@@ -77,9 +77,6 @@ pub(crate) fn text(compared: &Compared, check: &Check) -> String {
     let mut lines = vec![format!("verdict    {verdict}  {sentence}")];
     lines.extend(flaws(std::slice::from_ref(compared)).map(|flaw| format!("           {flaw}")));
     lines.extend(left_out(compared).map(|sentence| format!("note       {sentence}")));
-    if verdict > check.verdict {
-        lines.push("note       this verdict sets the exit status only with --fail-on-regression".to_owned());
-    }
     lines.push(format!("\nbefore     {}\nafter      {}", compared.before, compared.after));
     let all = [COLUMNS.map(str::to_owned)].into_iter().chain(rows(compared).map(|row| row.cells));
     lines.extend(all.map(|[name, before, after, change, interval, result]| {
@@ -99,11 +96,11 @@ mod tests {
     fn text_and_page_have_the_verdict_and_the_intervals() {
         let systems = [("a <store>", 7000), ("b", 2000)]
             .map(|(name, rate)| System { name: name.into(), entries: vec![bench(rate, 0, 0); 3] });
-        let compared = [Compared::of_rounds(&systems[0], &systems[1], Default::default(), Gate::Open)];
-        let check = judge(&compared, Gate::Open);
+        let compared = [Compared::of_rounds(&systems[0], &systems[1], Default::default(), Gate::Worse)];
+        let check = judge(&compared);
         let text = text(&compared[0], &check);
         assert!(
-            text.starts_with("verdict    anomaly  a regression of more than 5 % in throughput\nnote"),
+            text.starts_with("verdict    anomaly  a regression of more than 5 % in throughput\n\n"),
             "{text}"
         );
         assert!(text.contains("-50.0 %") && text.contains("-52.0 to -47.9 %  worse"), "{text}");
@@ -123,7 +120,7 @@ mod tests {
         for new in [Compared::of_rounds, Compared::of_benches] {
             let compared = [new(&before, &after, Default::default(), Gate::Worse)];
             assert_eq!(compared[0].sentence, "a regression of more than 5 % in p50 of put, p99 of put");
-            let check = judge(&compared, Gate::Worse);
+            let check = judge(&compared);
             for shown in [text(&compared[0], &check), page(&compared[0], [&before, &after], &check, "")] {
                 assert!(shown.contains("p99 of get"), "{shown}");
             }

@@ -1,7 +1,7 @@
 //! The results of a benchmark on one screen.
 
 use super::judged::JudgedBench;
-use super::text::{QUANTILES_HEAD, quantiles, rows_apart, throughput};
+use super::text::{QUANTILES_HEAD, quantiles, reads, rows_apart, throughput};
 use checker::render::visible;
 use judge::UNTESTED;
 use report::priority::Priority;
@@ -61,6 +61,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
         format!("{} operations on {keys} keys", check.operations)
     });
     let rows = [
+        ("reads", reads(figures)),
         ("errors", (!errors.is_empty()).then(|| errors.join(", "))),
         ("last error", figures.error.clone()),
         ("shortfall", figures.shortfall()),

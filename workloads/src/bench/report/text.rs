@@ -35,6 +35,9 @@ fn write(out: &mut String, judged: &JudgedBench, dir: &Path, colour: bool) -> Re
             writeln!(out, "{red}{count} x {name}: {kind}{plain}")?;
         }
     }
+    if let Some(reads) = reads(results) {
+        writeln!(out, "reads: {reads}")?;
+    }
     if let Some(error) = &results.error {
         writeln!(out, "{red}last error: {error}{plain}")?;
     }
@@ -128,6 +131,11 @@ pub(super) fn throughput(results: &BenchResults) -> String {
         "{:.0}/s over {:.0} s ({target}), {} failed, backlog at most {}",
         results.per_s, results.measured_s, results.all.failed, results.backlog_max
     )
+}
+
+pub(super) fn reads(results: &BenchResults) -> Option<String> {
+    let OpSummary { hits, misses, .. } = results.all;
+    (hits + misses > 0).then(|| format!("{hits} hits, {misses} misses"))
 }
 
 fn write_op(out: &mut String, name: &str, op: &OpSummary) -> std::fmt::Result {

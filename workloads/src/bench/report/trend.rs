@@ -3,7 +3,7 @@
 use super::comparison::with_unit;
 use super::page::{numbered, problems};
 use crate::bench::trend::{Point, Trend};
-use judge::{Check, Conclusion};
+use judge::Check;
 use load::statistics::{Change, Figure};
 use maud::{Html, html};
 use report::chart::{Axis, HEIGHT, Line, Scale};
@@ -49,17 +49,12 @@ fn reasons(check: &Check) -> impl Iterator<Item = &str> {
     check.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(&check.reasons).map(String::as_str)
 }
 
-/// `verdict` is that of the comparisons with the first bench, if they have one.
-pub(crate) fn text(trend: &Trend, check: &Check, verdict: Option<Conclusion>) -> String {
-    let mut lines = Vec::new();
-    if let Some(verdict) = verdict {
-        let mut reasons = reasons(check);
-        lines.push(format!(
-            "verdict    {verdict}  {}",
-            reasons.next().unwrap_or("no bench has a regression against the first one")
-        ));
-        lines.extend(reasons.map(|reason| format!("           {reason}")));
-    }
+/// `check` is that of the comparisons with the first bench.
+pub(crate) fn text(trend: &Trend, check: &Check) -> String {
+    let mut reasons = reasons(check);
+    let first = reasons.next().unwrap_or("no bench has a regression against the first one");
+    let mut lines = vec![format!("verdict    {}  {first}", check.verdict)];
+    lines.extend(reasons.map(|reason| format!("           {reason}")));
     lines.extend(sentences(trend).iter().map(|sentence| format!("trend      {sentence}")));
     lines.push(String::new());
     let rows = [COLUMNS.map(str::to_owned)].into_iter().chain(trend.points.iter().enumerate().map(cells));
@@ -69,12 +64,12 @@ pub(crate) fn text(trend: &Trend, check: &Check, verdict: Option<Conclusion>) ->
     lines.join("\n") + "\n"
 }
 
-pub(crate) fn page(trend: &Trend, check: &Check, verdict: Option<Conclusion>) -> String {
+pub(crate) fn page(trend: &Trend, check: &Check) -> String {
     let mut remarks = sentences(trend);
     let sentence = remarks.remove(0);
     let head = Head {
         kind: "trend",
-        verdict,
+        verdict: Some(check.verdict),
         sentence: &sentence,
         remarks,
         facts: vec![("benches", trend.points.len().to_string())],
@@ -137,12 +132,12 @@ mod tests {
         let points =
             [("<new>", 4, 2000, true), ("a", 1, 7000, true), ("b", 2, 7000, true), ("late", 3, 10, false)];
         let trend = Trend::new(points.map(point).into(), Default::default());
-        let text = text(&trend, &Check::default(), None);
+        let text = text(&trend, &Check::default());
         assert!(
-            text.starts_with("trend      throughput got worse at run 4, <new>: from 10000/s to 5000/s\n\n"),
+            text.contains("\ntrend      throughput got worse at run 4, <new>: from 10000/s to 5000/s\n\n"),
             "{text}"
         );
-        let page = page(&trend, &Check::default(), None);
+        let page = page(&trend, &Check::default());
         assert!(
             page.contains("run 4, &lt;new&gt;") && page.contains("late (INVALID)") && !page.contains("NaN"),
             "{page}"

@@ -100,6 +100,11 @@ impl BenchArgs {
                 "quota cacert cert key insecure-skip-tls-verify",
                 "it needs etcd's API; leave it out",
             ),
+            (
+                self.store.program.is_some() && !systems.is_empty(),
+                "latency",
+                "only the program would get it, and both systems need the same; measure each alone",
+            ),
             (adapters && self.check.is_none(), "level", "it belongs to --check"),
             (
                 self.first_system().starts_with("endpoints:"),

@@ -42,7 +42,7 @@ impl BenchArgs {
             "compose-file" if store.compose_file.is_empty() => return needs("--compose-file"),
             "compose-file" => store.compose_file = vec![file],
             "store" | "system-file" | "program" => {
-                store = request::Store::default();
+                store = request::Store { env: store.env, ..request::Store::default() };
                 match kind {
                     "store" => store.name = Some(StoreName::named(ready_store(rest)?.name.to_owned())),
                     "program" => store.program = Some(file),

@@ -44,7 +44,7 @@ impl Session<'_> {
     pub(super) fn versus(&self, other: &str, second: &Setup) -> Result<u8, Failure> {
         let usual = Rules::default();
         let rules = Rules { effect_min: self.args.fail_on_regression.unwrap_or(usual.effect_min), ..usual };
-        let gate = Gate::of(self.args.fail_on_regression, self.args.fail_on_undecided);
+        let gate = Gate::of(self.args.fail_on_undecided);
         let compare = |[before, after]: &[System; 2]| Compared::of_rounds(before, after, rules, gate);
         let begun = Instant::now();
         let mut rounds = Rounds::default();
@@ -77,7 +77,7 @@ impl Session<'_> {
             systems[1].name.push_str(" (--vs)");
         }
         let compared = [compare(&systems)];
-        let mut check = comparison::judge(&compared, gate);
+        let mut check = comparison::judge(&compared);
         if !anomalies.is_empty() {
             check.verdict = Conclusion::Anomaly;
             check.anomalies.extend(anomalies);
@@ -151,7 +151,7 @@ impl Session<'_> {
         secrets::write(self.dir.join("compare.json"), serde_json::to_vec_pretty(compared)?)?;
         let results = Results { verdict: check.verdict, checks: vec![check.clone()], ..Results::default() };
         secrets::write(self.dir.join(report::JUNIT), report::junit(&results).map_err(io::Error::other)?)?;
-        let verdict = compared.iter().map(|one| one.verdict).fold(check.verdict, Ord::max);
+        let verdict = check.verdict;
         let summary = format!("## Assay comparison: {verdict}\n\n{}\n", report::fenced(text.trim_end()));
         tell_ci(&summary);
         secrets::write(self.dir.join(report::SUMMARY), summary)
