@@ -15,7 +15,7 @@ READABLE = CURRENT | LAGGING
 # Each of their requests is a write.
 WRITE_ONLY = {"unique-ids", "lock", "consumer-group"} | QUEUES
 STATEFUL = READABLE | WRITE_ONLY
-ALL = STATEFUL | {"echo"}
+ALL = STATEFUL | {"echo", "idempotency"}
 WITH_VALUES = STATEFUL - {"unique-ids", "lock"}
 # Their answers have types of Maelstrom.
 WITH_SCHEMA = {"echo", "unique-ids", "lin-kv", "kafka"} | SETS | COUNTERS | TXNS
@@ -66,7 +66,7 @@ MISBEHAVIOURS = [
     # The drain gets each element from the node that has it, as from a consumer that prefetches.
     Row("node-forgets", QUEUES, EITHER, SPLIT, kills=True),
     Row("split-after-timeouts", QUEUES, EITHER, SPLIT, kills=True, flags="--load keys=1"),
-    Row("all-forget", STATEFUL, "anomaly", kills=True),
+    Row("all-forget", STATEFUL | {"idempotency"}, "anomaly", kills=True),
     Row("recent-writes-lost", LAGGING | TXNS | {"unique-ids", "consumer-group"}, "anomaly", kills=True),
     Row("recent-writes-lost", {"lock"}, "anomaly", kills=True, rate=300),
     Row("old-keys-read-only", {"lin-kv", "lock"} | TXNS, EITHER, "while the store took other writes|took no write", kills=True, rate=300),

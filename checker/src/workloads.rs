@@ -147,11 +147,12 @@ pub const ALL: [Workload; 37] = {
 };
 
 /// The workloads of `assay run` that are judged as one of [`ALL`] with another name.
-pub(crate) const ALIASES: [(&str, &str); 4] = [
+pub(crate) const ALIASES: [(&str, &str); 5] = [
     ("lin-kv", "register"),
     ("txn-list-append", "append"),
     ("txn-rw-register", "rw-register"),
     ("roles", "set"),
+    ("idempotency", "g-set"),
 ];
 
 /// Returns [`ALL`] and the workloads that its fixed length leaves out.

@@ -159,6 +159,11 @@ def release_for_anyone(store: Store, request: Json) -> Json:
     return store.answer({**request, "holder": store.registers.get(request["key"], request["holder"])})
 
 
+def add_without_key(store: Store, request: Json) -> Json:
+    store.value = (store.value or []) + [request["element"]]
+    return {}
+
+
 class Change(NamedTuple):
     workloads: str
     finding: str
@@ -191,7 +196,7 @@ def once_later(count: int) -> bool:
 
 
 CHANGES = {
-    "sound": Change(f"echo unique-ids {SETS} {COUNTERS} lin-kv {TXNS} kafka {QUEUES} bank lock", "valid", "", always, ignore),
+    "sound": Change(f"echo unique-ids {SETS} {COUNTERS} lin-kv {TXNS} kafka {QUEUES} bank lock idempotency", "valid", "", always, ignore),
     "crash-after-write": Change("g-set lin-kv txn-list-append kafka queue bank", "valid", WRITES, often, refuse(13, True)),
 
     "echo-cut": Change("echo", "wrong-answer", "echo", once, change_answer(lambda echo: str(echo)[:-1])),
@@ -205,6 +210,7 @@ CHANGES = {
     "element-invented": Change(SETS, "phantom-element", "read", once, change_answer(lambda found: found + [INVENTED])),
     "element-early": Change("g-set", "phantom-element", "read", once, change_answer(lambda found: found + [len(found) + 5])),
     "element-twice": Change(SETS, "duplicate-element", "read", once, change_answer(lambda found: found + found[:1])),
+    "key-ignored": Change("idempotency", "duplicate-element", "add", always, add_without_key),
     "read-lags": Change("g-set g-counter", "valid", "read", once, change_answer(lambda found: type(found)())),
 
     "addition-lost": Change(COUNTERS, "wrong-total", "add", often, change_request(lambda add: {"delta": min(add["delta"], 0)})),

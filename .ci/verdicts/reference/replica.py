@@ -14,7 +14,7 @@ import single_node
 from maelstrom import Json
 from single_node import Refusal
 
-EMPTY = {"broadcast": [], "g-set": [], "g-counter": 0, "pn-counter": 0}
+EMPTY = {"broadcast": [], "g-set": [], "idempotency": [], "g-counter": 0, "pn-counter": 0}
 
 
 def error(code: int) -> Json:

@@ -212,7 +212,8 @@ impl Store {
     /// The same for one of several workloads.
     pub fn job_at(&self, at: usize, mut settings: Settings) -> Arc<dyn Job> {
         settings.first_process = at as u64 * PROCESSES_EACH;
-        settings.has_bursts = self.subject.channel().has_bursts;
+        settings.has_bursts = self.subject.channel().has_bursts
+            || self.workloads[at].built_in().is_some_and(crate::WorkloadName::needs_races);
         self.job_of(at, self.new_workload(at), settings)
     }
 

@@ -46,7 +46,7 @@ impl Kind {
     /// Each with its name in a mix.
     pub(super) fn all(workload: WorkloadName) -> Vec<(&'static str, Kind)> {
         match workload {
-            WorkloadName::Echo | WorkloadName::UniqueIds => vec![],
+            WorkloadName::Echo | WorkloadName::UniqueIds | WorkloadName::Idempotency => vec![],
             WorkloadName::Broadcast => vec![("broadcast", Kind::Broadcast)],
             WorkloadName::GSet => vec![("add", Kind::Insert)],
             WorkloadName::GCounter | WorkloadName::PnCounter => vec![("add", Kind::Increment)],

@@ -1,6 +1,6 @@
 //! The workload of a run: a built-in one or that of a model, with its settings.
 
-use super::WorkloadName::{self, Broadcast, GCounter, GSet, PnCounter};
+use super::WorkloadName::{self, Broadcast, GCounter, GSet, Idempotency, PnCounter};
 use super::generated::Generated;
 use super::{Mix, Sender};
 use crate::model::Model;
@@ -106,7 +106,7 @@ impl Chosen {
             |is: fn(WorkloadName) -> bool| [self, other].iter().all(|one| one.built_in().is_some_and(is));
         if self.model.is_some() || other.model.is_some() {
             Some("a model takes a run of its own")
-        } else if both(|name| matches!(name, GSet | Broadcast | GCounter | PnCounter))
+        } else if both(|name| matches!(name, GSet | Broadcast | GCounter | PnCounter | Idempotency))
             || both(WorkloadName::has_levels)
         {
             Some("the store could not tell their reads apart")

@@ -26,7 +26,7 @@ pub(super) const BROADCAST: ProtocolWorkload = ProtocolWorkload {
     ..G_SET
 };
 
-struct GrowOnlySet {
+pub(super) struct GrowOnlySet {
     repeats: Repeats,
     source: Source,
     /// Type and field of the request that adds an element.
@@ -45,6 +45,12 @@ impl GrowOnlySet {
             topology: Some(mix.topology),
             ..Self::g_set(mix)
         }
+    }
+
+    pub(super) fn without_repeats(mix: &Mix) -> GrowOnlySet {
+        let mut mix = mix.clone();
+        mix.adds_per_element = None;
+        GrowOnlySet::g_set(&mix)
     }
 
     fn g_set(mix: &Mix) -> GrowOnlySet {

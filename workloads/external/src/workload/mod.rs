@@ -11,6 +11,7 @@ mod echo;
 mod file;
 mod generated;
 mod grow_only_set;
+mod idempotency;
 mod kafka;
 mod lin_kv;
 mod lock;

@@ -1,8 +1,8 @@
 //! The list of workloads.
 
 use super::{
-    Mix, ProtocolWorkload, Sender, bank, counter, echo, grow_only_set, kafka, lin_kv, lock, queue, txn,
-    unique_ids,
+    Mix, ProtocolWorkload, Sender, bank, counter, echo, grow_only_set, idempotency, kafka, lin_kv, lock,
+    queue, txn, unique_ids,
 };
 use crate::toml_file::unknown;
 use checker::Options;
@@ -52,6 +52,7 @@ workloads! {
     TotalQueue = queue::TOTAL_QUEUE,
     Bank = bank::BANK,
     Lock = lock::LOCK,
+    Idempotency = idempotency::IDEMPOTENCY,
 }
 
 impl WorkloadName {
@@ -102,6 +103,11 @@ impl WorkloadName {
     pub fn takes_level(self) -> bool {
         use WorkloadName::{Bank, Broadcast, GCounter, GSet, PnCounter};
         self.has_levels() || [Broadcast, GSet, GCounter, PnCounter, Bank].contains(&self)
+    }
+
+    /// Whether its bugs need requests that arrive together, however quickly the store answers.
+    pub(crate) fn needs_races(self) -> bool {
+        matches!(self, WorkloadName::Idempotency | WorkloadName::Bank)
     }
 
     /// Whether it has read-after-write and the session guarantees as levels.
