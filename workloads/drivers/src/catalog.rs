@@ -6,7 +6,8 @@ use crate::settings::{COMMON_VARIABLES, Settings};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-const DEFINITIONS: &[&Definition] = &[&crate::postgresql::DEFINITION, &crate::mysql::DEFINITION];
+const DEFINITIONS: &[&Definition] =
+    &[&crate::postgresql::DEFINITION, &crate::mysql::DEFINITION, &crate::http::DEFINITION];
 
 #[derive(Debug)]
 pub struct Definition {

@@ -9,6 +9,7 @@ mod catalog;
 mod driver;
 mod encryption;
 mod error;
+mod http;
 mod mysql;
 mod named;
 mod postgresql;
