@@ -145,7 +145,9 @@ class Reader:
         return text
 
     def check(self, command: str, status: int, shown: list[str], is_loose: bool) -> list[str]:
-        for _ in range(ATTEMPTS):
+        for attempt in range(ATTEMPTS):
+            if attempt:
+                print(f"RETRIED: {command.splitlines()[0]}", flush=True)
             before = set(self.folder.iterdir())
             outcome = self.execute(command)
             is_same = matches(shown, outcome.output) or (is_loose and matches_loosely(shown, outcome.output))

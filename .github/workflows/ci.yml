@@ -10,10 +10,12 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          # Lints, the model, the simulation and the tests that only compute: these are the same for every user.
+          - { name: code, group: code, image: "rust:1-bookworm" }
           # As root: real etcd, ready stores, SSH hosts, and faults of disks, system calls and clocks.
-          - { name: debian, image: "rust:1-bookworm" }
+          - { name: debian, group: machine, image: "rust:1-bookworm" }
           # As an ordinary user of the runner, which has docker for the clusters in containers.
-          - { name: runner, image: "" }
+          - { name: runner, group: machine, image: "" }
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
@@ -21,6 +23,9 @@ jobs:
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
+        with:
+          # A pull request is checked out as a merge, whose first parent is its base.
+          fetch-depth: 2
       # For actionlint.
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add rustfmt clippy
@@ -38,7 +43,9 @@ jobs:
       # Clusters in network namespaces need them open to ordinary users, or root.
       - if: matrix.image == ''
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ github.event_name == 'pull_request' && '--since HEAD^1' || '' }} ${{ matrix.group }}
+      - if: always()
+        run: sed 's/^/    /' target/gate-times.txt >>"$GITHUB_STEP_SUMMARY"
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -9,7 +9,8 @@ use std::process::Command;
 
 /// Runs a script with the gate's functions, and then the gate's end. Returns whether it passed, and its output.
 fn gate(work: &Path, touched: &str, script: &str) -> (bool, String) {
-    let setup = "source .ci/gate/records; source .ci/gate/lanes; parts_of() { echo \"part-of-$1\"; }";
+    let setup = "source .ci/gate/records; source .ci/gate/lanes
+        parts_of() { echo \"part-of-$1\"; }; groups_of() { echo \"group-of-$1\"; }";
     let output = Command::new("bash")
         .args(["-euc", &format!("{setup}\n{script}\nconclude")])
         .current_dir(root())
@@ -36,6 +37,24 @@ fn failing_command_fails_its_stage_and_the_gate() {
 fn untouched_stage_is_left_out_and_named() {
     let (passed, output) = gate(tempfile::tempdir().unwrap().path(), "part-of-good", STAGES);
     assert!(passed && output.contains("reached") && output.contains("touched them:\n  bad\n"), "{output}");
+}
+
+#[test]
+fn stage_is_chosen_by_its_name_or_group() {
+    for name in ["good", "group-of-good"] {
+        let script = format!("GATE_CHOSEN={name}; {STAGES}");
+        let (passed, output) = gate(tempfile::tempdir().unwrap().path(), "all", &script);
+        assert!(passed && output.contains("reached") && output.contains("others:\n  bad\n"), "{output}");
+    }
+}
+
+#[test]
+fn times_and_retries_are_kept() {
+    let work = tempfile::tempdir().unwrap();
+    let script = "flaky() { echo 'RETRIED: a run'; }; lane one 0 flaky; await one";
+    assert!(gate(work.path(), "all", script).0);
+    let times = fs::read_to_string(work.path().join("times")).unwrap();
+    assert!(times.contains(" s  flaky\n") && times.contains("another try:\n  flaky: a run\n"), "{times}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use crate::support::folder::Folder;
 use crate::support::program::without_python;
 
 #[test]
+#[ignore = "waits 70 s; run by .ci/nightly"]
 fn loss_is_reported_only_after_the_long_wait() {
     if without_python() {
         return;
