@@ -6,8 +6,12 @@ use crate::settings::{COMMON_VARIABLES, Settings};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-const DEFINITIONS: &[&Definition] =
-    &[&crate::postgresql::DEFINITION, &crate::mysql::DEFINITION, &crate::http::DEFINITION];
+const DEFINITIONS: &[&Definition] = &[
+    &crate::postgresql::DEFINITION,
+    &crate::mysql::DEFINITION,
+    &crate::http::DEFINITION,
+    &crate::redis::DEFINITION,
+];
 
 #[derive(Debug)]
 pub struct Definition {

@@ -13,6 +13,7 @@ mod http;
 mod mysql;
 mod named;
 mod postgresql;
+mod redis;
 mod request;
 mod serve;
 mod session;

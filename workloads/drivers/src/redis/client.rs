@@ -1,0 +1,131 @@
+//! A client, and the records of benches.
+
+use super::connection::info_field;
+use super::errors::checked;
+use super::resp::Reply;
+use super::shards::{Access, Shards};
+use super::workloads::{self, not_found};
+use crate::driver::{Client, Operation, Usage};
+use crate::error::{Error, ErrorKind};
+use crate::request::Request;
+use async_trait::async_trait;
+use core::fmt::NumBuffer;
+use serde_json::Value;
+
+pub(super) struct RedisClient {
+    shards: Shards,
+    key: RecordKey,
+    /// The latest named command.
+    words: Vec<Vec<u8>>,
+}
+
+/// Builds the keys of records without an allocation.
+struct RecordKey {
+    text: String,
+    prefix_bytes: usize,
+}
+
+impl RecordKey {
+    fn of(&mut self, key: u64) -> &str {
+        self.text.truncate(self.prefix_bytes);
+        self.text.push_str(key.format_into(&mut NumBuffer::new()));
+        &self.text
+    }
+}
+
+impl RedisClient {
+    pub(super) fn new(shards: Shards) -> RedisClient {
+        let text = format!("{}:record:", shards.topology.settings.namespace);
+        RedisClient { shards, key: RecordKey { prefix_bytes: text.len(), text }, words: Vec::new() }
+    }
+
+    /// Redis keeps its keys in no order. But those of a bench are consecutive numbers, so each shard gets a pipeline of reads.
+    async fn scan(&mut self, first: u64, count: u64) -> Result<usize, Error> {
+        let keys = first..first + count;
+        let owners = keys.clone().map(|key| self.shards.shard_of(self.key.of(key).as_bytes()));
+        let owners: Vec<usize> = owners.collect::<Result<_, _>>()?;
+        let mut bytes = 0;
+        for shard in (0..self.shards.count()).filter(|shard| owners.contains(shard)) {
+            let connection = self.shards.connection(shard).await?;
+            let mut sent = 0;
+            for (key, _) in keys.clone().zip(&owners).filter(|(_, owner)| **owner == shard) {
+                connection.push(&["GET", self.key.of(key)]);
+                sent += 1;
+            }
+            let mut replies = connection.exchange(sent).await?;
+            while !replies.is_empty() {
+                bytes += size(&checked(Reply::take(&mut replies)?)?);
+            }
+        }
+        Ok(bytes)
+    }
+}
+
+#[async_trait]
+impl Client for RedisClient {
+    fn is_usable(&mut self) -> bool {
+        self.shards.are_idle()
+    }
+
+    async fn request(&mut self, request: Request<'_>) -> Result<Value, Error> {
+        workloads::answer(&mut self.shards, request).await
+    }
+
+    async fn execute(&mut self, operation: Operation<'_>, found: &mut Vec<u8>) -> Result<usize, Error> {
+        let reply = match operation {
+            Operation::Get { key } => match self.shards.read(&["GET", self.key.of(key)]).await? {
+                Reply::Null => return Err(not_found()),
+                reply => {
+                    found.extend_from_slice(reply.bytes()?);
+                    reply
+                }
+            },
+            Operation::Put { key, value } => self.shards.write(&["SET", self.key.of(key), value]).await?,
+            Operation::Delete { key } => self.shards.write(&["DEL", self.key.of(key)]).await?,
+            Operation::Cas { key, from, to } => {
+                return workloads::cas(&mut self.shards, self.key.of(key), from, to).await.map(|()| 0);
+            }
+            Operation::Scan { key, count } => return self.scan(key, count).await,
+            Operation::Named { index, arguments } => {
+                let command = &self.shards.topology.commands[index];
+                command.fill(arguments, &mut self.words);
+                let key_at = command.key_at;
+                self.shards.call(&self.words, key_at, Access::Write).await?
+            }
+        };
+        Ok(size(&reply))
+    }
+
+    async fn leads(&mut self) -> Result<bool, Error> {
+        Ok(self.shards.connection(0).await?.ask(&["ROLE"]).await?.at(0)?.text()? == "master")
+    }
+
+    async fn usage(&mut self) -> Result<Option<Usage>, Error> {
+        let mut limited = Vec::new();
+        for shard in 0..self.shards.count() {
+            let info = match self.shards.connection(shard).await?.ask(&["INFO", "memory"]).await {
+                Ok(info) => info.text()?,
+                Err(error) if matches!(error.kind, ErrorKind::Setting | ErrorKind::Unsupported) => {
+                    return Ok(None);
+                }
+                Err(error) => return Err(error),
+            };
+            match ["used_memory", "maxmemory"].map(|name| info_field(info, name)?.parse().ok()) {
+                [Some(used_bytes), Some(capacity_bytes @ 1..)] => {
+                    limited.push(Usage { used_bytes, capacity_bytes })
+                }
+                _ => return Ok(None),
+            }
+        }
+        Ok(limited.into_iter().min_by_key(|usage| usage.capacity_bytes.saturating_sub(usage.used_bytes)))
+    }
+}
+
+/// The bytes of its texts.
+fn size(reply: &Reply<'_>) -> usize {
+    match reply {
+        Reply::Text(text) | Reply::Error(text) => text.len(),
+        Reply::List(items) => items.iter().map(size).sum(),
+        Reply::Null | Reply::Integer(_) => 0,
+    }
+}
