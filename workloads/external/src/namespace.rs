@@ -13,8 +13,19 @@ impl Store {
 
     pub(crate) async fn create_namespace(&self) -> Result<(), RunError> {
         let Some(scripts) = &self.scripts else { return Ok(()) };
-        let Some(texts) = &scripts.file.endpoint_scripts else { return Ok(()) };
-        let output = scripts.run(FIRST, "setup", &scripts.logged(FIRST, &texts.setup)).await;
+        if scripts.file.has_driver() {
+            let version = scripts.set_up_driver().await.map_err(|why| {
+                let is_explained = why.kind == drivers::ErrorKind::Setting;
+                let remedy =
+                    if is_explained { "" } else { "; check the addresses, and whether the store needs TLS" };
+                RunError::Setting(format!("--endpoints: {why}{remedy}"))
+            })?;
+            self.endpoint_version.get_or_init(|| version);
+        }
+        let Some(text) = scripts.file.endpoint_scripts.as_ref().and_then(|texts| texts.setup.as_ref()) else {
+            return Ok(());
+        };
+        let output = scripts.run(FIRST, "setup", &scripts.logged(FIRST, text)).await;
         let remedy = "check the addresses, and the login and rights of --user";
         let output = output.map_err(|why| RunError::Setting(format!("--endpoints: {why}; {remedy}")))?;
         self.endpoint_version.get_or_init(|| output.lines().last().unwrap_or_default().to_owned());
@@ -29,7 +40,14 @@ impl Store {
             return Some(note);
         }
         let scripts = self.scripts.as_ref()?;
-        let text = &scripts.file.endpoint_scripts.as_ref()?.cleanup;
+        // A driver that could not begin has written nothing.
+        if scripts.file.has_driver()
+            && self.endpoint_version.get().is_some()
+            && let Err(why) = scripts.clean_up_driver().await
+        {
+            return Some(format!("{note}; remove them with the store's client: {why}"));
+        }
+        let text = scripts.file.endpoint_scripts.as_ref()?.cleanup.as_ref()?;
         let mut why = String::new();
         for node in self.testbed.indexes() {
             why = scripts.run(node, "cleanup", &scripts.logged(node, text)).await.err()?;

@@ -369,19 +369,25 @@ impl Store {
                 scripts.run(node, "after-setup", &scripts.logged(node, text)).await?;
             }
         }
-        let (begun, Some(text)) = (Instant::now(), &scripts.file.leader) else { return Ok(()) };
+        if scripts.file.has_driver() {
+            self.wait_for_driver(scripts).await?;
+        }
+        if !scripts.has_leader {
+            return Ok(());
+        }
+        let begun = Instant::now();
         starting::report("waiting for a node on which `leader` succeeds".to_owned());
         let backoff = Backoff::new(4 * POLL);
         let mut surveyed = begun;
         while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {
             if begun.elapsed() > scripts.file.start_limit() {
-                let failure = scripts.look(first, "leader", text).await.err();
+                let failure = scripts.check_leader(first).await.err();
                 let why =
                     failure.as_deref().unwrap_or("`start` in [time-limits] gives the election more time");
                 return Err(format!("no node leads after {} s; {why}", begun.elapsed().as_secs()));
             }
             if surveyed.elapsed() >= starting::SURVEY_EVERY
-                && let Err(why) = scripts.look(first, "leader", text).await
+                && let Err(why) = scripts.check_leader(first).await
             {
                 starting::report(format!("waiting for a leader; {why}"));
                 surveyed = Instant::now();
@@ -389,6 +395,23 @@ impl Store {
             backoff.pause().await;
         }
         Ok(())
+    }
+
+    /// Lets the driver create its tables. A server may listen long before it serves.
+    async fn wait_for_driver(&self, scripts: &Scripts) -> Result<(), String> {
+        let begun = Instant::now();
+        let backoff = Backoff::new(4 * POLL);
+        loop {
+            let Err(why) = scripts.set_up_driver().await else { return Ok(()) };
+            if why.kind == drivers::ErrorKind::Setting
+                || begun.elapsed() > scripts.file.start_limit()
+                || !self.testbed.crashes().await.is_empty()
+            {
+                return Err(format!("the driver cannot use the store: {why}"));
+            }
+            starting::report(format!("waiting for the store to serve; {why}"));
+            backoff.pause().await;
+        }
     }
 
     /// Waits until all programs or adapters have answered their first requests.

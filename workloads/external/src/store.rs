@@ -153,6 +153,7 @@ impl Store {
             members,
             spares,
             faults,
+            workloads: &workloads,
             images,
             folder,
             connections: &connections,
@@ -220,6 +221,15 @@ impl Store {
     /// Number of nodes that have an adapter. They come first.
     pub fn adapter_count(&self) -> usize {
         if self.subject.channel().has_adapters { self.subject.members() } else { 0 }
+    }
+
+    /// The system file's driver, for a benchmark that calls it directly. It has connected to nothing yet.
+    ///
+    /// # Errors
+    /// If a setting is wrong.
+    pub fn driver(&self) -> Result<Option<(Arc<dyn drivers::Driver>, drivers::Settings)>, drivers::Error> {
+        let scripts = self.scripts.as_ref().filter(|scripts| scripts.file.has_driver());
+        scripts.map(|scripts| scripts.open_driver(NodeIndex(0))).transpose()
     }
 
     /// The requests of the workload, for a benchmark. It ends the journal of messages.

@@ -125,6 +125,9 @@ enum Command {
     /// Do the run whose request is on standard input, as JSON.
     #[command(hide = true, name = trial::SUBCOMMAND)]
     Requested { out: PathBuf },
+    /// Answer the requests of a node with a built-in driver, as an adapter does.
+    #[command(hide = true)]
+    Driver,
     /// Run as a machine of a compose cluster.
     #[command(hide = true)]
     Machine,
@@ -187,6 +190,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Agent { wait }) => {
             let served = if wait { remote::wait_for_agent() } else { remote::serve() };
             served.map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
+        }
+        Some(Command::Driver) => {
+            drivers::serve().map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))
         }
         Some(Command::Machine) => containers::machine(),
         Some(Command::Supervise { folder, seed, clock_start, disk_model, stop_at_ns }) => {

@@ -5,7 +5,7 @@ use crate::nodes::adapter::{Adapter, AdapterCommand};
 use crate::nodes::scripts::Scripts;
 use crate::transport::connections::Connections;
 use crate::transport::sdk_files::SdkFiles;
-use crate::{Placement, Program, RunError, SystemFile};
+use crate::{Chosen, Placement, Program, RunError, SystemFile};
 use async_trait::async_trait;
 use cluster::Lack;
 use cluster::faults::Fault;
@@ -105,6 +105,7 @@ pub(crate) struct Ground<'a> {
     /// Number of the last members that start only when a fault adds them.
     pub(crate) spares: usize,
     pub(crate) faults: &'a [Fault],
+    pub(crate) workloads: &'a [Chosen],
     pub(crate) images: CrashImages<'a>,
     pub(crate) folder: &'a Path,
     pub(crate) connections: &'a Arc<Connections>,

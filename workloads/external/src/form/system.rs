@@ -138,6 +138,7 @@ impl Form for System {
         };
         let layout = ground.name_nodes(layout, containers.is_some());
         let mut scripts = Scripts::new(Arc::clone(file), placement.clone(), &layout).map_err(setting)?;
+        scripts.workloads = ground.workloads.iter().map(|workload| workload.name().to_owned()).collect();
         scripts.limit_rights(folder).await;
         let scripts = Arc::new(scripts);
         let backups = ScriptedBackups {

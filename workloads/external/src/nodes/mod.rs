@@ -4,6 +4,7 @@ pub(crate) mod adapter;
 pub(crate) mod backups;
 pub(crate) mod containers;
 pub(crate) mod crash_patterns;
+mod driver;
 pub(crate) mod exports;
 pub(crate) mod placement;
 pub(crate) mod programs;

@@ -125,26 +125,31 @@ impl Database for Scripted {
     }
 
     async fn view(&self) -> Option<View> {
-        self.file().leader.as_ref()?;
+        if !self.scripts.has_leader {
+            return None;
+        }
         let leads = join_all((0..self.scripts.members).map(|node| self.leads(NodeIndex(node)))).await;
         Some(View { leader: leads.iter().position(|leads| *leads).map(NodeIndex), lagging: None })
     }
 
     async fn leads(&self, node: NodeIndex) -> bool {
-        let Some(text) = &self.file().leader else { return false };
+        if !self.scripts.has_leader {
+            return false;
+        }
         // The script would get a container of its own, which takes long and has no network.
         if let Some(containers) = &self.containers
+            && self.asks_by_script()
             && !containers.is_running(node).await
         {
             return false;
         }
         node.0 < self.scripts.members
             && self.scripts.roster.is_member(node)
-            && self.scripts.look(node, "leader", text).await.is_ok()
+            && self.scripts.check_leader(node).await.is_ok()
     }
 
     fn asks_by_script(&self) -> bool {
-        true
+        self.file().leader.is_some() || !self.file().has_driver()
     }
 
     fn script(&self, node: &Node, text: &str) -> Script {

@@ -1,6 +1,7 @@
 //! Gives the scripts of a system file their variables, user and time limit, and runs them on the nodes.
 
 use super::adapter::AdapterStart;
+use super::driver::Sessions;
 use super::exports::Exports;
 use crate::system_file::compose_file;
 use crate::system_file::requirements::{OWN_PROGRAMS, expanded, is_real_root, packages_on_hosts};
@@ -36,6 +37,10 @@ pub(crate) struct Scripts {
     users: Vec<Option<RunAs>>,
     /// Why the servers keep rights of root.
     pub(crate) user_note: Option<String>,
+    /// Their names, for the driver.
+    pub(crate) workloads: Vec<String>,
+    pub(crate) has_leader: bool,
+    pub(super) leader_sessions: Sessions,
     state: Mutex<State>,
 }
 
@@ -72,6 +77,9 @@ impl Scripts {
         let users = layout.nodes.iter().map(user).collect::<Result<_, String>>()?;
         let (hosts, nodes) = (Arc::clone(&layout.hosts), layout.nodes.clone());
         Ok(Scripts {
+            workloads: Vec::new(),
+            has_leader: file.has_leader(),
+            leader_sessions: Sessions::default(),
             file,
             hosts,
             roster: Arc::clone(&layout.roster),
@@ -172,7 +180,11 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
         self.state.lock()
     }
 
-    fn variables(&self, node: NodeIndex, address: impl Fn(NodeIndex) -> IpAddr) -> BTreeMap<String, String> {
+    pub(super) fn variables(
+        &self,
+        node: NodeIndex,
+        address: impl Fn(NodeIndex) -> IpAddr,
+    ) -> BTreeMap<String, String> {
         let addresses: Vec<String> = self.nodes.iter().map(|node| address(node.index).to_string()).collect();
         let mut variables = BTreeMap::from_iter(cluster::proxies::bypass(&addresses));
         variables.extend(self.file.variables(node, self.members, &addresses));
@@ -189,13 +201,38 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
 
     /// A node's adapter. It runs on this machine, as the user of the harness.
     pub(crate) fn adapter(&self, node: NodeIndex) -> Script {
-        self.plain(node, &self.file.adapter, |node| self.hosts.client_address(node))
+        self.with_order(
+            node,
+            self.plain(node, self.file.adapter_command(), |node| self.hosts.client_address(node)),
+        )
     }
 
     /// The same for the node's host, if that is another machine and the file was not written for containers.
     pub(crate) fn adapter_on_host(&self, node: NodeIndex) -> Option<Script> {
         (self.placement.site().is_some() && self.file.image.is_none())
-            .then(|| self.script(node, &self.file.adapter))
+            .then(|| self.with_order(node, self.script(node, self.file.adapter_command())))
+    }
+
+    fn with_order(&self, node: NodeIndex, mut script: Script) -> Script {
+        if let Some(order) = self.order(node, script.variables.clone()) {
+            self.file.adapter_command().clone_into(&mut script.text);
+            let json = serde_json::to_string(&order).expect("an order has only texts and numbers");
+            script.variables.insert(drivers::ORDER_VARIABLE.to_owned(), json);
+        }
+        script
+    }
+
+    /// Succeeds on the leader.
+    pub(crate) async fn check_leader(&self, node: NodeIndex) -> Result<(), String> {
+        let name = &self.nodes[node.0].name;
+        match &self.file.leader {
+            Some(text) => self.look(node, "leader", text).await.map(drop),
+            None => match self.driver_leads(node).await {
+                Ok(true) => Ok(()),
+                Ok(false) => Err(format!("{name} tells the driver that it does not lead")),
+                Err(why) => Err(format!("{name} does not tell the driver whether it leads: {why}")),
+            },
+        }
     }
 
     /// Why a node's host cannot run its adapter. One that can ends well when it gets no input, or goes on waiting.

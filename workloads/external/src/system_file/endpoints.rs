@@ -7,8 +7,9 @@ use std::hash::{BuildHasher, RandomState};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct EndpointScripts {
-    pub(crate) setup: String,
-    pub(crate) cleanup: String,
+    /// A driver needs neither.
+    pub(crate) setup: Option<String>,
+    pub(crate) cleanup: Option<String>,
     /// The variables that the adapter reads. The others are settings of servers.
     #[serde(default)]
     pub(crate) variables: Vec<String>,

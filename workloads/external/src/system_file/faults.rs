@@ -76,7 +76,7 @@ impl SystemFile {
         };
         match need {
             Need::Backups => add(self.has_backups(), "`backup` and `restore`"),
-            Need::Leader => add(self.leader.is_some(), "`leader`"),
+            Need::Leader => add(self.has_leader(), "`leader`"),
             Need::Members => add(self.leave.is_some(), "`join` and `leave`"),
             Need::Spares if let Some(table) = &self.compose => {
                 self.lack(Need::Members).or_else(|| table.lack_of_spares())

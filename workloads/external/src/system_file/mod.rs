@@ -5,6 +5,7 @@ pub(crate) mod compose_file;
 mod compose_hosts;
 mod compose_table;
 mod config_file;
+mod driver;
 pub(crate) mod endpoints;
 mod faults;
 mod machine;
@@ -29,6 +30,7 @@ pub(crate) use roles::Role;
 use crate::toml_file::SystemError;
 use crate::workload::{Tables, WorkloadName};
 use compose_table::ComposeTable;
+use drivers::{DriverName, NamedRequest};
 use endpoints::{EndpointScripts, Endpoints};
 use requirements::Requirement;
 use roles::Group;
@@ -68,6 +70,9 @@ pub struct SystemFile {
     pub(crate) compose: Option<ComposeTable>,
     #[serde(default)]
     pub(crate) adapter: String,
+    pub(crate) driver: Option<DriverName>,
+    #[serde(default)]
+    requests: BTreeMap<String, NamedRequest>,
     #[serde(default)]
     pub(crate) start_in_turn: bool,
     pub(crate) setup: Option<String>,
@@ -171,7 +176,7 @@ impl SystemFile {
     /// # Errors
     /// If the adapter does not keep to keys of its own, or cannot use so many servers.
     pub fn connect_to(&mut self, endpoints: Endpoints) -> Result<(), SystemError> {
-        if self.endpoint_scripts.is_none() {
+        if self.endpoint_scripts.is_none() && !self.has_driver() {
             let why = "the adapter might change your data; make it use $NAMESPACE, and add [endpoints] to the system file";
             return Err(SystemError(why.to_owned()));
         }

@@ -15,8 +15,9 @@ impl SystemFile {
     /// If the file cannot be read, or has a mistake. The text names the line, and the nearest known word after a typo.
     pub fn read(path: &Path) -> Result<SystemFile, SystemError> {
         let file = SystemFile::read_for_own_client(path)?;
-        if file.adapter.is_empty() {
-            let remedy = "name the command of the adapter, which `assay init` shows in an example";
+        if file.adapter_command().is_empty() {
+            let remedy =
+                "name the command of the adapter, which `assay init` shows in an example, or a `driver`";
             return Err(SystemError(format!("{}: missing field `adapter`; {remedy}", path.display())));
         }
         Ok(file)
@@ -72,7 +73,7 @@ impl SystemFile {
     }
 
     fn contradiction(&self) -> Option<String> {
-        if let Some(why) = self.contradiction_with_compose() {
+        if let Some(why) = self.contradiction_with_compose().or_else(|| self.contradiction_with_driver()) {
             return Some(why);
         }
         if self.join.is_some() != self.leave.is_some() {

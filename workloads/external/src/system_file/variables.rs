@@ -20,7 +20,9 @@ impl SystemFile {
     /// # Errors
     /// If the file has no such variable.
     pub fn set(&mut self, name: &str, value: &str) -> Result<(), SystemError> {
-        if self.compose_files().is_some_and(|files| files.variable_names().contains(name)) {
+        if self.driver.is_some_and(|driver| driver.reads(name))
+            || self.compose_files().is_some_and(|files| files.variable_names().contains(name))
+        {
             self.environment.entry(name.to_owned()).or_default();
         }
         set(&mut self.environment, &self.path, name, value)?;
@@ -42,6 +44,9 @@ impl SystemFile {
 
     /// Whether a variable describes the store under test.
     pub(crate) fn is_in_force(&self, name: &str) -> bool {
+        if self.has_driver() && name.starts_with("TLS") {
+            return true;
+        }
         if let Some(scripts) = self.endpoint_scripts.as_ref()
             && self.running.is_some()
         {
@@ -94,7 +99,7 @@ impl SystemFile {
         ];
         let mut variables =
             BTreeMap::from([("JOINS".to_owned(), if is_spare { "yes" } else { "no" }.to_owned())]);
-        if self.endpoint_scripts.is_some() {
+        if self.endpoint_scripts.is_some() || self.has_driver() {
             let ports = vec![self.port.to_string(); members].join(" ");
             let defaults = [("PORTS", &*ports), ("NAMESPACE", "assay"), ("LOGIN", ""), ("PASSWORD", "")];
             variables.extend(defaults.map(|(name, value)| (name.to_owned(), value.to_owned())));

@@ -25,6 +25,20 @@ impl request::Access {
         }
     }
 
+    /// The same settings as variables of a driver.
+    pub(crate) fn tls_variables(&self) -> Result<Vec<(&'static str, String)>, Failure> {
+        let mut variables = Vec::new();
+        for (name, file) in [("TLS_CA", &self.cacert), ("TLS_CERT", &self.cert), ("TLS_KEY", &self.key)] {
+            if let Some(file) = file {
+                variables.push((name, std::path::absolute(file)?.display().to_string()));
+            }
+        }
+        if self.insecure_skip_tls_verify {
+            variables.push(("TLS", "unverified".to_owned()));
+        }
+        Ok(variables)
+    }
+
     /// User name and password for requests.
     pub fn credentials(&self) -> Result<Option<(String, String)>, Failure> {
         let Some(user) = &self.user else { return Ok(None) };

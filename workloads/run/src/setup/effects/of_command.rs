@@ -73,9 +73,9 @@ const WITH_ETCD_API: &[Rule] = &[
 
 /// For programs and stores behind adapters.
 const BEHIND_PROTOCOL: &[Rule] = &[
-    Rule::impossible("--cacert --cert --key --insecure-skip-tls-verify --allow-compaction")
+    Rule::impossible("--allow-compaction")
         .when(|request| !request.running.endpoints.is_empty())
-        .because("only etcd's API has compaction, and TLS by --cacert, --cert and --key; leave it out"),
+        .because("only etcd's API has compaction; leave it out"),
     Rule::impossible("--quota")
         .when(|request| !request.running.endpoints.is_empty())
         .because("only a store with etcd's API tells its size; leave it out"),
@@ -142,6 +142,7 @@ const STORE: &[Rule] = &[
     Rule::harmless("--cacert --cert --key --insecure-skip-tls-verify")
         .when(|request| {
             !request.running.endpoints.is_empty()
+                && !request.store.has_system_file()
                 && !request.running.endpoints.iter().any(|url| url.starts_with("https://"))
         })
         .because("no endpoint uses TLS; write https:// in --endpoints"),
