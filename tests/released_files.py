@@ -85,9 +85,9 @@ TABLE = [
         + 'CARGO_TARGET_DIR="$TOOLS/target" BUG={} flock "$TOOLS/cargo.lock" cargo test --quiet',
         "no", "yes", ("namespaces", "cargo")),
     Row("postgresql", "postgresql", SYSTEM + " --workload txn-list-append --time-limit 8s {}",
-        "--faults kill", "--faults none --env 'ISOLATION=read committed'", ("root", "--store postgresql")),
+        "--faults kill", "--faults none --env 'ISOLATION=read committed'", ("root", f"--system-file {RELEASE}/postgresql/store.toml")),
     Row("redis", "redis", SYSTEM + " --workload g-set --faults disk-power-loss --time-limit 8s {}",
-        "", "--env APPENDFSYNC=everysec", ("root", "--store redis")),
+        "", "--env APPENDFSYNC=everysec", ("root", f"--system-file {RELEASE}/redis/store.toml")),
     # The whole cluster needs about 10 s to return, so a short run with that fault serves too little to be valid.
     Row("nats", "nats", SYSTEM + " --workload kafka --env SUITE=trixie {}", "--faults kill-one --fault-time 2s --time-limit 15s",
         "--faults disk-power-loss-all --nemesis-interval 10 --time-limit 8s --env SYNC=2m", ("root", "--store nats --env SUITE=trixie")),
@@ -119,7 +119,8 @@ def scenario_rows() -> Iterator[Row]:
         name = file.name.removesuffix(".scenario.toml")
         findings = tomllib.loads((ROOT / "examples" / store / "findings.toml").read_text())["finding"]
         [control] = [finding.get("control") for finding in findings if finding["run"] == f"--scenario {name}"]
-        yield Row(f"{store}/{name}", store, f"{SYSTEM} --scenario {file.name} {{}}", control, "", ("root", f"--store {store}"))
+        yield Row(f"{store}/{name}", store, f"{SYSTEM} --scenario {file.name} {{}}", control, "",
+                  ("root", f"--system-file {file.parent}/store.toml"))
 
 
 def edited_files() -> list[str]:

@@ -19,12 +19,12 @@ pub struct Entry {
 /// The catalogue of etcd, which has no system file.
 pub const ETCD_FINDINGS: &str = include_str!("../stores/etcd/findings.toml");
 
-/// Lists the stores, each with the files that it has besides the usual ones.
+/// Lists the stores, each with the files that it has besides the usual ones. One with a `driver` has no adapter.
 macro_rules! stores {
-    ($($name:literal $(: $($more:literal)*)?;)*) => {
+    ($($name:literal $($driver:ident)? $(: $($more:literal)*)?;)*) => {
         pub const STORES: &[Entry] = &[$(Entry {
             name: $name,
-            files: files!($name: "store.toml" "adapter.py" "maelstrom.py" $($($more)*)?),
+            files: files!($name $($driver)?: $($($more)*)?),
             findings: include_str!(concat!("../stores/", $name, "/findings.toml")),
         }),*];
     };
@@ -32,6 +32,12 @@ macro_rules! stores {
 
 macro_rules! files {
     ($name:literal: $($file:literal)*) => {
+        files!($name all: "store.toml" "adapter.py" "maelstrom.py" $($file)*)
+    };
+    ($name:literal driver: $($file:literal)*) => {
+        files!($name all: "store.toml" $($file)*)
+    };
+    ($name:literal all: $($file:literal)*) => {
         &[$(($file, include_str!(concat!("../stores/", $name, "/", $file)))),*]
     };
 }
@@ -80,10 +86,10 @@ stores! {
     "rabbitmq": "confirm_forgotten_queue.py" "holds.sh";
     "raft-rs": "confirm.rs" "manifest.toml" "node.rs" "server.rs"
         "batch-append.scenario.toml";
-    "redis": "torn-multi.sh"
+    "redis" driver: "torn-multi.sh"
         "sync-every-second.scenario.toml";
-    "redis-cluster";
-    "redis-sentinel": "empty-primary.scenario.toml" "split-brain.scenario.toml";
+    "redis-cluster" driver;
+    "redis-sentinel" driver: "empty-primary.scenario.toml" "split-brain.scenario.toml";
     "seaweedfs": "confirm_emptied_object.py" "confirm_false_404.py" "local_cluster.py" "start.sh"
         "emptied-object.scenario.toml" "false-404.scenario.toml";
     "zookeeper": "java.sh"

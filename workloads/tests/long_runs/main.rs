@@ -11,6 +11,7 @@ mod load;
 mod operations;
 mod own_server;
 mod patience;
+mod redis;
 mod remedies;
 mod rude_clients;
 mod share;
