@@ -29,6 +29,9 @@ pub struct Usage {
     /// Time in s that its threads were ready, and waited for a CPU.
     #[serde(default)]
     pub cpu_wait_s: f64,
+    /// Time in s for which its threads could run, and waited for a core.
+    #[serde(default)]
+    pub starved_s: f64,
     /// Resident memory in MiB.
     pub memory_mib: f64,
     /// Data written to disks, in MiB.
@@ -189,6 +192,7 @@ fn find_restarted(server: &mut MonitoredServer) {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Reading {
     cpu_s: Option<f64>,
+    starved_s: Option<f64>,
     cpu_wait_s: Option<f64>,
     memory_mib: Option<f64>,
     written_mib: Option<f64>,
@@ -215,6 +219,7 @@ impl Series {
             let keep = |value: Option<f64>, known: Option<f64>| Some(value?.max(known.unwrap_or(0.0)));
             reading.cpu_s = keep(reading.cpu_s, self.known.cpu_s);
             reading.cpu_wait_s = keep(reading.cpu_wait_s, self.known.cpu_wait_s);
+            reading.starved_s = keep(reading.starved_s, self.known.starved_s);
             reading.written_mib = keep(reading.written_mib, self.known.written_mib);
         }
         self.usages.push(Usage { t_s, ..Usage::default() });
@@ -233,6 +238,7 @@ impl Series {
         let known = &mut self.known;
         fill(&mut known.cpu_s, reading.cpu_s, |usage| &mut usage.cpu_s);
         fill(&mut known.cpu_wait_s, reading.cpu_wait_s, |usage| &mut usage.cpu_wait_s);
+        fill(&mut known.starved_s, reading.starved_s, |usage| &mut usage.starved_s);
         fill(&mut known.memory_mib, reading.memory_mib, |usage| &mut usage.memory_mib);
         fill(&mut known.written_mib, reading.written_mib, |usage| &mut usage.written_mib);
         fill(&mut known.fsyncs, reading.fsyncs, |usage| &mut usage.fsyncs);
@@ -266,6 +272,7 @@ fn read_tree(pid: u32) -> Reading {
             (read_proc(other), |own: Option<f64>, more: Option<f64>| Some(own? + more.unwrap_or(0.0)));
         reading.cpu_s = add(reading.cpu_s, other.cpu_s);
         reading.cpu_wait_s = add(reading.cpu_wait_s, other.cpu_wait_s);
+        reading.starved_s = add(reading.starved_s, other.starved_s);
         reading.memory_mib = add(reading.memory_mib, other.memory_mib);
         reading.written_mib = add(reading.written_mib, other.written_mib);
     }
@@ -307,6 +314,7 @@ fn read_proc(pid: u32) -> Reading {
     Reading {
         cpu_s,
         cpu_wait_s: cpu_s.map(|cpu_s| cpu_wait_s(pid, cpu_s)),
+        starved_s: starved_s(pid),
         memory_mib: kib.map(|kib| kib / 1024.0),
         written_mib: Io::from_file(format!("/proc/{pid}/io")).ok().map(|io| io.write_bytes as f64 / MIB),
         ..Reading::default()
@@ -322,6 +330,14 @@ fn cpu_wait_s(pid: u32, cpu_s: f64) -> f64 {
         [ran_s + stat.sum_exec_runtime as f64 / 1e9, waited_s + stat.run_delay as f64 / 1e9]
     });
     if ran_s > 0.0 { waited_s * (cpu_s / ran_s).max(1.0) } else { 0.0 }
+}
+
+/// The second number of a thread's `schedstat` is its time in a run queue, in ns. Source: Linux's scheduler/sched-stats.rst.
+fn starved_s(pid: u32) -> Option<f64> {
+    let waited_ns = |thread: fs::DirEntry| {
+        fs::read_to_string(thread.path().join("schedstat")).ok()?.split(' ').nth(1)?.parse::<f64>().ok()
+    };
+    Some(fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten().filter_map(waited_ns).sum::<f64>() / 1e9)
 }
 
 /// Reads the metrics page that etcd serves on its client address.

@@ -13,6 +13,10 @@ const ONE_CORE: RangeInclusive<f64> = 0.9..=1.5;
 const MACHINE_SHARE_MAX: f64 = 0.5;
 /// ...and at least this many cores.
 const CORES_MIN: f64 = 0.4;
+/// An adapter that wants this many cores has work nearly all the time...
+const WANTED_CORES_MIN: f64 = 0.75;
+/// ...and is starved if it waits for this share of them.
+const STARVED_SHARE_MIN: f64 = 0.15;
 /// An adapter reads too slowly if requests spend more than this share of their service time unread...
 const UNREAD_SHARE_MAX: f64 = 0.25;
 /// ...and more than this time on average. Waking a process takes less.
@@ -123,7 +127,15 @@ pub(super) fn flaws(
              not get the full load; let it handle more requests at a time, or lower the load"
         ))
     });
-    let of_cpu = of_cpu.map(|why| format!("{why}; use a faster adapter, or lower the load"));
+    let of_cpu = of_cpu.map(|why| format!("{why}; use a faster adapter, or lower the load")).or_else(|| {
+        adapters.iter().find_map(|(name, seen)| {
+            let percent = often(&|row| starved_share(seen, row))? * 100.0;
+            Some(format!(
+                "{}'s adapter waited for a core during {percent:.0} % of its work; free the machine, or lower the load",
+                name.trim_end_matches(ADAPTER_SUFFIX)
+            ))
+        })
+    });
     let flaw = |(kind, why): (_, Option<String>)| {
         Some(Flaw::new(kind, format!("the adapter was the limit: {}", why?)))
     };
@@ -139,15 +151,23 @@ fn is_disturbed(row: &Row, results: &BenchResults) -> bool {
     })
 }
 
-/// The cores that a process used between two readings.
-fn cores(pair: &[Usage]) -> f64 {
+/// The growth of a counter per second, between the two readings around the row.
+fn rate_during(seen: &[Usage], row: &Row, count: fn(&Usage) -> f64) -> f64 {
+    let after = seen.partition_point(|usage| usage.t_s < row.t_s + row.length_s / 2.0);
+    let pair = after.checked_sub(1).and_then(|before| seen.get(before..=after));
     // The last two readings may be a moment apart, and the kernel counts hundredths of a second.
-    Usage::grown(pair, |usage| usage.cpu_s) / (pair[1].t_s - pair[0].t_s).max(0.5)
+    pair.map_or(0.0, |pair| Usage::grown(pair, count) / (pair[1].t_s - pair[0].t_s).max(0.5))
 }
 
 fn cores_during(seen: &[Usage], row: &Row) -> f64 {
-    let after = seen.partition_point(|usage| usage.t_s < row.t_s + row.length_s / 2.0);
-    after.checked_sub(1).and_then(|before| seen.get(before..=after)).map_or(0.0, cores)
+    rate_during(seen, row, |usage| usage.cpu_s)
+}
+
+/// The share of its work for which a busy process waited for a core, if that is too large. Its CPU time alone would look small.
+fn starved_share(seen: &[Usage], row: &Row) -> Option<f64> {
+    let starved = rate_during(seen, row, |usage| usage.starved_s);
+    let wanted = starved + cores_during(seen, row);
+    (wanted >= WANTED_CORES_MIN && starved >= STARVED_SHARE_MIN * wanted).then(|| starved / wanted)
 }
 
 /// The cores that a process used during the row, if one core was its limit.
@@ -208,6 +228,15 @@ mod tests {
         ] {
             assert!(reasons.contains(want) && reasons.lines().count() == 1, "{want}: {reasons}");
         }
+    }
+
+    #[test]
+    fn busy_adapter_that_waits_for_a_core_is_starved() {
+        let share = |cpu_s, starved_s| {
+            let seen = [Usage::default(), Usage { t_s: 1.0, cpu_s, starved_s, ..Usage::default() }];
+            starved_share(&seen, &Row { length_s: 1.0, ..Row::default() })
+        };
+        assert_eq!([share(0.25, 0.75), share(0.05, 0.15), share(0.8, 0.05)], [Some(0.75), None, None]);
     }
 
     #[test]
