@@ -250,7 +250,11 @@ impl Bench {
         }
         let sum = collected.sum.clone();
         let names = collected.names.clone();
-        let client = adapters.map_or_else(|| self.client.to_string(), |_| ADAPTER_CLIENT.to_owned());
+        let client = match adapters {
+            Some(adapters) if adapters.has_driver() => "driver".to_owned(),
+            Some(_) => ADAPTER_CLIENT.to_owned(),
+            None => self.client.to_string(),
+        };
         let mut results = collected.finish(results, &client);
         results.invalid.extend(error);
         results.add_compactions(&compactions);

@@ -39,6 +39,9 @@ pub enum Action {
     Update,
     /// Writes a key with a lease that many keys share, as the Kubernetes API server does for events.
     Event,
+    /// A request of the system file, which only a driver can send. Workers have none.
+    #[serde(skip)]
+    Named(#[serde(skip)] &'static str),
 }
 
 impl Action {
@@ -74,10 +77,11 @@ impl Action {
             Action::Stm => "stm",
             Action::Update => "update",
             Action::Event => "event",
+            Action::Named(name) => name,
         }
     }
 
-    /// Whether the operation changes the store.
+    /// Whether the operation may change the store.
     pub fn writes(self) -> bool {
         match self {
             Action::Get | Action::GetSerializable | Action::Scan | Action::List | Action::Count => false,
@@ -88,7 +92,8 @@ impl Action {
             | Action::TxnPut
             | Action::Stm
             | Action::Update
-            | Action::Event => true,
+            | Action::Event
+            | Action::Named(_) => true,
         }
     }
 }
@@ -125,14 +130,29 @@ impl FromStr for Mix {
     type Err = String;
 
     /// Parses `get=95,put=5`. A name without a weight has weight 1.
-    fn from_str(text: &str) -> Result<Mix, String> {
+    fn from_str(text: &str) -> Result<Mix, Self::Err> {
+        Mix::parse(text, &[])
+    }
+}
+
+impl Mix {
+    /// The same with the names of a system file's requests, which hide built-in operations.
+    ///
+    /// # Errors
+    /// A text for the user.
+    pub fn parse(text: &str, requests: &[String]) -> Result<Mix, String> {
         let mut mix = Vec::new();
         for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             let (name, weight) = part.split_once('=').unwrap_or((part, "1"));
-            let action = Action::ALL.into_iter().find(|action| action.name() == name).ok_or_else(|| {
-                let names = Action::ALL.map(Action::name).join(", ");
-                format!("there is no operation `{name}`; known are {names}")
-            })?;
+            // A command parses its mix a few times, so little is leaked.
+            let named =
+                requests.iter().find(|known| *known == name).map(|name| Action::Named(name.clone().leak()));
+            let action =
+                named.or(Action::ALL.into_iter().find(|action| action.name() == name)).ok_or_else(|| {
+                    let names: Vec<&str> =
+                        requests.iter().map(String::as_str).chain(Action::ALL.map(Action::name)).collect();
+                    format!("there is no operation `{name}`; known are {}", names.join(", "))
+                })?;
             let weight = weight.trim_end_matches('%').parse::<u32>().ok();
             let weight = weight.filter(|w| (1..=Mix::WEIGHT_MAX).contains(w)).ok_or_else(|| {
                 format!("`{part}`: a weight is a whole number from 1 to {}", Mix::WEIGHT_MAX)
@@ -146,6 +166,12 @@ impl FromStr for Mix {
             return Err("a mix names at least one operation: get=95,put=5".to_owned());
         }
         Ok(Mix(mix))
+    }
+
+    /// The first operation, if all are requests of a system file. Such a load needs no records.
+    pub fn first_if_named(&self) -> Option<Action> {
+        let are_named = self.0.iter().all(|(action, _)| matches!(action, Action::Named(_)));
+        if are_named { self.0.first().map(|(action, _)| *action) } else { None }
     }
 }
 

@@ -13,7 +13,7 @@ use super::written::Written;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashMap;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -202,7 +202,9 @@ impl Source {
                 self.space.written.insert(token.key);
                 return Ok(answer);
             }
-            Action::Count | Action::Delete | Action::TxnPut | Action::Event => return Ok(answer),
+            Action::Count | Action::Delete | Action::TxnPut | Action::Event | Action::Named(_) => {
+                return Ok(answer);
+            }
         }
         let is_hit = answer.mod_revision != 0;
         interval.count_read(token.op, is_hit);
@@ -222,6 +224,10 @@ impl Source {
 
     pub(super) fn draw_value(&mut self) -> &[u8] {
         self.values.draw(&mut self.rng)
+    }
+
+    pub(super) fn draw_number(&mut self, range: RangeInclusive<i64>) -> i64 {
+        self.rng.random_range(range)
     }
 
     /// From now on, operations may choose one more key.
@@ -300,6 +306,7 @@ impl Source {
                 let seen = self.known_revisions.get(&key).copied().unwrap_or(0);
                 self.write_conditional(seen)
             }
+            Action::Named(name) => unreachable!("only a driver gets the request {name}"),
         }
     }
 

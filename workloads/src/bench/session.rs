@@ -118,18 +118,28 @@ impl<'a> Session<'a> {
         let show = Box::new(self.show(turn));
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };
         match started.running.api() {
-            Api::Protocol(store) => self.through_adapters(&mut generator, started.running.nodes(), store),
+            Api::Protocol(store) => self.through_adapters(&mut generator, started.running.nodes(), store)?,
             Api::Etcd(cluster) => self.through_grpc(&mut generator, setup, cluster)?,
         }
         Ok(generator)
     }
 
-    fn through_adapters(&self, generator: &mut Generator, nodes: Vec<String>, store: &Arc<external::Store>) {
+    fn through_adapters(
+        &self,
+        generator: &mut Generator,
+        nodes: Vec<String>,
+        store: &Arc<external::Store>,
+    ) -> Result<(), Failure> {
         generator.requests = self.args.own_workload().map(|_| bench::SharedRequests::new(store));
-        generator.bench.watched = bench::behind_adapters(store, &nodes);
-        let adapters =
+        let driver = store.driver().map_err(|why| Failure::Usage(why.to_string()))?;
+        generator.bench.watched = bench::behind_adapters(store, if driver.is_some() { &[] } else { &nodes });
+        let mut adapters =
             bench::adapters(store, nodes, generator.requests.clone(), self.runtime.handle().clone());
+        if let Some((driver, settings)) = driver {
+            adapters = adapters.with_driver(driver, settings.requests);
+        }
         generator.route = Route::Adapters(Arc::new(adapters), Arc::clone(store));
+        Ok(())
     }
 
     fn through_grpc(

@@ -1,5 +1,6 @@
 //! The adapters of a running store, as the target of one load after the other.
 
+use super::direct::{BuiltIn, Direct};
 use super::inside::Inside;
 use super::limit::{self, Waits};
 use super::lin_kv::{self, LinKv};
@@ -17,6 +18,8 @@ use crate::resources::FindProcess;
 use crate::source::Source;
 use crate::summary::BenchResults;
 use crate::trace::Tracer;
+use drivers::{Driver, NamedRequest};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -30,8 +33,10 @@ const SWEEP_LIMIT: Duration = Duration::from_secs(30);
 /// Delay before they are repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Carries loads to a store through its adapters, or to nodes that speak the protocol themselves. It uses one worker.
+/// Carries loads to a store through its adapters, or to nodes that speak the protocol themselves, with one worker. A built-in driver
+/// takes the place of their pipes, and may have several workers.
 pub struct Adapters {
+    built_in: Option<BuiltIn>,
     nodes: Arc<dyn Nodes>,
     served: Arc<[AtomicU64]>,
     state: Mutex<(Ongoing, Option<Box<dyn Requests>>)>,
@@ -51,7 +56,23 @@ impl Adapters {
     pub fn new(nodes: Arc<dyn Nodes>, requests: Option<Box<dyn Requests>>) -> Adapters {
         let served: Arc<[AtomicU64]> = nodes.names().iter().map(|_| AtomicU64::default()).collect();
         let ongoing = Ongoing { served: Arc::clone(&served), ..Ongoing::default() };
-        Adapters { nodes, served, state: Mutex::new((ongoing, requests)) }
+        Adapters { built_in: None, nodes, served, state: Mutex::new((ongoing, requests)) }
+    }
+
+    /// Sends all loads through a driver. `requests` are those of its settings.
+    #[must_use]
+    pub fn with_driver(self, driver: Arc<dyn Driver>, requests: Vec<NamedRequest>) -> Adapters {
+        // Each client has a connection, and the usual limit is 1,024 files. If this fails, the errors of the load tell.
+        let _ = getrlimit(Resource::RLIMIT_NOFILE)
+            .and_then(|(_, most)| setrlimit(Resource::RLIMIT_NOFILE, most, most));
+        let served = Arc::clone(&self.served);
+        let built_in =
+            BuiltIn { driver, requests, nodes: self.nodes.names(), served, named: AtomicU64::new(0) };
+        Adapters { built_in: Some(built_in), ..self }
+    }
+
+    pub(crate) fn has_driver(&self) -> bool {
+        self.built_in.is_some()
     }
 
     /// The number of operations that each node has served so far.
@@ -68,6 +89,7 @@ impl Adapters {
         let mut actions = [Action::Get, Action::Put].into_iter().cycle();
         loop {
             let action = actions.next().filter(|_| self.served_counts() != before).unwrap_or(Action::Put);
+            let action = plan.workload.mix.first_if_named().unwrap_or(action);
             let sweep = plan.sweep(action, clients as u64, clients);
             self.drive(&Plan { trace: None, duration: RETRY_PAUSE, ..sweep }, stop, &mut drop);
             let counts = self.nodes.names().into_iter().zip(self.served_counts()).zip(&before);
@@ -80,12 +102,12 @@ impl Adapters {
         }
     }
 
-    /// Checks that `lin-kv` can express a workload.
+    /// Checks that `lin-kv`, or a driver, can express a workload.
     ///
     /// # Errors
     /// A text for the user that names the part that needs etcd's API.
-    pub fn check(workload: &Workload) -> Result<(), String> {
-        lin_kv::check(workload)
+    pub fn check(workload: &Workload, has_driver: bool) -> Result<(), String> {
+        lin_kv::check(workload, has_driver)
     }
 
     fn lock(&self) -> MutexGuard<'_, (Ongoing, Option<Box<dyn Requests>>)> {
@@ -122,6 +144,27 @@ impl Adapters {
         let ops = self.names(plan).len();
         let nodes = self.nodes.names().len();
         let (ongoing, requests) = &mut *self.lock();
+        if let Some(built_in) = &self.built_in {
+            let space = plan.key_space(Part::WHOLE);
+            // A workload draws its requests one after the other.
+            let workers = if requests.is_some() { 1 } else { plan.workers.max(1) };
+            let mut own = requests.as_deref_mut().map(|requests| requests as &mut dyn Requests);
+            let transport = |number| {
+                let source =
+                    Source::new(Arc::clone(&plan.workload), Arc::clone(&space), plan.seed, number, workers);
+                Direct::new(built_in, plan, source, own.take())
+            };
+            return match (0..workers).map(transport).collect() {
+                Ok(transports) => {
+                    run_workers(plan, Part::WHOLE, Instant::now, transports, ops, (end, stop), each)
+                }
+                Err(error) => {
+                    let mut interval = Interval::new(0, ops);
+                    interval.error = Some(format!("the generator cannot start: {error}"));
+                    each(interval);
+                }
+            };
+        }
         ongoing.waits = Waits::new(nodes);
         ongoing.inside = Inside::new(nodes, plan.warmup_ns());
         let generator = match requests {
@@ -190,7 +233,8 @@ impl Adapters {
         }
         if results.all.errors.contains_key(&Failure::of_adapter(NOT_SUPPORTED).kind()) {
             doubts.push(
-                "a request is not supported; name a --workload that the adapter or program knows".to_owned(),
+                "a request is not supported; name a --workload that the adapter, driver or program knows"
+                    .to_owned(),
             );
         }
         let mut flaws: Vec<Flaw> =

@@ -13,9 +13,11 @@ const INTEGER_MAX: u64 = 1 << 31;
 
 const MAPPED: [Action; 5] = [Action::Put, Action::Insert, Action::Get, Action::ReadModifyWrite, Action::Stm];
 
-/// Refuses a workload that needs more than `lin-kv`.
-pub(super) fn check(workload: &Workload) -> Result<(), String> {
-    let unmapped = workload.mix.0.iter().find(|(action, _)| !MAPPED.contains(action));
+/// Refuses a workload that needs more than `lin-kv`, or than a driver has.
+pub(super) fn check(workload: &Workload, has_driver: bool) -> Result<(), String> {
+    let mapped = [&MAPPED[..], if has_driver { &[Action::Scan, Action::Delete] } else { &[] }].concat();
+    let is_mapped = |action| mapped.contains(action) || has_driver && matches!(action, Action::Named(_));
+    let unmapped = workload.mix.0.iter().find(|(action, _)| !is_mapped(action));
     let lack = match unmapped {
         _ if workload.kind != Kind::Calls => format!("`{}`", workload.name),
         Some((action, _)) => format!("the operation `{action}`"),
@@ -23,10 +25,9 @@ pub(super) fn check(workload: &Workload) -> Result<(), String> {
         None if workload.compact_every.is_some() => "a compaction".to_owned(),
         None => return Ok(()),
     };
-    Err(format!(
-        "{lack} needs etcd's API, and an adapter has only read, write and cas; choose a load of {}",
-        MAPPED.map(Action::name).join(", ")
-    ))
+    let why = if has_driver { "" } else { ", and an adapter has only read, write and cas" };
+    let names: Vec<&str> = mapped.into_iter().map(Action::name).collect();
+    Err(format!("{lack} needs etcd's API{why}; choose a load of {}", names.join(", ")))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

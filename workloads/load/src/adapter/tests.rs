@@ -217,10 +217,10 @@ fn read_that_misses_a_written_key_fails() {
 
 #[test]
 fn loads_that_need_the_api_of_etcd_are_refused() {
-    let fits = |name: &&str| Adapters::check(&Workload::named(name).unwrap()).is_ok();
+    let fits = |name: &&str| Adapters::check(&Workload::named(name).unwrap(), false).is_ok();
     let fitting: Vec<&str> = Workload::NAMES.iter().map(|(name, _)| *name).filter(fits).collect();
     assert_eq!(fitting.join(" "), "put range stm ycsb-a ycsb-b ycsb-c ycsb-d ycsb-f mix");
-    let error = Adapters::check(&Workload::named("ycsb-e").unwrap()).unwrap_err();
+    let error = Adapters::check(&Workload::named("ycsb-e").unwrap(), false).unwrap_err();
     assert!(error.contains("`scan`") && error.contains("put, insert, get"), "{error}");
 }
 

@@ -55,7 +55,7 @@ pub(crate) struct BenchArgs {
     pub(crate) network: Network,
     #[command(flatten)]
     pub(crate) guarantee: Guarantee,
-    /// Operations and their weights for --workload mix: get=95,put=5.
+    /// Operations and their weights for --workload mix, or of the [requests] of a system file: get=95,put=5.
     #[arg(long, value_name = "MIX")]
     pub(crate) mix: Option<String>,
     /// Open loop: operations per second. Examples: 5000, steps:1000,2000:10s, ramp:1000-9000:30s, sine:5000,2000:10s,
@@ -79,7 +79,8 @@ pub(crate) struct BenchArgs {
     pub(crate) threads: usize,
     #[command(flatten)]
     pub(crate) remote: Remote,
-    /// Maximum number of in-flight calls in an open loop. Further due operations wait in the backlog [default: no limit].
+    /// Maximum number of in-flight calls in an open loop. Further due operations wait in the backlog [default: no limit, but 64 for a
+    /// built-in driver, which needs a connection for each].
     #[arg(long, value_name = "N")]
     pub(crate) in_flight: Option<usize>,
     /// Client that sends the requests.
@@ -198,6 +199,8 @@ pub(crate) fn share(text: &str) -> Result<f64, String> {
 const CONNECTIONS_MAX: usize = 10_000;
 const THREADS_MAX: usize = 64;
 const CLIENTS_MAX: usize = 1_000_000;
+/// Each call of a driver needs a connection, so a stall must not open them without end. PostgreSQL takes 100 by default.
+const DRIVER_IN_FLIGHT: usize = 64;
 /// The value of a bare `--check`.
 const CHECKED_KEYS: &str = "100";
 
@@ -257,7 +260,9 @@ impl BenchArgs {
         let mut workload = named.map_err(|error| usage("--workload", error))?;
         match (&self.mix, name) {
             (Some(mix), "mix") => {
-                workload.mix = mix.parse::<Mix>().map_err(|error| usage("--mix", error))?;
+                workload.mix =
+                    Mix::parse(mix, &self.named_requests()).map_err(|error| usage("--mix", error))?;
+                workload.preload &= workload.mix.first_if_named().is_none();
             }
             (None, "mix") => {
                 return Err(Failure::Usage("--workload mix needs --mix, such as --mix get=95,put=5".into()));
@@ -280,7 +285,7 @@ impl BenchArgs {
             workload.compact_every = Some(every).filter(|every| !every.is_zero());
         }
         if self.has_adapters() {
-            Adapters::check(&workload).map_err(|error| usage("--workload", error))?;
+            Adapters::check(&workload, self.has_drivers()).map_err(|error| usage("--workload", error))?;
         }
         if !(1..=1_000_000_000).contains(&workload.key_count) {
             return Err(Failure::Usage("--keys: choose 1 to 1000000000".into()));
@@ -399,7 +404,8 @@ impl BenchArgs {
         plan.deadline = self.run.deadline();
         plan.connections = self.connections;
         plan.workers = self.threads;
-        plan.in_flight_max = self.in_flight.unwrap_or(plan.in_flight_max);
+        let of_driver = (self.clients.is_none() && self.has_drivers()).then_some(DRIVER_IN_FLIGHT);
+        plan.in_flight_max = self.in_flight.or(of_driver).unwrap_or(plan.in_flight_max);
         plan.seed = self.seed();
         let client = match self.client {
             ClientArg::Raw => Client::Raw,

@@ -144,7 +144,11 @@ impl BenchArgs {
         if let Some(mix) = &self.mix {
             words.extend(["--mix", mix]);
         }
-        let args = Alone::try_parse_from(words).ok()?.args;
+        let mut args = Alone::try_parse_from(words).ok()?.args;
+        if self.has_drivers() {
+            // A driver has more operations.
+            args.store.clone_from(&self.store);
+        }
         let store =
             [("system".to_owned(), args.first_system()), ("nodes".to_owned(), args.run.nodes().to_string())];
         let (workload, load) = (args.workload().ok()?, args.load().ok()?);

@@ -95,11 +95,7 @@ impl BenchArgs {
                 "vs",
                 "measure each running store alone, and give the folders to `assay compare`",
             ),
-            (
-                is_running && self.store.has_system_file(),
-                "quota cacert cert key insecure-skip-tls-verify",
-                "it needs etcd's API; leave it out",
-            ),
+            (is_running && self.store.has_system_file(), "quota", "it needs etcd's API; leave it out"),
             (
                 self.store.program.is_some() && !systems.is_empty(),
                 "latency",
@@ -135,7 +131,16 @@ impl BenchArgs {
             (adapters, "target-leader txn-ops", "it needs etcd's API; leave it out"),
             (adapters, "prefix key-size", "the keys of adapters are integers; leave it out"),
             (adapters && self.client == ClientArg::Tonic, "client", "an adapter has one pipe; leave it out"),
-            (adapters && self.threads > 1, "threads", "an adapter has one pipe; leave it out"),
+            (
+                adapters && self.threads > 1 && !self.has_drivers(),
+                "threads",
+                "an adapter has one pipe; leave it out",
+            ),
+            (
+                self.threads > 1 && self.own_workload().is_some(),
+                "threads",
+                "this workload has one thread; leave it out",
+            ),
             (
                 self.own_workload().is_some() && !systems.is_empty(),
                 "vs",
@@ -195,7 +200,11 @@ impl BenchArgs {
                 "user keep-keys quota",
                 "it belongs to --endpoints",
             ),
-            (!has_tls, "cacert cert key insecure-skip-tls-verify", "no endpoint begins with https://"),
+            (
+                !has_tls && !self.has_drivers(),
+                "cacert cert key insecure-skip-tls-verify",
+                "no endpoint begins with https://",
+            ),
             (has_running, "faults", "the running store cannot get them, and both stores need the same"),
             (!self.starts_store(), "nodes", "the store is already running"),
             (
@@ -239,6 +248,12 @@ impl BenchArgs {
                 "a single node has no links; raise --nodes",
             ),
             (systems.is_empty(), "watch compact-every", "it needs etcd's API"),
+            (
+                self.has_drivers(),
+                "connections",
+                "a driver has one for each of --clients, or up to --in-flight",
+            ),
+            (self.has_drivers(), "client", "it needs etcd's API"),
             (systems.is_empty(), "connections client", "an adapter has one pipe"),
         ])
     }

@@ -59,6 +59,29 @@ impl BenchArgs {
         self.store.speaks_protocol() || matches!(self.second_store(), Ok(Some(_)))
     }
 
+    /// Whether every system of this command has a built-in driver.
+    pub(crate) fn has_drivers(&self) -> bool {
+        self.files_with_drivers().is_some()
+    }
+
+    /// The names of the requests that the system files of all systems have.
+    pub(crate) fn named_requests(&self) -> Vec<String> {
+        let mut lists = self.files_with_drivers().into_iter().flatten().map(|file| file.bench_requests());
+        let mut names = lists.next().unwrap_or_default();
+        lists.for_each(|others| names.retain(|name| others.contains(name)));
+        names
+    }
+
+    /// `None` unless each system has one. A mistake in a file is reported when the store is set up.
+    fn files_with_drivers(&self) -> Option<Vec<SystemFile>> {
+        let second = self.second_store().ok()?;
+        if second.is_none() && self.vs.is_some() {
+            return None;
+        }
+        let with_driver = |store| system_file(store).ok()?.filter(SystemFile::has_driver);
+        std::iter::once(&self.store).chain(&second).map(with_driver).collect()
+    }
+
     /// The workload of the protocol that `--workload` names, if it applies.
     pub(crate) fn own_workload(&self) -> Option<Chosen> {
         // A mistake in a file is reported when the store is set up.
@@ -67,9 +90,14 @@ impl BenchArgs {
         request.choose(&tables.unwrap_or_default(), self.workload_name()).filter(|_| self.has_adapters())
     }
 
-    /// Without `--workload`, chooses the first workload of a file that has none for `lin-kv`.
+    /// Without `--workload`, mixes the named requests of a file, or chooses the first workload of a file that has none for `lin-kv`.
     pub(crate) fn with_workload_of_file(&self) -> Result<BenchArgs, Failure> {
         let mut args = self.clone();
+        let requests = self.named_requests();
+        if args.run.load.workload.is_none() && !requests.is_empty() {
+            args.run.load.workload = Some("mix".to_owned());
+            args.mix.get_or_insert_with(|| requests.join(","));
+        }
         if args.run.load.workload.is_none() && args.store.speaks_protocol() {
             let file = system_file(&args.store)?;
             let mut names = self.request().tables(file.as_ref())?.names();

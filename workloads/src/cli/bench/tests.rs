@@ -129,7 +129,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--warmup 2s", "aepsoclvhkm"),
     ("--deadline 5s", "aepsoclvhk"),
     ("--connections 8", "aelvhk"),
-    ("--threads 2", "aelvh"),
+    ("--threads 2", "aeslvh"),
     ("--on local:2", "aelvh"),
     ("--hosts a", "alvhk"),
     ("--ssh-config s", ""),
