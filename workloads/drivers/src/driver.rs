@@ -35,6 +35,11 @@ pub trait Driver: Send + Sync {
         Duration::from_secs(10)
     }
 
+    /// Whether the named request with this index cannot enlarge the store, so that it needs no room.
+    fn only_reads(&self, _index: usize) -> bool {
+        false
+    }
+
     /// Whether a named request stands for a request of a workload. A bench does not mix such a one.
     fn maps_workload(&self, _request: &str) -> bool {
         false
