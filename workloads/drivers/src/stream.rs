@@ -7,7 +7,7 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -152,6 +152,19 @@ impl Stream {
             Socket::Encrypted(socket) => Pin::new(socket).poll_read(&mut context, &mut buffer),
         };
         read.is_pending() && self.input().is_empty()
+    }
+
+    /// Sends the message that ends a session, if that needs no wait. Servers log a warning about a client that leaves without it.
+    pub fn send_last(&mut self, message: &[u8]) {
+        // After a cancelled flush, the server would take the message for the rest of the request.
+        if !self.output.is_empty() {
+            return;
+        }
+        let mut context = Context::from_waker(Waker::noop());
+        let _ = match &mut self.socket {
+            Socket::Plain(socket) => Pin::new(socket).poll_write(&mut context, message),
+            Socket::Encrypted(socket) => Pin::new(socket).poll_write(&mut context, message),
+        };
     }
 
     /// With TLS 1.3, the refusal of a client's certificate comes as the answer to its first request.

@@ -49,7 +49,7 @@ stores! {
         "confirm_shifted_answers.go" "confirm_shifted_answers.sh"
         "confirm_stale_segments.py" "debian.sh" "serve.go" "server.go"
         "exec-twice.scenario.toml" "stale-segments.scenario.toml";
-    "galera": "confirm_garbled_log.sh" "schema.sql" "start.sh" "garbled-log.scenario.toml";
+    "galera" driver: "confirm_garbled_log.sh" "login.sql" "start.sh" "garbled-log.scenario.toml";
     "garage": "confirm_aborted_put.py" "layout.py" "prepare.sh" "s3.py";
     "hashicorp-raft": "build.sh" "confirm_verify_leader.go" "confirm_verify_leader.sh" "debian.sh" "serve.go"
         "server.go"
@@ -63,7 +63,7 @@ stores! {
         "aborted-put.scenario.toml" "dirty-listing.scenario.toml"
         "hidden-put.scenario.toml" "stale-listing.scenario.toml";
     "mongodb": "admin.py" "leader.py";
-    "mysql": "my.cnf" "schema.sql";
+    "mysql" driver: "login.sql" "my.cnf";
     "nats": "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py"
         "confirm_shifted_sequence.py" "leader.py"
         "rejected-write.scenario.toml" "repeated-write.scenario.toml";
@@ -75,8 +75,8 @@ stores! {
     "ovsdb": "assay.ovsschema" "confirm_executed_twice.py" "confirm_stale_leader.py"
         "local_cluster.py" "rpc.py"
         "executed-twice.scenario.toml" "stale-leader.scenario.toml";
-    "patroni": "can-fail-over.sh" "configure.py" "schema.sql";
-    "postgresql": "confirm_forgotten_conflict.py" "schema.sql";
+    "patroni" driver: "can-fail-over.sh" "configure.py";
+    "postgresql" driver: "confirm_forgotten_conflict.py";
     "pysyncobj": "cluster.py" "confirm_commit_in_snapshot.py" "confirm_journal_cleared.py"
         "confirm_leader_changed.py" "confirm_stuck_follower.py" "confirm_truncated_without_conflict.py"
         "server.py"

@@ -8,6 +8,7 @@ use crate::{Argument, Error, ErrorKind};
 use async_trait::async_trait;
 use core::fmt::NumBuffer;
 
+const COM_QUIT: u8 = 0x01;
 const COM_QUERY: u8 = 0x03;
 const COM_STMT_PREPARE: u8 = 0x16;
 const COM_STMT_EXECUTE: u8 = 0x17;
@@ -122,6 +123,12 @@ impl Commands {
         self.query(sql, &mut rows).await?;
         let cells: Vec<_> = rows.cells().map(String::from_utf8_lossy).collect();
         Ok(cells.join(" "))
+    }
+}
+
+impl Drop for Commands {
+    fn drop(&mut self) {
+        self.packets.stream.send_last(&[1, 0, 0, 0, COM_QUIT]);
     }
 }
 

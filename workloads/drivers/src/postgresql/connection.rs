@@ -135,6 +135,12 @@ impl Backend {
     }
 }
 
+impl Drop for Backend {
+    fn drop(&mut self) {
+        self.messages.terminate();
+    }
+}
+
 fn push_row(row: &DataRowBody, rows: &mut Rows) -> Result<(), Error> {
     rows.count_row(row.buffer().len())?;
     if !rows.discards_cells {

@@ -4,6 +4,7 @@ use crate::sql::Rows;
 use crate::{Error, Stream};
 use bytes::BytesMut;
 use postgres_protocol::message::backend::{Header, Message};
+use postgres_protocol::message::frontend;
 use std::io;
 
 pub(super) struct Messages {
@@ -26,6 +27,12 @@ impl Messages {
         self.stream.output.extend_from_slice(&self.output);
         self.output.clear();
         self.stream.flush().await
+    }
+
+    pub(super) fn terminate(&mut self) {
+        self.output.clear();
+        frontend::terminate(&mut self.output);
+        self.stream.send_last(&self.output);
     }
 
     /// The first byte of the next message, which tells its type.

@@ -106,6 +106,19 @@ impl Store {
         Err(Error::unavailable(texts.join("; ")))
     }
 
+    async fn create_tables(&self, session: &mut Session) -> Result<(), Error> {
+        for statement in &self.schema.create {
+            session.query(statement).await.map_err(|error| match error.kind {
+                ErrorKind::Refused => Error::setting(format!(
+                    "the tables cannot be created: {error}; grant the login that right, or name a database in which it has the \
+                     right with --env DATABASE=NAME"
+                )),
+                _ => error,
+            })?;
+        }
+        Ok(())
+    }
+
     /// A failover before a standby has caught up once would lose the tables.
     async fn check_replication(&self, primary: usize) -> Result<(), Error> {
         for node in (0..self.nodes.len()).filter(|node| *node != primary) {
@@ -140,14 +153,12 @@ impl Driver for SqlDriver {
 
     async fn set_up(&self) -> Result<String, Error> {
         let (primary, mut session) = self.0.find_primary(0).await?;
-        for statement in &self.0.schema.create {
-            session.query(statement).await.map_err(|error| match error.kind {
-                ErrorKind::Refused => Error::setting(format!(
-                    "the tables cannot be created: {error}; grant the login that right, or name a database in which it has the \
-                     right with --env DATABASE=NAME"
-                )),
-                _ => error,
-            })?;
+        if let Err(error) = self.0.create_tables(&mut session).await {
+            // The harness cleans up only after a start. The first error says more than one of this attempt would.
+            if self.0.is_guest && session.connection.is_usable() {
+                session.query(&self.0.schema.drop).await.ok();
+            }
+            return Err(error);
         }
         if !self.0.is_guest {
             self.0.check_replication(primary).await?;
@@ -157,6 +168,10 @@ impl Driver for SqlDriver {
 
     async fn clean_up(&self) -> Result<(), Error> {
         self.0.find_primary(0).await?.1.query(&self.0.schema.drop).await
+    }
+
+    fn only_reads(&self, index: usize) -> bool {
+        self.0.named[index].only_selects()
     }
 
     fn has_leader(&self) -> bool {

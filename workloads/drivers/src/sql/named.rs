@@ -24,22 +24,29 @@ enum Sql {
 }
 
 impl Named {
+    pub(super) fn only_selects(&self) -> bool {
+        let statements = match self {
+            Named::Statement(statement) => std::slice::from_ref(statement),
+            Named::Transaction(statements) => statements,
+        };
+        statements.iter().all(|statement| first_word(&statement.text) == "SELECT")
+    }
+
     pub(super) fn compile(
         request: &NamedRequest,
         settings: &Settings,
         compiler: &mut Compiler<'_>,
     ) -> Result<Named, Error> {
-        let mut compile = |text: &str| {
-            let word = text.trim_start().split([' ', '\n', ';']).next().unwrap_or_default().to_uppercase();
-            match &*word {
-                "" => Err(request.wrong("a statement is empty")),
-                "BEGIN" | "START" | "COMMIT" | "END" | "ROLLBACK" => {
-                    Err(request
-                        .wrong(format!("leave out {word}, since a list of statements is a transaction")))
+        let mut compile =
+            |text: &str| {
+                let word = first_word(text);
+                match &*word {
+                    "" => Err(request.wrong("a statement is empty")),
+                    "BEGIN" | "START" | "COMMIT" | "END" | "ROLLBACK" => Err(request
+                        .wrong(format!("leave out {word}, since a list of statements is a transaction"))),
+                    _ => Ok(compiler.compile(request.template(text, settings)?.0)),
                 }
-                _ => Ok(compiler.compile(request.template(text, settings)?.0)),
-            }
-        };
+            };
         match request.parse::<Fields>()?.sql {
             Sql::One(text) => compile(&text).map(Named::Statement),
             Sql::List(texts) if texts.is_empty() => Err(request.wrong("`sql` has no statement")),
@@ -48,4 +55,8 @@ impl Named {
             }
         }
     }
+}
+
+fn first_word(statement: &str) -> String {
+    statement.split_whitespace().next().unwrap_or_default().trim_end_matches(';').to_uppercase()
 }

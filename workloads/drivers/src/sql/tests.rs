@@ -126,6 +126,14 @@ async fn clients_of_a_standby_follow_the_primary() {
 }
 
 #[test]
+fn request_of_selects_needs_no_room() {
+    let requests = json!([{ "sql": " select 1" }, { "sql": ["SELECT 1", "DELETE FROM t"] }]);
+    let settings = Settings { requests: serde_json::from_value(requests).unwrap(), ..three_nodes(&[]) };
+    let (driver, _) = scripted(settings).unwrap();
+    assert!(driver.only_reads(0) && !driver.only_reads(1));
+}
+
+#[test]
 fn wrong_settings_are_named() {
     let named = |fields: Value| {
         let request = NamedRequest { name: "pay".to_owned(), ..serde_json::from_value(fields).unwrap() };

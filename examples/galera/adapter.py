@@ -1,1 +1,0 @@
-../mysql/adapter.py

@@ -1,1 +1,0 @@
-../program/maelstrom.py
