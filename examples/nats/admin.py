@@ -17,7 +17,8 @@ async def main() -> None:
     if sys.argv[1] == "remove":
         await streams.delete_stream(STREAM)
         return await connection.close()
-    replicas = len(os.environ["IPS"].split())
+    # A stream has at most five replicas.
+    replicas = min(len(os.environ["IPS"].split()), 5)
     # Requests fail until the servers have elected a leader. The time limit of `setup` ends the loop.
     while True:
         try:

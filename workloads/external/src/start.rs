@@ -18,6 +18,8 @@ use tokio::time::sleep;
 
 /// Time between two looks whether a process is ready.
 const POLL: Duration = Duration::from_millis(30);
+/// Time between two attempts of `client-setup`.
+const SETUP_RETRY: Duration = Duration::from_secs(1);
 
 /// A started node during a failed start.
 struct Finding<'a> {
@@ -115,6 +117,7 @@ impl Store {
             return Err(failed(with_findings(why, &findings)));
         }
         self.wait_for_port().await.map_err(failed)?;
+        self.set_up_as_client().await.map_err(|error| failed(error.to_string()))?;
         self.start_adapters().await?;
         let is_ready = self.subject.has_own_client || self.wait_for_connections().await;
         // A power loss must not undo the setup.
@@ -288,6 +291,28 @@ impl Store {
             starting::report(format!("waiting, since {why}"));
             backoff.pause().await;
         }
+    }
+
+    /// Repeats `client-setup`, since the servers of a compose file listen long before they have formed a cluster.
+    async fn set_up_as_client(&self) -> Result<(), ClusterError> {
+        let Some(scripts) = &self.scripts else { return Ok(()) };
+        let Some(text) = scripts.file.compose.as_ref().and_then(|table| table.client_setup.as_ref()) else {
+            return Ok(());
+        };
+        starting::report("waiting for `client-setup`".to_owned());
+        let begun = Instant::now();
+        while let Err(why) = scripts.run_as_client(NodeIndex(0), text).await {
+            if begun.elapsed() > scripts.file.start_limit() {
+                let message =
+                    format!("`client-setup` still fails after {} s: {why}", begun.elapsed().as_secs());
+                return Err(ClusterError::Spec(with_findings(
+                    message,
+                    &self.examine(self.testbed.nodes()).await,
+                )));
+            }
+            sleep(SETUP_RETRY).await;
+        }
+        Ok(())
     }
 
     /// The names of those `nodes` that are not ready now, with the reasons.

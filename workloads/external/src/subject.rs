@@ -8,7 +8,7 @@ use cluster::faults::{Family, Fault, FaultSet, Shape, Switch, Target, Turns, Unk
 use cluster::testbed::Need;
 use cluster::{Kind, Lack, Spec};
 use remote::Site;
-use remote::compose::{Containers, Files, Replica, Survey};
+use remote::compose::{Containers, Files, Outline, Replica, Survey};
 use remote::kubernetes::StatefulSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -141,6 +141,8 @@ impl Subject {
         let services = [table.services(), table.spares.clone()].concat();
         let surveyed = Containers::survey(&files, &services, table.data_folder.as_deref()).await;
         table.set_survey(surveyed.map_err(|error| RunError::Setting(error.to_string()))?);
+        let outlines = Outline::all(&files, &services).await;
+        table.set_outlines(outlines.map_err(|error| RunError::Setting(error.to_string()))?);
         let (ids, members) = names_of(&table.survey.replicas, &table.nodes);
         let placement = Placement::ThisMachine(Kind::Compose);
         Subject::new(System { file: Arc::new(file), placement }, path, ids, members)

@@ -6,6 +6,7 @@ import json
 import os
 import sys
 import time
+import urllib.error
 import urllib.request
 
 from maelstrom import Node, stored
@@ -13,12 +14,26 @@ from maelstrom import Node, stored
 node = Node()
 # `urlopen` would send the requests to the proxy in $http_proxy.
 without_proxies = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+# The header with the token of a login. A member forgets its tokens when it restarts.
+login: dict[str, str] = {}
+
+
+def post(path, body, headers):
+    url = f"http://{os.environ['IP']}:{os.environ.get('PORT', '2379')}/v3/{path}"
+    with without_proxies.open(urllib.request.Request(url, json.dumps(body).encode(), headers), timeout=20) as answer:
+        return json.load(answer)
 
 
 def ask(path, body):
-    request = urllib.request.Request(f"http://{os.environ['IP']}:2379/v3/kv/{path}", json.dumps(body).encode())
-    with without_proxies.open(request, timeout=20) as answer:
-        return json.load(answer)
+    name, password = os.environ.get("LOGIN"), os.environ.get("PASSWORD")
+    if name and password and not login:
+        login["Authorization"] = post("auth/authenticate", {"name": name, "password": password}, {})["token"]
+    try:
+        return post(f"kv/{path}", body, dict(login))
+    except urllib.error.HTTPError as error:
+        if error.code == 401:
+            login.clear()
+        raise
 
 
 def coded(value):

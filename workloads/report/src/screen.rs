@@ -152,6 +152,7 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
             Some(Fact::Similar { name }) => {
                 screen.always(format!("similar   to {name}, but it may be another bug; see docs/findings.md"))
             }
+            Some(Fact::Unpromised { .. }) => screen.always(note),
             Some(Fact::Versions(versions)) => screen.add(Priority::High, [format!("versions  {versions}")]),
             Some(Fact::Failovers { .. }) => screen.add(
                 if story.is_empty() { Priority::High } else { Priority::Detail },

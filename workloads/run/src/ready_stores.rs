@@ -2,6 +2,7 @@
 
 pub mod case;
 pub mod findings;
+pub mod in_compose;
 
 use external::SystemFile;
 use report::shell::quote;
@@ -136,6 +137,8 @@ mod tests {
         for store in STORES {
             let built_in =
                 store.files.iter().map(|(name, _)| *name).chain(["findings.toml"]).map(str::to_owned);
+            let is_known = in_compose::KNOWN.iter().any(|known| known.name == store.name);
+            let built_in = built_in.chain(is_known.then(|| "compose.toml".to_owned()));
             assert_eq!(names(&examples.join(store.name)), built_in.collect(), "{}", store.name);
         }
     }

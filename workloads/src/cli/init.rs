@@ -3,6 +3,7 @@
 mod compose;
 
 use clap::ValueEnum as _;
+use compose::Plan;
 use report::shell::quote;
 use run::failure::Failure;
 use run::output::print;
@@ -25,6 +26,9 @@ pub(super) struct InitArgs {
     /// The store that the file describes; `example` is a small server in Python.
     #[arg(long, value_name = "NAME", default_value = "example", ignore_case = true, value_parser = stores::names(&["example", "assay", "etcd"]))]
     store: String,
+    /// The services of the compose file that are the store, separated by commas [default: those that Assay recognises].
+    #[arg(long, value_name = "SERVICES", value_delimiter = ',', conflicts_with_all = ["model", "tests", "language"])]
+    nodes_from: Vec<String>,
     /// Write an example with a guarantee and a workload of its own: the model of a versioned register.
     #[arg(long, conflicts_with = "store")]
     model: bool,
@@ -326,22 +330,7 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
     let example =
         Example { store: &args.store, model: args.model, tests: args.tests, language: args.language };
     let folder = args.file.parent().unwrap_or(Path::new(""));
-    let (text, mut programs) = example.texts();
-    let is_plain = args.store.eq_ignore_ascii_case("example") && !args.model && !args.tests;
-    let of_compose = if is_plain { compose::system_file(folder)? } else { None };
-    let (text, advice) = match of_compose {
-        Some(text) => {
-            programs.retain(|(name, _)| *name != "server.py");
-            let text = example
-                .compiled()
-                .map_or(text.clone(), |own| text.replace("python3 adapter.py", own.program));
-            (
-                text,
-                "Check `nodes` and `port` in the system file, and make the adapter use your store's client.\n",
-            )
-        }
-        None => (text, ""),
-    };
+    let Plan { text, programs, advice } = compose::plan(folder, example, &args.nodes_from)?;
     let purpose = "the system file: how the servers start, and which faults they must survive";
     let mut files = vec![File::new(args.file.clone(), &text, purpose)];
     files.extend(
@@ -360,7 +349,7 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
         output += "The kept files differ from the example. To get the example's, delete them and repeat this command.\n";
     }
     if files[0].found != Found::UsersOwn {
-        output += advice;
+        output += &advice;
     }
     output += &next_steps(example, &args.file);
     print(&output)?;

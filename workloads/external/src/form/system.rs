@@ -66,7 +66,7 @@ impl Form for System {
         let file = &self.file;
         if let Some(files) = file.compose_files() {
             let mut inputs = Inputs::of_compose(&files);
-            inputs.files.push(file.path.clone());
+            inputs.files.extend(file.built_in.is_empty().then(|| file.path.clone()));
             return inputs;
         }
         let own = file.built_in.is_empty().then(|| file.path.clone());

@@ -8,7 +8,7 @@ use crate::system_file::requirements::{OWN_PROGRAMS, expanded, is_real_root, pac
 use crate::system_file::server_choice::PROGRAMS;
 use crate::{Placement, RunError, SystemFile};
 use cluster::testbed::{Hosts, Layout, Roster, RunAs, Script};
-use cluster::{Kind, Node, NodeIndex, find_user};
+use cluster::{ClusterError, Kind, Node, NodeIndex, find_user};
 use nix::unistd::{User, chown, geteuid};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
@@ -207,7 +207,14 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
         )
     }
 
-    /// The same for the node's host, if that is another machine and the file was not written for containers.
+    /// Runs a script where and as a node's adapter runs. The error has the end of the output.
+    pub(crate) async fn run_as_client(&self, node: NodeIndex, text: &str) -> Result<(), ClusterError> {
+        let script = self.plain(node, text, |node| self.hosts.client_address(node));
+        let output = script.run_as(script.command(), |command| self.hosts.spawn(node, command)).await;
+        output.map(drop).map_err(ClusterError::Spec)
+    }
+
+    /// A node's adapter for its host, if that is another machine and the file was not written for containers.
     pub(crate) fn adapter_on_host(&self, node: NodeIndex) -> Option<Script> {
         (self.placement.site().is_some() && self.file.image.is_none())
             .then(|| self.with_order(node, self.script(node, self.file.adapter_command())))

@@ -1,6 +1,7 @@
 //! Joins `[compose]` with the other keys of a system file.
 
 use super::SystemFile;
+use super::compose_caveat::Caveat;
 use remote::compose::{Files, Setup};
 use std::path::{Path, PathBuf};
 
@@ -43,6 +44,17 @@ impl SystemFile {
         )
     }
 
+    /// The caveats of `[compose]` that apply to the settings of its nodes.
+    pub fn caveats(&self) -> Vec<Caveat> {
+        self.compose.as_ref().map(|table| table.caveats()).unwrap_or_default()
+    }
+
+    /// The port of a node or target, if `[compose]` gives it one of its own.
+    pub(super) fn own_port(&self, node: usize) -> Option<u16> {
+        let table = self.compose.as_ref()?;
+        table.ports.get(&table.survey.replicas.get(node)?.service).copied()
+    }
+
     /// Why a service of `nodes` cannot have a disk.
     pub(crate) fn no_disk(&self) -> Option<String> {
         let table = self.compose.as_ref()?;
@@ -64,6 +76,13 @@ impl SystemFile {
         if let Some(service) = table.services().iter().find(|service| table.spares.contains(service)) {
             return Some(format!(
                 "`spares` in [compose] names `{service}`, which runs from the start; name other services"
+            ));
+        }
+        let is_unknown =
+            |service: &&String| !table.services().contains(service) && !table.spares.contains(service);
+        if let Some(service) = table.ports.keys().find(is_unknown) {
+            return Some(format!(
+                "`ports` in [compose] names `{service}`, which is no node or target; remove it"
             ));
         }
         if table.data_folder.as_ref().is_some_and(|folder| !folder.starts_with('/')) {

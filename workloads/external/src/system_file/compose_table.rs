@@ -1,9 +1,12 @@
 //! `[compose]`: the user's compose files as the hosts of a system file.
 
+use super::compose_caveat::Caveat;
+use super::compose_source::Sources;
 use cluster::testbed::SPARES;
 use cluster::{Lack, NodeIndex};
-use remote::compose::{Replica, Survey};
+use remote::compose::{Outline, Replica, Survey};
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 #[derive(Clone, Debug, Deserialize)]
@@ -23,7 +26,25 @@ pub(crate) struct ComposeTable {
     pub(crate) data_folder: Option<String>,
     #[serde(default)]
     pub(super) allow_outside: bool,
+    /// For each service whose port is not the file's `port`.
+    #[serde(default)]
+    pub(super) ports: BTreeMap<String, u16>,
+    /// Variables for the clients, from the settings of the nodes and of the targets. Compose does not get them.
+    #[serde(default)]
+    variables: BTreeMap<String, Sources>,
+    #[serde(default)]
+    target_variables: BTreeMap<String, Sources>,
+    /// The variable that gets the addresses of the targets with a port.
+    target_addresses: Option<String>,
+    /// Runs on this machine, as the first node's adapter does, until it succeeds.
+    pub(crate) client_setup: Option<String>,
+    #[serde(default)]
+    caveats: Vec<Caveat>,
     /// Empty until compose has read the files.
+    #[serde(skip)]
+    outlines: Vec<Outline>,
+    #[serde(skip)]
+    pub(super) values: BTreeMap<String, String>,
     #[serde(skip)]
     pub(crate) survey: Survey,
     /// The containers of `spares`. They move to `survey` if the cluster may grow in this run.
@@ -42,6 +63,52 @@ impl ComposeTable {
         self.spare_replicas =
             survey.replicas.extract_if(.., |replica| self.spares.contains(&replica.service)).collect();
         self.survey = survey;
+    }
+
+    /// Gives the variables their values.
+    pub(crate) fn set_outlines(&mut self, outlines: Vec<Outline>) {
+        self.outlines = outlines;
+        let mut values = BTreeMap::new();
+        for (variables, services) in [(&self.variables, &self.nodes), (&self.target_variables, &self.targets)]
+        {
+            for (name, sources) in variables {
+                let value = sources.find(self.outlines_of(services)).unwrap_or_default();
+                secrets::learn_variable(name, &value);
+                values.insert(name.clone(), value);
+            }
+        }
+        self.values = values;
+    }
+
+    fn outlines_of(&self, services: &[String]) -> Vec<&Outline> {
+        self.outlines.iter().filter(|outline| services.contains(&outline.name)).collect()
+    }
+
+    pub(super) fn has_variable(&self, name: &str) -> bool {
+        self.variables.contains_key(name) || self.target_variables.contains_key(name)
+    }
+
+    /// Those that the settings of the nodes make true.
+    pub(super) fn caveats(&self) -> Vec<Caveat> {
+        let nodes = self.outlines_of(&self.nodes);
+        self.caveats.iter().filter(|caveat| caveat.applies_to(&nodes)).cloned().collect()
+    }
+
+    /// The variables that tell clients where the containers are. `addresses` are those of all nodes and targets.
+    pub(super) fn addresses(&self, addresses: &[String]) -> Vec<(String, String)> {
+        let mut hosts = BTreeMap::new();
+        let mut of_targets = Vec::new();
+        for (Replica { name, service, .. }, address) in self.survey.replicas.iter().zip(addresses) {
+            let outlines = self.outlines.iter().filter(|outline| outline.name == *service);
+            for alias in outlines.flat_map(|outline| &outline.aliases).chain([name]) {
+                hosts.entry(alias).or_insert_with(|| format!("{alias}={address}"));
+            }
+            if self.targets.contains(service) {
+                of_targets.extend(self.ports.get(service).map(|port| format!("{address}:{port}")));
+            }
+        }
+        let hosts = ("HOSTS".to_owned(), hosts.into_values().collect::<Vec<_>>().join(" "));
+        self.target_addresses.iter().map(|name| (name.clone(), of_targets.join(" "))).chain([hosts]).collect()
     }
 
     /// Makes the spare services the last nodes.

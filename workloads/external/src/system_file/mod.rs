@@ -1,8 +1,10 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
 mod clocks;
+pub(crate) mod compose_caveat;
 pub(crate) mod compose_file;
 mod compose_hosts;
+pub(crate) mod compose_source;
 mod compose_table;
 mod config_file;
 mod driver;

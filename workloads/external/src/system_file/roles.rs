@@ -41,7 +41,7 @@ impl SystemFile {
                 .get(number - 1)
                 .map_or_else(|| format!("n{number}"), |replica| replica.name.clone()),
             number,
-            port: (number <= members).then_some(self.port),
+            port: self.own_port(number - 1).or((number <= members).then_some(self.port)),
             ready: if number <= members { self.ready.as_deref() } else { None },
             user: self.user.as_deref(),
             image: self.image.as_deref(),

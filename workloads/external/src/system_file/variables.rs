@@ -21,6 +21,7 @@ impl SystemFile {
     /// If the file has no such variable.
     pub fn set(&mut self, name: &str, value: &str) -> Result<(), SystemError> {
         if self.driver.is_some_and(|driver| driver.reads(name))
+            || self.compose.as_ref().is_some_and(|table| table.has_variable(name))
             || self.compose_files().is_some_and(|files| files.variable_names().contains(name))
         {
             self.environment.entry(name.to_owned()).or_default();
@@ -62,6 +63,7 @@ impl SystemFile {
     /// The variables that are the same on all nodes.
     pub(crate) fn common_variables(&self) -> BTreeMap<String, String> {
         let mut variables = BTreeMap::from([("PACKAGES".to_owned(), packages().display().to_string())]);
+        variables.extend(self.compose.iter().flat_map(|table| table.values.clone()));
         variables.extend(self.environment.clone());
         variables
             .extend(self.server.iter().map(|server| ("CONFIG_TEXT".to_owned(), server.config.text.clone())));
@@ -95,7 +97,7 @@ impl SystemFile {
             ("NUMBER", number.to_string()),
             ("IP", addresses[node.0].clone()),
             ("IPS", addresses[..if is_spare { node.number() } else { first }].join(" ")),
-            ("PORT", self.port.to_string()),
+            ("PORT", self.own_port(node.0).unwrap_or(self.port).to_string()),
         ];
         let mut variables =
             BTreeMap::from([("JOINS".to_owned(), if is_spare { "yes" } else { "no" }.to_owned())]);
@@ -106,6 +108,11 @@ impl SystemFile {
         }
         let replica = self.compose.as_ref().and_then(|table| table.survey.replicas.get(node.0));
         variables.extend(replica.map(|replica| ("SERVICE".to_owned(), replica.service.clone())));
+        if let Some(table) = &self.compose {
+            let port = |node| self.own_port(node).unwrap_or(self.port).to_string();
+            variables.insert("PORTS".to_owned(), (0..members).map(port).collect::<Vec<_>>().join(" "));
+            variables.extend(table.addresses(addresses));
+        }
         variables.extend(self.common_variables());
         let own =
             own.into_iter().chain(self.running.iter().flat_map(|endpoints| endpoints.variables(node.0)));

@@ -30,6 +30,8 @@ pub enum Fact {
     Known { name: String },
     /// The same if another bug could have left this evidence.
     Similar { name: String },
+    /// Something that the store does not promise with its settings, and that may explain the anomalies.
+    Unpromised { what: String },
     /// The entry of the user's `findings.toml` that would accept the anomalies that no other entry accepts.
     Proposal(Proposal),
     /// Most answers came after the deadline.
@@ -87,6 +89,7 @@ impl fmt::Display for Fact {
             Fact::Similar { name } => {
                 write!(f, "the anomaly is similar to the catalogued finding {name}, but may be another bug")
             }
+            Fact::Unpromised { what } => write!(f, "not promised: {what}"),
             Fact::MostlyLate { late, answers, deadline } => {
                 write!(f, "{late} of {answers} answers came after {deadline}; raise --deadline")
             }

@@ -4,7 +4,9 @@ use super::stores::{self, StoreName};
 use super::text::{self, variable};
 use crate::failure::Failure;
 use crate::ready_stores::Entry;
+use crate::ready_stores::in_compose::{self, Found};
 use external::SystemFile;
+use external::recognition::Hints;
 use remote::compose::Files;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -12,7 +14,7 @@ use std::path::{Path, PathBuf};
 /// The store under test. The default is Assay's server.
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-#[command(group(clap::ArgGroup::new("subject").args(["program", "store", "system_file", "compose_file"])))]
+#[command(group(clap::ArgGroup::new("subject").args(["program", "store", "system_file", "compose_file"]).multiple(true)))]
 #[command(group(clap::ArgGroup::new("adapted").args(["compose_file"])))]
 pub struct Store {
     /// A program that speaks Maelstrom's protocol. Every node runs it, and exchanges lines of JSON on standard input and
@@ -21,8 +23,9 @@ pub struct Store {
     #[serde(with = "text")]
     pub program: Option<PathBuf>,
     /// The store: assay, etcd, or a ready store of `assay list`, such as nats or postgresql. A ready store
-    /// is a built-in --system-file with safe settings [default: that of ./store.toml, or else assay].
-    #[arg(id = "store", long = "store", value_name = "NAME", ignore_case = true, hide_possible_values = true, value_parser = stores::any())]
+    /// is a built-in --system-file with safe settings. Beside --compose-file, it says which store the services are
+    /// [default: that of ./store.toml, or else assay].
+    #[arg(id = "store", long = "store", conflicts_with_all = ["program", "system_file", "adapter"], value_name = "NAME", ignore_case = true, hide_possible_values = true, value_parser = stores::any())]
     #[serde(rename = "store", with = "text")]
     pub name: Option<StoreName>,
     /// Your own store, in a file such as `assay init` writes. The file says how the nodes start, and which adapter passes
@@ -30,20 +33,20 @@ pub struct Store {
     #[arg(long, value_name = "FILE", conflicts_with = "program")]
     #[serde(with = "text")]
     pub system_file: Option<PathBuf>,
-    /// A store in a compose file. The file stays as it is, and is started as a project of its own, and removed at the end.
-    /// Repeat the flag for several files. A folder stands for the files that compose uses in it. --workload is that of
-    /// --program.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["program", "store", "system_file"], requires_all = ["nodes_from", "adapter"])]
+    /// A store in a compose file, which runs as a project of its own. Assay recognises well-known stores; others need --nodes-from
+    /// and --adapter. Repeat the flag for several files. A folder such as `.` stands for the files that compose uses in it.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["program", "system_file"])]
     #[serde(with = "text")]
     pub compose_file: Vec<PathBuf>,
-    /// Services of the --compose-file that faults hit, separated by commas. Each of their containers is a node.
+    /// Services of the --compose-file that faults hit, separated by commas. Each of their containers is a node
+    /// [default: the servers of the store that Assay recognises].
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
     pub nodes_from: Vec<String>,
     /// Further services of the --compose-file that faults hit and that need no adapter, such as the store behind an application.
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose_file")]
     pub targets: Vec<String>,
     /// Data folder in the containers of --nodes-from, for disk and file faults [default: the only writable volume].
-    #[arg(long, value_name = "PATH", requires = "compose_file", conflicts_with_all = ["program", "store", "system_file"], value_parser = inner_folder)]
+    #[arg(long, value_name = "PATH", requires = "compose_file", conflicts_with_all = ["program", "system_file"], value_parser = inner_folder)]
     pub data_folder: Option<String>,
     /// Let the services of a compose file reach beyond their project: other machines, this one, and docker's socket.
     #[arg(long)]
@@ -71,7 +74,7 @@ pub struct Pods {
     /// Test the pods of a StatefulSet that exists in Kubernetes. Faults come from ephemeral containers of --image. --workload
     /// is that of --program.
     #[arg(long, value_name = "NAME", groups = ["subject", "adapted"], requires_all = ["context", "namespace", "image", "adapter"])]
-    #[arg(conflicts_with_all = ["on", "nodes", "nodes_from", "targets", "data_folder", "env", "latency", "loss", "duplication"])]
+    #[arg(conflicts_with_all = ["program", "store", "system_file", "compose_file", "on", "nodes", "nodes_from", "targets", "data_folder", "env", "latency", "loss", "duplication"])]
     pub statefulset: Option<String>,
     /// Namespace of the --statefulset.
     #[arg(long, value_name = "NAME")]
@@ -97,12 +100,39 @@ fn inner_folder(text: &str) -> Result<String, &'static str> {
 
 impl Store {
     pub fn ready_store(&self) -> Option<&'static Entry> {
-        self.name.as_ref()?.ready()
+        self.started_name()?.ready()
+    }
+
+    /// Beside compose files, `--store` only says what they run.
+    fn started_name(&self) -> Option<&StoreName> {
+        if self.compose_file.is_empty() { self.name.as_ref() } else { None }
+    }
+
+    /// The store in the compose files, unless they come with an adapter.
+    ///
+    /// # Errors
+    /// If they have no known store, or several.
+    pub fn recognised(&self) -> Result<Option<&'static Found>, Failure> {
+        if !self.needs_recognition() {
+            return Ok(None);
+        }
+        let hints = Hints {
+            store: self.name.as_ref().map(StoreName::to_string),
+            nodes: self.nodes_from.clone(),
+            targets: self.targets.clone(),
+            data_folder: self.data_folder.clone(),
+            ..Hints::default()
+        };
+        in_compose::find(self.compose_files(), hints).map(Some)
+    }
+
+    fn needs_recognition(&self) -> bool {
+        !self.compose_file.is_empty() && self.adapter.is_none()
     }
 
     /// The value of `--store`, unless it is a ready store.
     pub fn store_with_etcd_api(&self) -> Option<&str> {
-        self.name.as_ref()?.with_etcd_api()
+        self.started_name()?.with_etcd_api()
     }
 
     /// Whether it is a program, or has adapters. Only the rules for flags ask this; other code asks the opened store.
@@ -111,7 +141,7 @@ impl Store {
     }
 
     pub fn has_system_file(&self) -> bool {
-        self.ready_store().is_some() || self.system_file.is_some()
+        self.ready_store().is_some() || self.system_file.is_some() || self.needs_recognition()
     }
 
     /// `false` also if the system file has a mistake, which the run reports.
@@ -127,6 +157,7 @@ impl Store {
                 Ok(file) => Some((file, &**path)),
                 Err(error) => return Err(Failure::Usage(format!("--system-file: {error}"))),
             },
+            None if self.needs_recognition() => self.recognised()?.map(Found::system_file),
             Some(_) | None => stores::system_file(self.ready_store(), self.system_file.as_deref())?,
         };
         if let Some((file, _)) = &mut found

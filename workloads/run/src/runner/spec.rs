@@ -57,6 +57,8 @@ pub struct RunSpec {
     pub has_failover: bool,
     /// The ready store, whose catalogued findings the run recognises.
     pub ready_store: Option<&'static Entry>,
+    /// What the store does not promise with its settings.
+    pub caveats: Vec<external::Caveat>,
     /// The findings beside the user's system file, if there is one.
     pub own_findings: Option<OwnFindings>,
     /// Whether it accepts any. The run then goes on after an anomaly, and reports all that it can, since a later one may be another bug.

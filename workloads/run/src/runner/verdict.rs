@@ -4,7 +4,7 @@ use super::checks::{self, CHECK_LIMIT};
 use super::spec::RunSpec;
 use super::{known_findings, steps};
 use checker::{Cancel, History, Options};
-use judge::{Conclusion, Doubt, DoubtKind, Results, WorkloadResult};
+use judge::{Conclusion, Doubt, DoubtKind, Fact, Results, WorkloadResult};
 use judge::{Judge, Observations, Part};
 use std::path::Path;
 
@@ -31,7 +31,20 @@ pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel
     }
     judge.conclude(results);
     steps::write_misses(observed, &results.faults, &spec.out);
+    state_caveats(spec, results);
     spec.ready_store.into_iter().for_each(|store| known_findings::recognise(store, &spec.out, results));
+}
+
+/// Tells which settings of the store may explain an anomaly.
+fn state_caveats(spec: &RunSpec, results: &mut Results) {
+    if results.verdict != Conclusion::Anomaly {
+        return;
+    }
+    for caveat in &spec.caveats {
+        if caveat.may_explain(results.faults.iter().map(|fault| &*fault.f)) {
+            results.state(Fact::Unpromised { what: caveat.says.clone() });
+        }
+    }
 }
 
 /// The verdict of a stored run. `check` gives the results of the checker for each history.

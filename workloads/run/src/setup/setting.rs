@@ -121,6 +121,7 @@ impl Setting {
             final_reads: request.checks.final_reads,
             has_failover: tested.properties().file.is_none_or(external::SystemFile::has_failover),
             ready_store: request.store.ready_store(),
+            caveats: tested.properties().file.map(external::SystemFile::caveats).unwrap_or_default(),
             own_findings,
             accepts_findings,
             replay: replay(request, tested, &pinned)?,

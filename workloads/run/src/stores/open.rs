@@ -141,6 +141,7 @@ fn fresh_number() -> u64 {
 pub fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, Failure> {
     let store = &request.store;
     if let Some((file, name)) = store.read_system_file()? {
+        notes.extend(store.recognised()?.into_iter().flat_map(|found| found.assumptions.clone()));
         let subject = system(file, name, &store.env, request.hosts.cluster, request.given_nodes(), notes)?;
         if let Some((file, _)) = subject.system_file() {
             // The search has checked the software, but a round may have drawn another version.
@@ -154,6 +155,11 @@ pub fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, 
     }
     let subject = match (&store.adapter, program_of(request)) {
         (Some(adapter), _) if !store.compose_file.is_empty() => {
+            if store.nodes_from.is_empty() {
+                return Err(Failure::Usage(
+                    "--adapter needs --nodes-from; name the services that it reaches".to_owned(),
+                ));
+            }
             join_rootless_daemon()?;
             let survey = Subject::compose(
                 store.compose_files(),

@@ -9,7 +9,7 @@ use cluster::ClusterError;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::path::{self, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
 /// Time limit for compose to resolve the files.
@@ -259,16 +259,16 @@ impl Config {
         self.services().map(of_service).fold(START_TIME, Duration::saturating_add)
     }
 
+    /// A file that needs no compose to resolve it.
+    pub(super) fn parse(text: &str, folder: &Path) -> Result<Config, ClusterError> {
+        let merged = serde_yaml_ng::from_str(text).map_err(|error| ClusterError::Spec(error.to_string()))?;
+        let folder = folder.to_owned();
+        Ok(Config { files: vec!["c.yml".into()], folder, name: "shop".into(), merged, allows_outside: false })
+    }
+
     #[cfg(test)]
     pub(super) fn of(text: &str) -> Config {
-        let merged = serde_yaml_ng::from_str(text).unwrap();
-        Config {
-            files: vec!["c.yml".into()],
-            folder: "/".into(),
-            name: "shop".into(),
-            merged,
-            allows_outside: false,
-        }
+        Config::parse(text, Path::new("/")).unwrap()
     }
 }
 

@@ -25,7 +25,7 @@ const OF_MACHINE: [&str; 4] = ["HOME", "PATH", "PWD", "USER"];
 pub type Variables = BTreeMap<String, String>;
 
 /// The input of compose.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Files {
     /// Later files override earlier ones. A folder stands for the files that compose uses in it.
     pub paths: Vec<PathBuf>,

@@ -63,6 +63,14 @@ pub(super) fn derive(config: &Config, project: &str, notes: &mut Vec<String>) ->
     Ok(all.into())
 }
 
+/// The names that the first container of a service has among the others.
+pub(super) fn aliases(config: &Config, name: &str) -> Vec<String> {
+    let mut service = config.service(name).clone();
+    join_networks(config, (name, 1), &mut service);
+    let listed = entries(&service["networks"]).filter_map(|(_, endpoint)| endpoint["aliases"].as_array());
+    listed.flatten().chain([&service["hostname"]]).filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
 /// Keeps the derived services of a `spare` one from starting as dependencies of others. Removes them unless they are nodes.
 pub(super) fn hold_back(services: &mut Value, spare: &str, is_node: bool) {
     let of_spare = entries(services).filter(|(_, service)| service["labels"][SERVICE] == spare);

@@ -44,7 +44,7 @@ fn brings_hosts(request: &Request) -> bool {
 }
 
 fn chooses_hosts(request: &Request) -> bool {
-    !request.store.speaks_protocol() || request.store.has_system_file()
+    !brings_hosts(request) && request.store.program.is_none()
 }
 
 fn uses_kubernetes(request: &Request) -> bool {

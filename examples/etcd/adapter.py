@@ -1,0 +1,1 @@
+../../workloads/external/template/etcd.py
