@@ -432,7 +432,14 @@ impl Store {
                 || begun.elapsed() > scripts.file.start_limit()
                 || !self.testbed.crashes().await.is_empty()
             {
-                return Err(format!("the driver cannot use the store: {why}"));
+                let is_guessed =
+                    scripts.file.compose.as_ref().is_some_and(|table| table.has_variable("PASSWORD"));
+                let remedy = if is_guessed && why.kind == drivers::ErrorKind::Setting {
+                    "; --env LOGIN=NAME and --env PASSWORD=TEXT replace the login from the services' settings"
+                } else {
+                    ""
+                };
+                return Err(format!("the driver cannot use the store: {why}{remedy}"));
             }
             starting::report(format!("waiting for the store to serve; {why}"));
             backoff.pause().await;

@@ -65,6 +65,12 @@ impl ComposeTable {
         self.survey = survey;
     }
 
+    /// The number of nodes. Until compose has read the files, each service counts as one.
+    pub(super) fn size(&self) -> usize {
+        let containers = self.survey.replicas.iter().filter(|replica| self.nodes.contains(&replica.service));
+        containers.count().max(self.nodes.len())
+    }
+
     /// Gives the variables their values.
     pub(crate) fn set_outlines(&mut self, outlines: Vec<Outline>) {
         self.outlines = outlines;
@@ -84,7 +90,7 @@ impl ComposeTable {
         self.outlines.iter().filter(|outline| services.contains(&outline.name)).collect()
     }
 
-    pub(super) fn has_variable(&self, name: &str) -> bool {
+    pub(crate) fn has_variable(&self, name: &str) -> bool {
         self.variables.contains_key(name) || self.target_variables.contains_key(name)
     }
 

@@ -202,7 +202,7 @@ impl SystemFile {
 
     /// The number of nodes of a run that names none.
     pub fn nodes(&self) -> usize {
-        self.nodes.or(self.compose.as_ref().map(|table| table.nodes.len())).unwrap_or(3)
+        self.nodes.or(self.compose.as_ref().map(ComposeTable::size)).unwrap_or(3)
     }
 
     /// The workloads of a run that names none, and their settings.
