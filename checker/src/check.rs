@@ -14,6 +14,7 @@ use crate::imported;
 use crate::isolation::levels;
 use crate::options::Options;
 use crate::outlook;
+use crate::symptom::add_symptoms;
 use crate::verdict::{Anomaly, CheckReport, CheckResult, Verdict, Why};
 use crate::witness::{PREMISES_TIME, add_premises, add_writes, fold_repeats};
 #[cfg(doc)]
@@ -86,6 +87,7 @@ fn explain(Context { history, options, budget }: Context<'_>, results: &mut [Che
     for anomaly in results.iter_mut().filter_map(|result| result.verdict.anomalies_mut()).flatten() {
         add_premises(history, anomaly, budget, |history| anomalies(Context { history, options, budget }));
     }
+    add_symptoms(history, results);
 }
 
 fn anomalies(context: Context<'_>) -> Vec<Anomaly> {

@@ -11,6 +11,7 @@ use crate::budget::{Budget, Stop};
 use crate::history::lint::Problem;
 use crate::history::{Fault, OpId, Operation};
 use crate::isolation::levels::Levels;
+use crate::symptom::Symptom;
 
 /// The result of a check, or of all checks of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -246,6 +247,9 @@ pub struct Witness {
     /// The faults that were active meanwhile.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
+    /// For a plain register, what all answers of the key show.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub symptom: Option<Symptom>,
 }
 
 /// The count of acknowledged writes that no node has any more.

@@ -42,6 +42,7 @@ mod soundness;
 mod stores;
 #[path = "../support/mod.rs"]
 pub mod support;
+mod symptoms;
 mod try_lock;
 mod witnesses;
 mod workload_guarantees;

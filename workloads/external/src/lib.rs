@@ -45,6 +45,7 @@ pub use protocol::complaint::{Complaint, ComplaintKind};
 pub use store::{Remarks, Store};
 pub use subject::Subject;
 pub use system_file::SystemFile;
+pub use system_file::code::CODE_ENDINGS;
 pub use system_file::compose_caveat::Caveat;
 pub use system_file::endpoints::Endpoints;
 pub use system_file::system_keys::Level;

@@ -37,8 +37,9 @@ pub use observations::{
 pub use reach::faults as faults_of;
 pub use results::{
     Acceptance, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, ERASING, Fact,
-    FaultResult, Impact, LACKING_ON, NodeResult, Percentiles, Proposal, RESULTS_VERSION, Results, Run,
-    UNTESTED, VersionChange, Versions, WorkloadResult, count_outcome, load_span, measure, set_impacts,
+    FaultResult, Impact, LACKING_ON, NO_TICKET, NodeResult, ONLINE, Percentiles, Proposal, RESULTS_VERSION,
+    Results, Run, Signature, UNTESTED, VersionChange, Versions, WorkloadResult, count_outcome, fault_label,
+    load_span, measure, set_impacts,
 };
 use results::{Service, recorded_faults};
 pub use steps::{CHECK as STEPS, SITUATIONS, with_misses};

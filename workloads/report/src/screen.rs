@@ -120,9 +120,7 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
             screen.add(Priority::Low, reasons.take(2));
         }
         Conclusion::Anomaly => {
-            if results.verdict_for_gate() == Conclusion::Unknown {
-                screen.add(Priority::Always, first_doubt(results).map(indented));
-            }
+            screen.add(Priority::Always, results.first_doubt().map(indented));
             add_anomaly(&mut screen, results);
             screen.add_story(&story);
         }
@@ -189,13 +187,6 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     screen.always(format!("report    {}", dir.join(super::PAGE).display()));
     screen.always(format!("repeat    {}", results.run.command));
     screen.text(false)
-}
-
-/// Why a run whose anomalies are all accepted still does not pass.
-fn first_doubt(results: &Results) -> Option<String> {
-    let mut checks = results.workloads.iter().flat_map(|workload| &workload.checks).chain(&results.checks);
-    let of_run = results.doubts.first().map(|doubt| doubt.sentence.clone());
-    of_run.or_else(|| checks.find_map(|check| Some(format!("{}: {}", check.name, check.reasons.first()?))))
 }
 
 fn add_anomaly(screen: &mut Screen, results: &Results) {

@@ -33,8 +33,8 @@ pub fn summary(results: &Results) -> String {
 
 fn write(out: &mut String, results: &Results) -> fmt::Result {
     let run = &results.run;
-    writeln!(out, "## Assay: {} {}\n", mark(results.verdict), results.verdict)?;
-    writeln!(out, "{}\n", escape(&results.sentence()))?;
+    writeln!(out, "## Assay: {} {}\n", mark(results.verdict_for_gate()), results.word_for_gate())?;
+    writeln!(out, "{}\n", escape(&results.sentence_for_gate()))?;
     writeln!(
         out,
         "{} on {}, {} nodes, seed {}, {:.1} s: {}, {} of {} faults proved, availability {}\n",
@@ -49,8 +49,12 @@ fn write(out: &mut String, results: &Results) -> fmt::Result {
         percent(results.availability.share()),
     )?;
     losses::all(results).try_for_each(|losses| writeln!(out, "{}\n", escape(&losses)))?;
-    for (name, check, anomaly) in results.anomalies().take(ANOMALIES_MAX) {
-        writeln!(out, "### {} in {}\n", escape(&anomaly.kind), escape(name))?;
+    let (open, accepted): (Vec<_>, Vec<_>) =
+        results.anomalies().partition(|(.., anomaly)| anomaly.accepted.is_none());
+    for (name, check, anomaly) in open.into_iter().chain(accepted).take(ANOMALIES_MAX) {
+        let entry =
+            anomaly.accepted.as_ref().map(|entry| format!(", accepted as {entry}")).unwrap_or_default();
+        writeln!(out, "### {} in {}{}\n", escape(&anomaly.kind), escape(name), escape(&entry))?;
         writeln!(out, "{} (found by {})\n", escape(&anomaly.sentence), escape(&check.name))?;
         let lines: Vec<&str> = anomaly.text.lines().take(WITNESS_LINES_MAX).collect();
         writeln!(out, "{}\n", fenced(&lines.join("\n")))?;
@@ -58,9 +62,6 @@ fn write(out: &mut String, results: &Results) -> fmt::Result {
     let left_out = results.anomalies().count().saturating_sub(ANOMALIES_MAX);
     if left_out > 0 {
         writeln!(out, "{left_out} more anomalies are in the report.\n")?;
-    }
-    for entry in results.acceptances() {
-        writeln!(out, "Accepted as {}\n", escape(&entry.to_string()))?;
     }
     if let Some(proposal) = results.proposal() {
         writeln!(out, "{}\n", fenced(&proposal.to_string()))?;
@@ -98,7 +99,13 @@ fn row(out: &mut String, workload: Option<&WorkloadResult>, check: &Check) -> fm
     let sentences = check.anomalies.iter().map(|anomaly| anomaly.kind.as_str());
     let why: Vec<&str> = sentences.chain(check.reasons.iter().map(String::as_str)).collect();
     let [name, check_name, why] = [name, check.name.as_str(), why.join("; ").as_str()].map(escape);
-    write!(out, "| {name} | {check_name} | {} {} | {why} |", mark(check.verdict), check.verdict)?;
+    let is_accepted = !check.anomalies.is_empty() && check.anomalies.iter().all(|one| one.accepted.is_some());
+    let verdict = if is_accepted {
+        "accepted".to_owned()
+    } else {
+        format!("{} {}", mark(check.verdict), check.verdict)
+    };
+    write!(out, "| {name} | {check_name} | {verdict} | {why} |")?;
     let Some(workload) = workload else { return writeln!(out, " | | | | |") };
     let sum = workload.counts.values().fold(judge::Counts::default(), |sum, counts| sum.plus(*counts));
     let p = workload.response;
@@ -175,7 +182,7 @@ pub fn fenced(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use judge::{Anomaly, Run};
+    use judge::{Acceptance, Anomaly, Doubt, DoubtKind, Run};
 
     #[test]
     fn the_page_says_what_and_why_and_nothing_in_it_is_markup() {
@@ -207,6 +214,28 @@ mod tests {
             assert!(page.contains(say), "no {say:?} in {page}");
         }
         assert!(!page.contains("<b>"), "{page}");
+    }
+
+    #[test]
+    fn summary_and_report_lead_with_the_verdict_of_the_exit_status() {
+        let accepted = Some(Acceptance { name: "a".into(), ticket: "t".into() });
+        let anomalies = vec![Anomaly { accepted, ..Anomaly::default() }];
+        let mut results = Results::default();
+        results.add_check(Check { verdict: Conclusion::Anomaly, anomalies, ..Check::default() });
+        let assert_leads = |results: &Results, opening: &str, heading: &str| {
+            assert!(summary(results).starts_with(opening), "{}", summary(results));
+            assert!(
+                crate::html(results, std::path::Path::new("/nonexistent")).contains(heading),
+                "{heading}"
+            );
+        };
+        assert_leads(
+            &results,
+            "## Assay: ✅ accepted\n\nevery anomaly is accepted as a (t)",
+            "<h1>✓ accepted",
+        );
+        results.doubt(Doubt::new(DoubtKind::Interrupted, "it was cut short"));
+        assert_leads(&results, "## Assay: ❔ unknown\n\nit was cut short; every anomaly", "<h1>? unknown");
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! The ready stores: the folders of `examples/` that have a system file, built into the program.
 
-pub mod case;
 pub mod findings;
 pub mod in_compose;
 

@@ -1,8 +1,7 @@
 //! The entries of the user's `findings.toml` in a search.
 
-use judge::Acceptance;
+use judge::{Acceptance, Signature, fault_label};
 use run::failure::Failure;
-use run::ready_stores::case::{Case, fault_label};
 use run::request::Request;
 use run::runner::OwnFindings;
 use run::setup::rounds::Space;
@@ -15,7 +14,7 @@ pub(super) struct Accepted {
     /// The faults that their cases name.
     faults: BTreeSet<String>,
     #[serde(skip)]
-    pub(super) cases: Vec<(Acceptance, Case)>,
+    pub(super) cases: Vec<(Acceptance, Signature)>,
 }
 
 impl Accepted {
@@ -25,7 +24,10 @@ impl Accepted {
         let mut all = Accepted::default();
         for (entry, case) in OwnFindings::of(user)?.iter().flat_map(OwnFindings::accepted) {
             all.entries.insert(entry.clone());
-            all.faults.extend(case.faults().cloned());
+            // A message tells its bug from others, among any faults.
+            if case.logged.is_empty() {
+                all.faults.extend(case.faults.iter().cloned());
+            }
             all.cases.push((entry, case.clone()));
         }
         Ok(all)

@@ -6,8 +6,7 @@
 use crate::finding::Finding;
 use crate::outcome::Outcome;
 use checker::sort::SharedSort;
-use judge::Proposal;
-use run::ready_stores::case::Case;
+use judge::{Proposal, Signature};
 use std::cmp::Reverse;
 
 pub(super) struct Bug<'a> {
@@ -16,15 +15,12 @@ pub(super) struct Bug<'a> {
     /// These have the same anomalies among the same faults, and perhaps among further ones.
     pub(super) alike: Vec<&'a Finding>,
     /// The cases of `finding` that are no extension of another.
-    cases: Vec<Case>,
+    cases: Vec<Signature>,
 }
 
 impl<'a> Bug<'a> {
     fn of(finding: &'a Finding) -> Bug<'a> {
-        let all = finding.cases();
-        let mut cases = all.clone();
-        cases.retain(|case| !all.iter().any(|other| other.covers(case) && !case.covers(other)));
-        Bug { finding, alike: Vec::new(), cases }
+        Bug { finding, alike: Vec::new(), cases: Signature::fewest(finding.cases(), Signature::covers) }
     }
 
     fn stands_for(&self, other: &Bug<'_>) -> bool {
@@ -38,12 +34,10 @@ impl<'a> Bug<'a> {
 
     /// The entry of `findings.toml` with which a search accepts it.
     pub(super) fn entry(&self) -> Option<Proposal> {
-        let resembles = self.finding.entry.as_ref()?.resembles.clone();
-        let cases: Vec<Case> = self.cases.iter().map(Case::with_slowness_beside).collect();
         Some(Proposal {
-            name: cases.first()?.name(),
-            cases: cases.iter().map(Case::to_string).collect(),
-            resembles,
+            name: self.cases.first()?.name(),
+            cases: self.cases.iter().map(Signature::to_string).collect(),
+            ..self.finding.entry.clone()?
         })
     }
 }
@@ -53,8 +47,9 @@ impl Outcome {
     pub(super) fn bugs(&self) -> Vec<Bug<'_>> {
         let mut singles: Vec<Bug<'_>> = self.findings.iter().map(Bug::of).collect();
         singles.shared_sort_by_key(|Bug { finding, cases, .. }| {
-            let fewest = cases.iter().map(|case| case.faults().count()).min();
-            (finding.novelty(), fewest, Reverse(cases.len()), finding.scenario.is_none())
+            let fewest = cases.iter().map(|case| case.faults.len()).min();
+            let harm = cases.iter().map(|case| (case.symptom, case.lost)).max();
+            (finding.novelty(), fewest, Reverse((cases.len(), harm)), finding.scenario.is_none())
         });
         let mut bugs: Vec<Bug<'_>> = Vec::new();
         for single in singles {
@@ -83,8 +78,8 @@ mod tests {
     fn search(rounds: &[(&str, &[&[&str]])]) -> Outcome {
         let mut outcome = Outcome::new(String::new(), 1);
         for (number, (kind, cases)) in (1..).zip(rounds) {
-            let cases = cases.iter().map(|faults| format!("{{ anomaly = {kind:?}, after = {faults:?} }}"));
-            let proposal = Proposal { name: "long".into(), cases: cases.collect(), resembles: [].into() };
+            let cases = cases.iter().map(|faults| format!("{{ anomaly = {kind:?}, faults = {faults:?} }}"));
+            let proposal = Proposal { name: "long".into(), cases: cases.collect(), ..Proposal::default() };
             let anomalies = vec![Anomaly { kind: (*kind).into(), ..Anomaly::default() }];
             let checks = vec![Check { anomalies, ..Check::default() }];
             let results = Results { facts: vec![Fact::Proposal(proposal)], checks, ..Results::default() };
@@ -108,7 +103,7 @@ mod tests {
         let out = Path::new("out");
         let summary = outcome.summary(out, "assay");
         assert_eq!(summary.matches("anomaly = ").count(), 1, "{summary}");
-        assert!(summary.contains(r#"name = "x-after-kill""#) && summary.contains(r#"after = ["kill"] }"#));
+        assert!(summary.contains(r#"name = "x-under-kill""#) && summary.contains(r#"faults = ["kill"] }"#));
         for text in [outcome.page(out, "assay"), outcome.screen(out, "assay", false).text(false)] {
             assert!((1..=4).all(|number| text.contains(&format!("round-{number}"))), "{text}");
         }

@@ -19,8 +19,10 @@ pub(crate) enum State {
     Gone,
     /// It has passed them on the build that had it, so it only needs luck.
     Dormant,
-    /// Too few replays got a verdict, or the search no longer has its faults or its workload.
+    /// Too few replays got a verdict.
     Unchecked,
+    /// Today's promise or flags exclude it.
+    Closed,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -34,8 +36,11 @@ pub(crate) struct Earlier {
     pub(crate) has_recurred: bool,
     /// The replays of this search that were valid.
     pub(crate) passed_replays: u32,
-    /// The searches in a row in which it has passed all its replays.
+    /// The searches in a row in which it has passed all its replays, or was closed.
     pub(crate) passed_searches: u32,
+    /// Why it is closed.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) exclusion: String,
 }
 
 impl State {
@@ -46,6 +51,7 @@ impl State {
             State::Gone => "gone",
             State::Dormant => "dormant",
             State::Unchecked => "unchecked",
+            State::Closed => "closed",
         }
     }
 }
@@ -65,8 +71,9 @@ impl Earlier {
             State::Gone => format!("{passed}, but it had occurred only once; {outlook}"),
             State::Dormant => format!("{passed}, but the store seems unchanged; {outlook}"),
             State::Unchecked => {
-                format!("{passed} of {TRIES}; the others lacked time, a verdict, or its faults and workload")
+                format!("{passed} of {TRIES}; the others lacked time or a verdict")
             }
+            State::Closed => format!("is not replayed, since {}", self.exclusion),
         }
     }
 }

@@ -2,14 +2,14 @@
 
 use super::coverage::proved_faults;
 use crate::earlier::State;
-use crate::shrink::Reliability;
+use crate::shrink::{Reliability, repeat_flag};
 use checker::AnomalyKind;
 use checker::isolation::levels::STRONGEST;
-use judge::{Acceptance, Fact, Proposal, Results};
-use run::ready_stores::case::Case;
+use judge::{Acceptance, Fact, Proposal, Results, Signature};
+use report::shell::quote;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The faults that a search adds to a promise, and that Maelstrom never injects.
 const UNUSUAL_FAULTS: [(&str, &str); 3] = [
@@ -18,7 +18,7 @@ const UNUSUAL_FAULTS: [(&str, &str); 3] = [
     ("client-cut", "the adapter repeats no request after a reset, and reports its outcome as unknown"),
 ];
 
-/// The anomalies of one kind.
+/// The runs that show one mistake of the store.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Finding {
     pub(super) kind: String,
@@ -48,6 +48,9 @@ pub(super) struct Finding {
     /// Its anomaly with the circumstances in which it first arose, by which later searches know it.
     #[serde(default)]
     pub(super) signature: String,
+    /// The anomalies of its first run that no entry accepts, as they were seen.
+    #[serde(skip)]
+    pub(super) seen: Vec<Signature>,
     #[serde(default)]
     pub(super) state: State,
     /// The situation in which it came, if its round had cells.
@@ -60,7 +63,7 @@ pub(super) struct Finding {
     /// Folders of the first run that showed it, and of the smallest one, relative to that of the search.
     pub(super) first: PathBuf,
     pub(super) smallest: PathBuf,
-    /// Replays of the first run, and those among them that showed it again.
+    /// Replays of the smallest run, or else of the first one, and those among them that showed it again.
     pub(super) replays: u32,
     pub(super) came_again: u32,
     /// Whether it repeats exactly, as a sentence; and for a search in real time, the run that shows it on virtual time.
@@ -117,19 +120,34 @@ impl Finding {
             && self.known == other.known
             && self.similar == other.similar
             && match self.novelty() {
-                Novelty::New => self.kind == other.kind && self.cell == other.cell,
+                Novelty::New => self.cell == other.cell && self.identity().is_same_mistake(&other.identity()),
                 // Each needs its own entry, and may be a bug of its own.
-                Novelty::NearAccepted => self.signature == other.signature && self.entry == other.entry,
+                Novelty::NearAccepted => {
+                    self.entry == other.entry && self.identity().is_same_finding(&other.identity())
+                }
                 Novelty::Known => true,
                 Novelty::Accepted => self.accepted == other.accepted,
             }
     }
 
+    pub(super) fn identity(&self) -> Signature {
+        // Early releases stored only the kind.
+        Signature::parse(&self.signature)
+            .unwrap_or_else(|| Signature { anomaly: self.kind.clone(), ..Signature::default() })
+    }
+
+    /// The command that replays one of its runs, as often as that needs. `out` is the folder of the search.
+    pub(super) fn repeat_command(&self, program: &str, out: &Path, run: &Path) -> String {
+        let is_exact = self.exact.as_deref() == Some(run);
+        let tries = if is_exact { String::new() } else { repeat_flag(self.came_again, self.replays) };
+        format!("{} run --replay {}{tries}", quote(program), quote(&out.join(run).to_string_lossy()))
+    }
+
     /// Its anomalies that no entry accepts. Without a system file, only the clearest one is known.
-    pub(super) fn cases(&self) -> Vec<Case> {
+    pub(super) fn cases(&self) -> Vec<Signature> {
         match &self.entry {
-            Some(entry) => entry.cases.iter().filter_map(|case| Case::parse(case)).collect(),
-            None => Case::parse(&self.signature).into_iter().collect(),
+            Some(entry) => entry.cases.iter().filter_map(|case| Signature::parse(case)).collect(),
+            None => vec![self.identity()],
         }
     }
 
@@ -218,7 +236,8 @@ impl Finding {
             accepted: results.acceptances().into_iter().cloned().collect(),
             entry: results.proposal().cloned(),
             objection: None,
-            signature: Case::of(anomaly, &results.faults).to_string(),
+            signature: results.clearest_signature()?.to_item().to_string(),
+            seen: results.decisive_signatures().into_iter().map(|(_, seen)| seen).collect(),
             state: State::New,
             cell: None,
             rounds: 1,

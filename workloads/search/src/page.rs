@@ -14,7 +14,6 @@ use judge::Conclusion;
 use judge::words::counted;
 use judge::words::cut;
 use maud::{Html, html};
-use report::shell::quote;
 use report::{Across, Axis, HEIGHT, Head, Line};
 use std::path::Path;
 
@@ -46,10 +45,16 @@ impl Outcome {
         );
         facts.extend([("seed", self.seed.to_string()), ("took", time(self.duration_s))]);
         let further = self.reasons.iter().skip(1).filter(|_| self.findings.is_empty());
+        let gate = self.as_checks();
         let head = Head {
             kind: "search",
             system: &visible(&self.system),
-            verdict: Some(self.verdict),
+            verdict: Some(if self.verdict == Conclusion::Anomaly {
+                gate.verdict_for_gate()
+            } else {
+                self.verdict
+            }),
+            is_accepted: gate.is_accepted(),
             sentence: &self.main_reason(),
             remarks: further.map(|reason| in_one_line(reason)).collect(),
             facts,
@@ -232,7 +237,7 @@ impl Bug<'_> {
     fn section(&self, out: &Path, program: &str) -> Html {
         let finding = self.finding;
         let run = finding.exact.as_ref().unwrap_or(&finding.smallest);
-        let replay = format!("{} run --replay {}", quote(program), quote(&out.join(run).to_string_lossy()));
+        let replay = finding.repeat_command(program, out, run);
         let witness = finding.witness.lines().map(visible).collect::<Vec<_>>().join("\n");
         let mut faults = Counts::new();
         add(&mut faults, finding.faults.iter().map(|name| (name.clone(), 1)));

@@ -13,7 +13,6 @@ use harness::duration;
 use judge::words::counted;
 use judge::words::cut;
 use judge::{Acceptance, Anomaly, Check, Conclusion, Results, UNTESTED};
-use report::shell::quote;
 use report::{Priority, Screen};
 use run::folder::RunFolder;
 use std::collections::BTreeSet;
@@ -28,7 +27,9 @@ const NAMES_MAX: usize = 8;
 const UNTESTED_LINES: usize = 3;
 const NOT_TESTED: &str = "not tested";
 /// The rows of a finding that name neither a file nor a command nor a condition.
-const DETAILS: [&str; 4] = ["state", "came again", "shrunk to", "faults"];
+const DETAILS: [&str; 3] = ["state", "shrunk to", "faults"];
+/// Of each witness in the summary.
+const WITNESS_CHARS: usize = 4000;
 
 type Row = (&'static str, String);
 
@@ -109,8 +110,15 @@ impl Outcome {
         let opening = escape(report::opening(&self.as_checks(), false).trim_end_matches([';', ' ']));
         let mut page = format!("## Assay, search: {opening}\n\n{}\n\n", self.headline());
         page.extend(self.reasons.iter().map(|reason| format!("- {}\n", escape(reason))));
+        let bugs = self.bugs();
+        for Bug { finding, .. } in
+            bugs.iter().filter(|bug| !bug.finding.is_accepted() && !bug.finding.witness.is_empty())
+        {
+            let witness: Vec<_> = finding.witness.lines().map(report::inert_line).collect();
+            page += &format!("\n{}\n", report::fenced(&cut(&witness.join("\n"), WITNESS_CHARS)));
+        }
         page += "\n| | |\n|---|---|\n";
-        let of_findings = self.bugs().into_iter().flat_map(|bug| bug.rows(out, program));
+        let of_findings = bugs.iter().flat_map(|bug| bug.rows(out, program));
         page.extend(
             of_findings
                 .chain(self.standing())
@@ -267,8 +275,7 @@ impl Bug<'_> {
     fn rows(&self, out: &Path, program: &str) -> Vec<Row> {
         let finding = self.finding;
         let run = out.join(&finding.smallest);
-        let replay =
-            |run: &Path| format!("{} run --replay {}", quote(program), quote(&run.to_string_lossy()));
+        let replay = |run: &Path| finding.repeat_command(program, out, run);
         let mut faults = Counts::new();
         add(&mut faults, finding.faults.iter().map(|name| (name.clone(), 1)));
         let faults = if faults.is_empty() { "none".to_owned() } else { list(&faults) };
@@ -300,14 +307,13 @@ impl Bug<'_> {
         }
         rows.push(("faults", faults));
         rows.extend(finding.assumptions().into_iter().map(|assumption| ("assumes", assumption)));
-        rows.extend([("report", run.join(report::PAGE).display().to_string()), ("repeat", replay(&run))]);
+        rows.extend([
+            ("report", run.join(report::PAGE).display().to_string()),
+            ("repeat", replay(&finding.smallest)),
+        ]);
         rows.extend(finding.exactness.clone().map(|note| ("replay", note)));
         rows.extend(
-            finding
-                .exact
-                .iter()
-                .filter(|run| **run != finding.smallest)
-                .map(|run| ("exactly", replay(&out.join(run)))),
+            finding.exact.iter().filter(|run| **run != finding.smallest).map(|run| ("exactly", replay(run))),
         );
         let first = out.join(&finding.first);
         let scenario = first.join(scenario_name(&first));

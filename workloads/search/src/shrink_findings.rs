@@ -27,7 +27,8 @@ impl Search {
             findings.iter_mut().filter(|finding| finding.novelty() < Novelty::Known).collect();
         // One bug may show in many cells, so the first finding of each kind comes before the others.
         let mut kinds = BTreeSet::new();
-        let is_repeat: Vec<bool> = new.iter().map(|finding| !kinds.insert(finding.kind.clone())).collect();
+        let is_repeat: Vec<bool> =
+            new.iter().map(|finding| !kinds.insert(finding.identity().mistake())).collect();
         let mut repeats = is_repeat.into_iter();
         let further: Vec<_> = new.extract_if(.., |_| repeats.next() == Some(true)).collect();
         let room = SIDE_BY_SIDE.saturating_sub(new.len());

@@ -52,9 +52,10 @@ impl Outcome {
         let is_own = |earlier: &Earlier| earlier.accepted.contains(&entry.name);
         // A finding that no entry accepts may be the same bug: it can be older than the entry, or have further faults.
         let may_remain = |earlier: &Earlier| {
-            earlier.state != State::Gone && (is_own(earlier) || earlier.accepted.is_empty())
+            !matches!(earlier.state, State::Gone | State::Closed)
+                && (is_own(earlier) || earlier.accepted.is_empty())
         };
-        if self.earlier.iter().any(is_own)
+        if self.earlier.iter().any(|earlier| is_own(earlier) && earlier.state == State::Gone)
             && !self.earlier.iter().any(may_remain)
             && self.failing_finding().is_none()
         {
@@ -160,7 +161,12 @@ mod tests {
     #[test]
     fn finding_that_resembles_an_entry_fails_the_gate_and_does_not_end_the_search() {
         let similar = |fault: &str| {
-            let proposal = Proposal { name: "c".into(), cases: [].into(), resembles: ["a".into()].into() };
+            let proposal = Proposal {
+                name: "c".into(),
+                cases: [].into(),
+                resembles: ["a".into()].into(),
+                ..Proposal::default()
+            };
             let faults =
                 vec![FaultResult { f: fault.into(), proof: "seen".into(), ..FaultResult::default() }];
             Results { facts: vec![Fact::Proposal(proposal)], faults, ..round(None) }

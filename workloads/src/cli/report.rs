@@ -1,12 +1,14 @@
 //! `assay report`: rebuilds the report of a stored run or search.
 
+use judge::Conclusion;
 use run::failure::Failure;
-use run::output::{colour, print, print_json};
+use run::output::{colour, print, print_json, print_notes};
 use run::request::Format;
 use std::path::PathBuf;
 
 use report as reports;
 use run::folder::RunFolder;
+use run::runner::OwnFindings;
 use search::Outcome;
 
 /// Arguments of `assay report`.
@@ -28,7 +30,7 @@ pub(super) fn report(args: &ReportArgs, program: &str) -> Result<u8, Failure> {
         }
         return Ok(0);
     }
-    let results = RunFolder::at(&args.dir).results().map_err(|error| {
+    let mut results = RunFolder::at(&args.dir).results().map_err(|error| {
         let dir = args.dir.display();
         Failure::Usage(if load::read_results(&args.dir).is_ok() {
             format!("{dir} is the folder of a bench, whose report cannot be rebuilt; open its report.html")
@@ -36,6 +38,21 @@ pub(super) fn report(args: &ReportArgs, program: &str) -> Result<u8, Failure> {
             format!("{dir} is not the folder of a run ({error}); name one that holds results.json")
         })
     })?;
+    // So a user can try an entry on a stored run. The folder may also come from another machine.
+    if let Ok(plan) = RunFolder::at(&args.dir).plan()
+        && plan
+            .request
+            .store
+            .system_file
+            .as_ref()
+            .is_some_and(|file| file.with_file_name("findings.toml").is_file())
+        && results.verdict == Conclusion::Anomaly
+    {
+        match OwnFindings::of(&plan.request) {
+            Ok(own) => own.iter().for_each(|own| own.judge(&args.dir, &mut results)),
+            Err(failure) => print_notes(&[format!("today's findings.toml is not applied: {failure}")]),
+        }
+    }
     reports::write_all(&args.dir, &results)?;
     match args.format {
         Format::Text => print(&reports::text(&results, &args.dir, colour()))?,

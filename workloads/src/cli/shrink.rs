@@ -70,6 +70,7 @@ fn describe(shrunk: &Shrunk, whole: &Results, dir: &Path) -> String {
         Some((folder, results)) => (folder, results),
         None => (dir, whole),
     };
+    let tries = shrink::repeat_flag(shrunk.came_again, shrunk.replays);
     let mut screen = Screen::default();
     for reason in results.reasons.iter().take(3) {
         screen.always(report::inert_line(&format!("anomaly  {reason}")));
@@ -89,7 +90,7 @@ fn describe(shrunk: &Shrunk, whole: &Results, dir: &Path) -> String {
         ),
         format!("tries       {}", shrunk.tries),
         format!("report      {}", folder.join(report::PAGE).display()),
-        format!("repeat      assay run --replay {}", quote(&folder.to_string_lossy())),
+        format!("repeat      assay run --replay {}{tries}", quote(&folder.to_string_lossy())),
         match &shrunk.scenario {
             Ok(tried) => format!(
                 "scenario    {}, which {}",

@@ -4,7 +4,7 @@ use checker::History;
 use judge::{Anomaly, Fact, Results};
 use run::ready_stores::findings::{Evidence, Kind, RareCrash};
 use run::request::Request;
-use run::runner::matches_signature;
+use run::runner::has_marks;
 use std::path::Path;
 
 /// A known bug, and the runs that show it.
@@ -55,7 +55,7 @@ impl Case {
                 return false;
             }
             let history = history.and_then(|file| History::load(&folder.join(file)).ok());
-            matches_signature(&self.evidence, anomaly, history.as_ref().map_or(&[], History::operations))
+            has_marks(&self.evidence, anomaly, history.as_ref().map_or(&[], History::operations))
         })?;
         Some(format!("{}: {}", anomaly.kind, anomaly.sentence))
     }

@@ -40,7 +40,14 @@ pub(crate) fn repeated(request: &Request, setting: &Setting, seed: u64) -> Resul
             out.push(number.to_string());
         }
         all.add_run(once(&one, setting, seed.wrapping_add(number - 1))?);
-        if all.verdict_for_gate() != Conclusion::Valid {
+        // A replay looks for its anomaly, and a try without a verdict has not shown it.
+        let is_interrupted = all.doubts.iter().any(|doubt| doubt.kind == DoubtKind::Interrupted);
+        let enough = if request.replay.is_some() && !is_interrupted {
+            Conclusion::Anomaly
+        } else {
+            Conclusion::Unknown
+        };
+        if all.verdict_for_gate() >= enough {
             break;
         }
     }
@@ -74,7 +81,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
                     DoubtKind::Interrupted,
                     format!("the run was interrupted before {name}"),
                 ));
-                verdicts.push((name, Conclusion::Unknown));
+                verdicts.push((name, Conclusion::Unknown.to_string()));
                 continue;
             }
             let dir = out::make(
@@ -106,7 +113,7 @@ fn once(request: &Request, setting: &Setting, seed: u64) -> Result<Results, Fail
             }
             print_results(request, &results, &dir)?;
             recaps += &series::recap(&name, &results);
-            verdicts.push((name, results.verdict));
+            verdicts.push((name, results.word_for_gate()));
             all.add_run(results);
             write_junit(&all)?;
             if let Some((kept, time)) = kept.zip(request.output.keep_cluster) {

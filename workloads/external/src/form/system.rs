@@ -5,7 +5,7 @@ use crate::nodes::backups::ScriptedBackups;
 use crate::nodes::containers;
 use crate::nodes::scripted::Scripted;
 use crate::nodes::scripts::Scripts;
-use crate::system_file::named_files;
+use crate::system_file::{code, named_files};
 use crate::{Placement, RunError, SystemFile};
 use async_trait::async_trait;
 use cluster::testbed::{Layout, Need};
@@ -72,7 +72,7 @@ impl Form for System {
         let own = file.built_in.is_empty().then(|| file.path.clone());
         let configuration = file.server.iter().flat_map(|server| server.config.paths.clone());
         Inputs {
-            files: own.into_iter().chain(configuration).collect(),
+            files: own.into_iter().chain(configuration).chain(code::find(file)).collect(),
             settings: file
                 .environment
                 .clone()

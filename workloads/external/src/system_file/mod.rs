@@ -1,6 +1,7 @@
 //! The system file: how the servers of a store start, and which adapter answers the workloads' requests with them.
 
 mod clocks;
+pub(crate) mod code;
 pub(crate) mod compose_caveat;
 pub(crate) mod compose_file;
 mod compose_hosts;

@@ -32,6 +32,37 @@ impl Results {
             .unwrap_or(self.verdict)
     }
 
+    /// Whether the gate passes only because entries accept the anomalies.
+    pub fn is_accepted(&self) -> bool {
+        self.verdict == Conclusion::Anomaly && self.verdict_for_gate() == Conclusion::Valid
+    }
+
+    /// The word for the exit status: `accepted`, or the verdict without the accepted anomalies.
+    pub fn word_for_gate(&self) -> String {
+        if self.is_accepted() { "accepted".to_owned() } else { self.verdict_for_gate().to_string() }
+    }
+
+    /// Why a run whose anomalies are all accepted still does not pass.
+    pub fn first_doubt(&self) -> Option<String> {
+        if self.verdict != Conclusion::Anomaly || self.verdict_for_gate() != Conclusion::Unknown {
+            return None;
+        }
+        let mut checks = self.workloads.iter().flat_map(|workload| &workload.checks).chain(&self.checks);
+        let of_run = self.doubts.first().map(|doubt| doubt.sentence.clone());
+        of_run
+            .or_else(|| checks.find_map(|check| Some(format!("{}: {}", check.name, check.reasons.first()?))))
+    }
+
+    /// The main reason for the exit status, in one sentence.
+    pub fn sentence_for_gate(&self) -> String {
+        let entries: Vec<String> = self.acceptances().iter().map(ToString::to_string).collect();
+        if entries.is_empty() {
+            return self.sentence();
+        }
+        let doubt = self.first_doubt().map(|doubt| doubt + "; ").unwrap_or_default();
+        format!("{doubt}every anomaly is accepted as {}: {}", entries.join(" and "), self.sentence())
+    }
+
     pub fn proposal(&self) -> Option<&Proposal> {
         self.facts.iter().find_map(|fact| if let Fact::Proposal(entry) = fact { Some(entry) } else { None })
     }

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
+/// Stands for the ticket in a printed entry.
+pub const NO_TICKET: &str = "LINK TO YOUR TICKET";
+
 /// An entry of the user's `findings.toml`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Acceptance {
@@ -15,7 +18,7 @@ pub struct Acceptance {
 }
 
 /// The entry of `findings.toml` that would accept the remaining anomalies of a run. It is displayed as TOML.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Proposal {
     /// A name for the entry.
     pub name: String,
@@ -24,6 +27,9 @@ pub struct Proposal {
     /// The entries that accept such anomalies in other circumstances. Empty unless each anomaly has one.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub resembles: BTreeSet<String>,
+    /// Why entries that come close do not accept these anomalies, one sentence each.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub objections: BTreeSet<String>,
 }
 
 impl fmt::Display for Acceptance {
@@ -38,13 +44,16 @@ impl fmt::Display for Proposal {
             f,
             "# To accept this finding, add these lines to findings.toml beside the system file; see docs/ci.md."
         )?;
-        for name in &self.resembles {
-            writeln!(
-                f,
-                "# It resembles {name:?}, but arose in other circumstances, so it may be another bug."
-            )?;
+        self.objections.iter().try_for_each(|objection| writeln!(f, "# {objection}"))?;
+        if self.objections.is_empty() {
+            for name in &self.resembles {
+                writeln!(
+                    f,
+                    "# It resembles {name:?}, but arose in other circumstances, so it may be another bug."
+                )?;
+            }
         }
-        writeln!(f, "[[finding]]\nname = \"{}\"\nticket = \"LINK TO YOUR TICKET\"\naccepts = [", self.name)?;
+        writeln!(f, "[[finding]]\nname = \"{}\"\nticket = \"{NO_TICKET}\"\naccepts = [", self.name)?;
         self.cases.iter().try_for_each(|case| writeln!(f, "  {case},"))?;
         f.write_str("]")
     }

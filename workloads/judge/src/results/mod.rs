@@ -7,14 +7,16 @@ mod entry;
 mod fact;
 mod latency;
 mod measure;
+mod place;
 mod run;
+mod signature;
 mod versions;
 mod weigh;
 
 pub(crate) use availability::Service;
 pub use availability::{Availability, Impact, load_span, set_impacts};
 pub use doubt::{Doubt, DoubtKind};
-pub use entry::{Acceptance, Proposal};
+pub use entry::{Acceptance, NO_TICKET, Proposal};
 pub use fact::{Fact, UNTESTED};
 pub use latency::Percentiles;
 pub(crate) use measure::faults as recorded_faults;
@@ -23,4 +25,5 @@ pub use run::{
     Anomaly, Check, Conclusion, Counts, ERASING, FaultResult, LACKING_ON, NodeResult, Results, Run,
     VERSION as RESULTS_VERSION, WorkloadResult,
 };
+pub use signature::{ONLINE, Signature, fault_label};
 pub use versions::{VersionChange, Versions};

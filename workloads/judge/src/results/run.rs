@@ -5,6 +5,7 @@ use super::doubt::{Doubt, DoubtKind};
 use super::entry::Acceptance;
 use super::fact::Fact;
 use super::latency::Percentiles;
+use checker::Symptom;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -218,6 +219,10 @@ impl Check {
 pub struct Anomaly {
     /// Kind of the anomaly.
     pub kind: String,
+    /// For a register, what all answers of its key show, such as `stale-read` or `lost-write`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub symptom: Option<Symptom>,
     /// The guarantee and the observation that violates it, in one sentence.
     pub sentence: String,
     /// The witness (the operations that prove the anomaly) as text.
@@ -372,15 +377,6 @@ impl Results {
 
     pub fn is_virtual(&self) -> bool {
         self.run.cluster == VIRTUAL
-    }
-
-    /// Whether both have an anomaly of the same kind. An accepted one never stands for another.
-    pub fn shares_anomaly(&self, other: &Results) -> bool {
-        self.decisive_anomalies().any(|(.., own)| {
-            other
-                .decisive_anomalies()
-                .any(|(.., anomaly)| anomaly.kind == own.kind && anomaly.accepted == own.accepted)
-        })
     }
 
     /// The anomalies that are not accepted, or else all.

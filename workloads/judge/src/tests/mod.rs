@@ -1,6 +1,7 @@
 //! Each rule of `docs/verdicts.md`, on a run that is sound but for one thing. No process runs.
 
 mod run;
+mod signatures;
 
 use self::run::{FAULT_MS, LOAD_MS, NODES, Run, check, fault};
 use super::*;

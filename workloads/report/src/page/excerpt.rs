@@ -2,6 +2,7 @@
 //! them, and those that report trouble.
 
 use super::super::time;
+use super::entries::Entries;
 use super::focus::{Best, Focus, NEAR_S, SPREAD_S};
 use super::logs::Lines;
 use super::roles::{Roles, elections, roles};
@@ -80,7 +81,7 @@ pub struct LogLine {
     /// In s from the start of the run.
     pub at: f64,
     pub node: String,
-    /// In full, but without colours.
+    /// The whole entry on one line, without colours.
     pub text: String,
 }
 
@@ -190,15 +191,18 @@ fn choose(mut all: Vec<Vec<Topic<'_>>>, end: f64, results: &Results, dir: &Path)
     let start = time::parse(&results.run.started).unwrap_or_default();
     let mut number = 0;
     for (node, log) in results.nodes.iter().filter_map(|node| Some((&node.name, node.log.as_ref()?))) {
-        let see = |at, text: &str| {
+        let mut see = |(at, text): (f64, String)| {
             number += 1;
             if at <= end && text.contains(char::is_alphanumeric) {
-                let line = Candidate { number, at, node, text, weight: Weight::of(text) };
+                let line = Candidate { number, at, node, text: &text, weight: Weight::of(&text) };
                 all.iter_mut().flatten().for_each(|topic| topic.see(&line));
             }
         };
+        let mut entries = Entries::default();
+        let add = |at, line: &str| entries.add(at, line).into_iter().for_each(&mut see);
         // The report's section on the logs, and the archive, name a file that cannot be read.
-        let _ = Lines::open(&dir.join(log), start).and_then(|lines| lines.for_each(see));
+        let _ = Lines::open(&dir.join(log), start).and_then(|lines| lines.for_each(add));
+        entries.take().into_iter().for_each(see);
     }
     let merge = |topics: Vec<Topic<'_>>| {
         let chosen = topics.into_iter().flat_map(|topic| topic.best.events).map(|(_, line)| line);

@@ -13,6 +13,8 @@ pub struct Head<'a> {
     pub system: &'a str,
     /// `None` for figures that were not judged.
     pub verdict: Option<Conclusion>,
+    /// Whether the verdict is `valid` only without the accepted anomalies.
+    pub is_accepted: bool,
     /// The main reason for the verdict.
     pub sentence: &'a str,
     /// Further paragraphs that qualify the verdict.
@@ -26,8 +28,11 @@ pub struct Head<'a> {
 
 impl Head<'_> {
     pub fn page(&self, body: &Html) -> String {
-        let heading =
-            self.verdict.map_or(self.kind.to_owned(), |verdict| format!("{} {verdict}", mark(verdict)));
+        let heading = match self.verdict {
+            Some(verdict) if self.is_accepted => format!("{} accepted", mark(verdict)),
+            Some(verdict) => format!("{} {verdict}", mark(verdict)),
+            None => self.kind.to_owned(),
+        };
         let page = html! {
             header class=[self.verdict] {
                 p.origin { b { "Assay " (self.kind) } @if !self.system.is_empty() { " · " (self.system) } }

@@ -20,7 +20,7 @@ pub(crate) fn page(results: &Results, series: &Timeline, histories: &Histories, 
     let first_of_phase = histories.iter().filter(|(index, _)| is_first_of_phase(results, *index));
     let roles = roles(first_of_phase.map(|(_, history)| history));
     let data = Data::of(results, histories, &roles, dir, end_s(results, series));
-    head(results, &results.sentence()).page(&html! {
+    head(results, &results.sentence_for_gate()).page(&html! {
         (reasons(results))
         @for hint in results.facts.iter().filter(|fact| matches!(fact, Fact::Contrast { .. })) { p { b { "A hint: " } (hint) } }
         (anomalies(results, histories, &roles, dir))
@@ -81,7 +81,8 @@ fn head<'a>(results: &'a Results, sentence: &'a str) -> Head<'a> {
     Head {
         kind: if is_run { "run" } else { "check" },
         system: &run.system,
-        verdict: Some(results.verdict),
+        verdict: Some(results.verdict_for_gate()),
+        is_accepted: results.is_accepted(),
         sentence,
         remarks: losses::all(results).chain(untested).collect(),
         facts: facts

@@ -9,6 +9,7 @@ mod budget;
 mod carried;
 mod cause;
 mod data;
+mod entries;
 mod evidence;
 mod excerpt;
 mod figure;

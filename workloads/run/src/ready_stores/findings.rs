@@ -1,7 +1,10 @@
 //! The `findings.toml` of a store.
 
-use super::case::Case;
-use serde::{Deserialize, Serialize};
+use checker::Symptom;
+use judge::{NO_TICKET, Signature};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+use toml::value::{Date, Datetime};
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
@@ -38,7 +41,33 @@ pub struct ListedFinding {
     pub evidence: Option<Evidence>,
     /// In the user's file: the link to the ticket of a bug, and the cases that do not fail a gate meanwhile.
     pub(crate) ticket: String,
-    pub(crate) accepts: Vec<Case>,
+    pub(crate) accepts: Vec<Signature>,
+    /// The last day, in UTC, on which it accepts them.
+    #[serde(deserialize_with = "date")]
+    pub(crate) until: Option<Date>,
+}
+
+/// With or without quotes.
+fn date<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Date>, D::Error> {
+    let value = toml::Value::deserialize(deserializer)?;
+    let time: Option<Datetime> = value.as_datetime().copied().or_else(|| value.as_str()?.parse().ok());
+    time.and_then(|time| time.date)
+        .map(Some)
+        .ok_or_else(|| D::Error::custom("write a date, as in until = 2030-01-31"))
+}
+
+impl ListedFinding {
+    /// Why it accepts nothing on this day, which is written like `2030-01-31`.
+    pub(crate) fn lapse(&self, today: &str) -> Option<String> {
+        let name = &self.name;
+        if self.ticket.to_ascii_uppercase().contains(NO_TICKET) {
+            return Some(format!(
+                "The entry {name:?} accepts nothing until its `ticket` is the link to your ticket."
+            ));
+        }
+        let until = self.until.filter(|until| until.to_string().as_str() < today)?;
+        Some(format!("The entry {name:?} accepted it until {until}. Fix the bug, or move that date."))
+    }
 }
 
 /// How a finding relates to its source.
@@ -64,9 +93,11 @@ pub struct RareCrash {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Evidence {
+    /// The register has this symptom, or a vaguer one. Unless that is a lost write, no write is lost.
+    pub(crate) symptom: Option<Symptom>,
     /// The run has one of these settings, as `NAME=VALUE`.
     pub settings: Vec<String>,
-    /// A fault whose name begins with one of these had begun by the end of the witness's last operation.
+    /// A fault whose name begins with one of these had begun by the end of the witness.
     pub faults: Vec<String>,
     /// The longest time from the end of that fault to this operation, in seconds.
     pub(crate) within_s: Option<f64>,

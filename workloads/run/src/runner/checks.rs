@@ -208,6 +208,7 @@ fn evidence(anomaly: &checker::Anomaly) -> Anomaly {
     let span = from.zip(operations.iter().map(ended).max());
     Anomaly {
         kind: anomaly.kind.to_string(),
+        symptom: anomaly.witness.symptom,
         sentence: anomaly.sentence.clone(),
         text,
         drawing: None,

@@ -1,19 +1,16 @@
 //! The versions, images, files and settings that a run has tested.
 
 use super::collected::SharedCollected;
+use super::fingerprint::fingerprint;
 use cluster::testbed::{self, Testbed, Version};
 use external::Identity;
 use judge::{Fact, VersionChange, Versions};
-use report::rfc3339;
-use ring::digest::{SHA256, digest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::SystemTime;
 
-/// A larger file is named by its size and time, since its checksum would delay every round of a search.
-const CHECKSUM_BYTES_MAX: u64 = 64 << 20;
 /// Parts of the names of settings whose values are hidden.
 const SECRET_NAMES: [&str; 12] =
     ["pass", "pw", "secret", "token", "key", "cookie", "cred", "auth", "salt", "licen", "private", "login"];
@@ -82,15 +79,6 @@ fn by_value(of_nodes: &[(String, String)]) -> Vec<String> {
         return nodes.into_keys().map(str::to_owned).collect();
     }
     nodes.iter().map(|(value, nodes)| format!("{value} on {}", nodes.join("+"))).collect()
-}
-
-fn fingerprint(path: &Path) -> Option<String> {
-    let metadata = fs::metadata(path).ok().filter(|metadata| metadata.is_file() && metadata.len() > 0)?;
-    if metadata.len() > CHECKSUM_BYTES_MAX {
-        return Some(format!("{} bytes of {}", metadata.len(), rfc3339(metadata.modified().ok()?)));
-    }
-    let checksum = digest(&SHA256, &fs::read(path).ok()?);
-    Some(format!("sha256:{:016x}", u64::from_be_bytes(*checksum.as_ref().first_chunk()?)))
 }
 
 fn setting(name: &str, value: &str) -> String {

@@ -1,12 +1,12 @@
 //! Recognises the catalogued findings of a ready store by their evidence. The kind of an anomaly says little, since a broken adapter causes
 //! the same kinds.
 
-use super::signature::matches_signature;
+use super::marks::has_marks;
 use crate::ready_stores::Entry;
 use crate::ready_stores::findings::{Evidence, Findings, ListedFinding};
-use checker::History;
 use checker::history::{Operation, Outcome};
-use judge::{Anomaly, Check, Fact, FaultResult, Results};
+use checker::{History, Symptom};
+use judge::{Anomaly, Fact, FaultResult, ONLINE, Results, Signature, fault_label};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,12 +15,10 @@ use std::path::Path;
 /// The variables of a ready store that choose its server.
 const BUILD: [&str; 3] = ["VERSION", "SUITE", "PROGRAMS"];
 
-/// The name of the check that runs during the load.
-pub(super) const ONLINE: &str = "online";
-
 /// An anomaly with its run.
 struct Case<'a> {
     anomaly: &'a Anomaly,
+    signature: Signature,
     /// All of its workload.
     operations: &'a [Operation],
     results: &'a Results,
@@ -69,19 +67,21 @@ fn explain(catalogue: &Findings, folder: &Path, results: &Results) -> Option<BTr
     let Findings { finding, rare, .. } = catalogue;
     let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
     let mut names = BTreeSet::new();
+    let mut signatures = results.signatures().into_iter();
     for (checks, history) in of_workloads.chain([(&results.checks, None)]) {
-        let mut failed: Vec<&Check> = checks.iter().filter(|check| !check.anomalies.is_empty()).collect();
+        let anomalies = checks.iter().flat_map(|check| check.anomalies.iter().map(move |one| (check, one)));
+        let mut failed: Vec<_> = anomalies.zip(&mut signatures).collect();
         if failed.is_empty() {
             continue;
         }
-        if failed.len() > 1 {
+        if failed.iter().any(|((check, _), _)| check.name != ONLINE) {
             // It sees the same anomalies as the others, but does not tell their kinds apart.
-            failed.retain(|check| check.name != ONLINE);
+            failed.retain(|((check, _), _)| check.name != ONLINE);
         }
         let history = history.map(|file| History::load(&folder.join(file))).transpose().ok()?;
         let operations = history.as_ref().map_or(&[][..], History::operations);
-        for anomaly in failed.iter().flat_map(|check| &check.anomalies) {
-            let case = Case { anomaly, operations, results, folder };
+        for ((_, anomaly), signature) in failed {
+            let case = Case { anomaly, signature, operations, results, folder };
             names.insert(finding.iter().chain(rare).find(|known| case.shows(known))?.name.clone());
         }
     }
@@ -95,19 +95,25 @@ impl Case<'_> {
 
     fn shows(&self, known: &ListedFinding) -> bool {
         let Some(evidence) = &known.evidence else { return false };
-        let Evidence { settings, faults, within_s, in_logs, request, refused, absent, vanished, .. } =
-            evidence;
-        let is_cause = |fault: &FaultResult| {
-            let name = fault.value["fault"].as_str().unwrap_or_default();
-            fault.is_proved()
-                && faults.iter().any(|start| name.starts_with(start))
-                && self.follows(fault, within_s.unwrap_or(f64::INFINITY))
+        let Evidence {
+            symptom, settings, faults, within_s, in_logs, request, refused, absent, vanished, ..
+        } = evidence;
+        let is_cause = |fault: &str| faults.iter().any(|start| fault.starts_with(fault_label(start)));
+        let is_recent = |fault: &FaultResult, within_s| {
+            fault.is_proved() && is_cause(fault.label()) && self.follows(fault, within_s)
         };
+        // A catalogue does not say how much a bug loses.
+        let lost = if symptom.is_none_or(|symptom| symptom == Symptom::LostWrite) { u64::MAX } else { 0 };
+        let listed =
+            Signature { symptom: symptom.or(self.signature.symptom), lost, ..self.signature.clone() };
         evidence.is_specific()
-            && known.shown_by.contains(&self.anomaly.kind)
+            && known.shown_by.contains(&self.signature.anomaly)
+            && listed.has_harm_of(&self.signature)
             && (settings.is_empty() || settings.iter().any(|setting| self.has_setting(setting)))
-            && (faults.is_empty() || self.results.faults.iter().any(is_cause))
-            && matches_signature(evidence, self.anomaly, self.operations)
+            && (faults.is_empty() || self.signature.follows(is_cause))
+            && within_s
+                .is_none_or(|within_s| self.results.faults.iter().any(|fault| is_recent(fault, within_s)))
+            && has_marks(evidence, self.anomaly, self.operations)
             && request.as_ref().is_none_or(|f| self.witness().any(|operation| operation.f == *f))
             && refused.as_ref().is_none_or(|kind| self.witness().any(|operation| is_refused(operation, kind)))
             && (!absent || self.witness().any(is_absent))
@@ -159,8 +165,7 @@ fn is_absent(read: &Operation) -> bool {
 mod tests {
     use super::*;
     use crate::ready_stores::STORES;
-    use judge::Results;
-    use judge::WorkloadResult;
+    use judge::{Check, WorkloadResult};
     use serde_json::json;
 
     /// A run whose witness begins in second 20. Each word is a request and its outcome. The fault lasts for a second.
@@ -285,6 +290,24 @@ mod tests {
                 expected,
                 "{store} {kind} {witness}"
             );
+        }
+    }
+
+    #[test]
+    fn worse_symptom_is_not_the_known_bug() {
+        let text = "[[finding]]\nname = 'a'\nshown-by = ['x']\nevidence = { symptom = 'stale-read', logged = 'gap' }";
+        for (symptom, count) in [(Symptom::StaleRead, 1), (Symptom::MissedWrite, 1), (Symptom::LostWrite, 0)]
+        {
+            let anomaly = Anomaly {
+                kind: "x".into(),
+                symptom: Some(symptom),
+                text: "a gap".into(),
+                ..Anomaly::default()
+            };
+            let mut results = Results::default();
+            results.add_check(Check { anomalies: vec![anomaly], ..Check::default() });
+            recognise_own(&Findings::parse(text), Path::new("."), &mut results);
+            assert_eq!(results.facts.len(), count, "{symptom}");
         }
     }
 

@@ -6,7 +6,7 @@ use checker::history::recorder::Recorder;
 use checker::online::{self, OnlineProgress};
 use checker::{Cancel, Options};
 use harness::Flag;
-use judge::{Anomaly, Check, Conclusion};
+use judge::{Anomaly, Check, Conclusion, ONLINE};
 use std::io;
 use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
@@ -98,7 +98,7 @@ impl OnlineOutcome {
         let OnlineProgress { decided, held_max, given_up } = &self.seen;
         let count = |n: usize| u64::try_from(n).unwrap_or(u64::MAX);
         let mut check = Check {
-            name: "online".into(),
+            name: ONLINE.into(),
             decided_by: self.decided_by.into(),
             counts: [("decided".into(), *decided), ("held_max".into(), count(*held_max))].into(),
             ..Check::default()

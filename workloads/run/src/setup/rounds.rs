@@ -179,6 +179,17 @@ pub fn set_load(run: &mut Request, name: &str, value: u32) {
         Some(Overrides::of_load(&format!("{given}{name}={value}")).expect("it is a valid setting"));
 }
 
+/// Gives `run` the load that a search has drawn for an earlier `round`, as far as today's flags and files leave that open.
+pub fn drawn_load(round: &Request, workload: &Workload, run: &mut Request) {
+    let text = round.overrides().load_text();
+    for (name, value) in text.split(',').filter_map(|pair| pair.split_once('=')) {
+        let is_drawn = LOAD.iter().any(|(drawn, _)| *drawn == name) && workload.open.contains(&name);
+        if is_drawn && let Ok(value) = value.parse() {
+            set_load(run, name, value);
+        }
+    }
+}
+
 impl Space {
     pub fn allows(&self, fault: &str) -> bool {
         self.faults.contains(fault.parse().expect("it is in the catalogue"))

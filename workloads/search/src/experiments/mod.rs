@@ -19,8 +19,7 @@ use crate::outcome::Outcome;
 use crate::shrink::Excerpt;
 use cluster::faults::Fault;
 use judge::words::counted;
-use judge::{Acceptance, Results};
-use run::ready_stores::case::{Case, fault_label};
+use judge::{Acceptance, Results, Signature, fault_label};
 use run::trial::{self, Order, Pool};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -45,8 +44,8 @@ struct Progress {
 }
 
 struct Experiment {
-    /// The case that no entry accepts.
-    seen: Case,
+    /// The mistake that no entry accepts among these faults.
+    mistake: String,
     entry: Acceptance,
     /// The faults of the entry's case, and the others around the anomaly.
     own: BTreeSet<String>,
@@ -57,14 +56,25 @@ struct Experiment {
 
 impl Experiment {
     /// Takes the entry that leaves the fewest faults unexplained. `None` if no entry has a part of the faults.
-    fn of(seen: Case, accepted: &[(Acceptance, Case)]) -> Option<Experiment> {
-        let parts = accepted.iter().filter(|(_, case)| case.is_part_of(&seen));
-        let (entry, case) = parts.max_by_key(|(_, case)| case.faults().count())?;
-        let own: BTreeSet<String> = case.faults().cloned().collect();
-        let further: BTreeSet<String> =
-            seen.faults().filter(|fault| !own.contains(*fault)).cloned().collect();
-        let arms = Default::default();
-        (!further.is_empty()).then(|| Experiment { seen, entry: entry.clone(), own, further, arms })
+    fn of(seen: &Signature, accepted: &[(Acceptance, Signature)]) -> Option<Experiment> {
+        // The runs of the first arm must have the entry's settings to be accepted.
+        let parts = accepted
+            .iter()
+            .filter(|(_, item)| item.covers(&Signature { settings: item.settings.clone(), ..seen.clone() }));
+        let (entry, item) = parts.min_by_key(|(_, item)| item.further_faults(seen).count())?;
+        let further: BTreeSet<String> = item.further_faults(seen).cloned().collect();
+        (!further.is_empty()).then(|| Experiment {
+            mistake: item.mistake(),
+            entry: entry.clone(),
+            own: item.faults.clone(),
+            further,
+            arms: Default::default(),
+        })
+    }
+
+    fn asks_the_same(&self, other: &Experiment) -> bool {
+        (&self.mistake, &self.entry, &self.own, &self.further)
+            == (&other.mistake, &other.entry, &other.own, &other.further)
     }
 
     fn is_refuted(&self) -> bool {
@@ -111,7 +121,7 @@ impl Experiment {
 
 impl Search {
     /// Accepts the findings that an entry explains, and returns their signatures.
-    pub(super) fn explain_findings(&self, outcome: &mut Outcome, budget: Duration) -> Vec<String> {
+    pub(super) fn explain_findings(&self, outcome: &mut Outcome, budget: Duration) -> Vec<Signature> {
         let mut planned = self.plan_experiments(outcome);
         if !planned.is_empty() && !budget.is_zero() {
             announce(&format!(
@@ -124,14 +134,14 @@ impl Search {
         conclude(&experiments, outcome)
     }
 
-    /// One for each case.
+    /// One for each entry and set of further faults.
     fn plan_experiments(&self, outcome: &Outcome) -> Vec<(Experiment, Excerpt)> {
         let mut planned: Vec<(Experiment, Excerpt)> = Vec::new();
         for finding in outcome.findings.iter().filter(|finding| finding.novelty() == Novelty::NearAccepted) {
-            for case in finding.cases() {
-                if planned.iter().all(|(other, _)| other.seen != case)
-                    && let Some(experiment) = Experiment::of(case, &outcome.accepted.cases)
-                    && let Some(excerpt) = Excerpt::of(&self.out.join(&finding.first), &experiment.seen)
+            for seen in &finding.seen {
+                if let Some(experiment) = Experiment::of(seen, &outcome.accepted.cases)
+                    && !planned.iter().any(|(other, _)| other.asks_the_same(&experiment))
+                    && let Some(excerpt) = Excerpt::of(&self.out.join(&finding.first), seen)
                 {
                     planned.push((experiment, excerpt));
                 }
@@ -181,15 +191,18 @@ impl Search {
     }
 }
 
-fn conclude(experiments: &[Experiment], outcome: &mut Outcome) -> Vec<String> {
+fn conclude(experiments: &[Experiment], outcome: &mut Outcome) -> Vec<Signature> {
     let is_explained = |finding: &mut Finding| {
-        let cases = finding.cases();
-        let own: Vec<&Experiment> = experiments.iter().filter(|one| cases.contains(&one.seen)).collect();
+        let played = |seen: &Signature| {
+            let wanted = Experiment::of(seen, &outcome.accepted.cases)?;
+            experiments.iter().find(|one| one.asks_the_same(&wanted))
+        };
+        let own: Vec<&Experiment> = finding.seen.iter().filter_map(played).collect();
         if own.is_empty() || finding.novelty() != Novelty::NearAccepted {
             return false;
         }
         finding.objection = own.iter().find_map(|one| one.objection());
-        let is_explained = own.len() == cases.len() && finding.objection.is_none();
+        let is_explained = own.len() == finding.seen.len() && finding.objection.is_none();
         if is_explained {
             finding.accepted = own.iter().map(|one| one.entry.clone()).collect();
             finding.entry = None;
@@ -205,7 +218,7 @@ fn conclude(experiments: &[Experiment], outcome: &mut Outcome) -> Vec<String> {
             finding.first.display(),
             names.join(" and ")
         ));
-        signatures.push(finding.signature.clone());
+        signatures.push(finding.identity());
         outcome.group(finding);
     }
     signatures

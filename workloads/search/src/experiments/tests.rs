@@ -6,9 +6,9 @@ fn entry() -> Acceptance {
     Acceptance { name: "a".into(), ticket: "t".into() }
 }
 
-fn case(faults: &str) -> Case {
+fn case(faults: &str) -> Signature {
     let faults: Vec<&str> = faults.split_whitespace().collect();
-    Case::parse(&format!("{{ anomaly = 'x', after = {faults:?} }}")).unwrap()
+    Signature::parse(&format!("{{ anomaly = 'x', faults = {faults:?} }}")).unwrap()
 }
 
 fn run(accepted: Option<Acceptance>) -> Results {
@@ -18,7 +18,7 @@ fn run(accepted: Option<Acceptance>) -> Results {
 
 /// The entry has the fault `kill`. Each letter is a run that is `a`ccepted, `f`ailing, `v`alid or `u`nknown.
 fn played(faults: &str, of_entry: &str, of_control: &str) -> Experiment {
-    let mut experiment = Experiment::of(case(faults), &[(entry(), case("kill"))]).unwrap();
+    let mut experiment = Experiment::of(&case(faults), &[(entry(), case("kill"))]).unwrap();
     for (arm, letters) in [(Arm::Entry, of_entry), (Arm::Control, of_control)] {
         for letter in letters.chars() {
             let results = match letter {
@@ -36,7 +36,7 @@ fn played(faults: &str, of_entry: &str, of_control: &str) -> Experiment {
 #[test]
 fn only_an_anomaly_with_all_faults_of_an_entry_gets_an_experiment() {
     for (of_entry, seen) in [("kill", "pause"), ("kill cpu", "kill pause"), ("kill", "kill"), ("", "kill")] {
-        assert!(Experiment::of(case(seen), &[(entry(), case(of_entry))]).is_none(), "{of_entry}, {seen}");
+        assert!(Experiment::of(&case(seen), &[(entry(), case(of_entry))]).is_none(), "{of_entry}, {seen}");
     }
 }
 
@@ -70,15 +70,16 @@ fn finding_is_accepted_only_if_all_its_cases_are_explained() {
         (&["kill pause stop"], 1),
         (&["kill stop"], 1),
     ] {
-        let cases = cases.iter().map(|faults| case(faults).to_string()).collect();
-        let proposal = Proposal { name: "b".into(), cases, resembles: ["a".into()].into() };
+        let proposal = Proposal { name: "b".into(), resembles: ["a".into()].into(), ..Proposal::default() };
         let mut outcome = Outcome::default();
+        outcome.accepted.cases.push((entry(), case("kill")));
         outcome.add_round(&run(Some(entry())), Path::new("round-1"), "mixed");
         outcome.add_round(
             &Results { facts: vec![Fact::Proposal(proposal)], ..run(None) },
             Path::new("round-2"),
             "mixed",
         );
+        outcome.findings[0].seen = cases.iter().map(|faults| case(faults)).collect();
         let explained = conclude(
             &[
                 played("kill pause", "a", "v"),

@@ -4,7 +4,7 @@
 //! open -> next_order and add, until no replay is left -> save, before the shrinking and after it
 //! ```
 //!
-//! A replay takes the store, its promise and its checks from today's request. So a record can cost time, but cannot cause a false alarm.
+//! A replay takes the store, its promise, its load and its checks from today's request. So a record can cost time, but cannot cause a false alarm.
 
 mod record;
 #[cfg(test)]
@@ -16,13 +16,14 @@ use crate::earlier::{Earlier, SEARCHES, State, TRIES};
 use crate::finding::Finding;
 use crate::outcome::Outcome;
 use cluster::faults::PlanFile;
+use harness::duration;
 use judge::words::counted;
-use judge::{Conclusion, Fact, Results};
+use judge::{Conclusion, Fact, Results, Signature};
 use record::Record;
 use run::failure::Failure;
 use run::folder::RunFolder;
 use run::request::{Load, Nodes, Request};
-use run::setup::rounds::{Choice, Space};
+use run::setup::rounds::{Choice, Space, Workload, drawn_load};
 use run::trial::{self, Order, Pool, Trial};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -58,6 +59,8 @@ struct Test {
     passed: u32,
     has_failed: bool,
     has_same_build: bool,
+    /// Why today's search would not make its run.
+    exclusion: Option<String>,
 }
 
 /// The tag of an order.
@@ -80,7 +83,7 @@ impl Remembered {
         let folder = if user.has_steps() { None } else { memory.map(|memory| memory.join(FOLDER)) };
         let (records, replaced) = folder.as_deref().map(record::read_all).unwrap_or_default();
         let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-        Remembered {
+        let mut remembered = Remembered {
             file: folder.map(|folder| folder.join(format!("{now_ms}-{}.json", std::process::id()))),
             replaced,
             now_ms,
@@ -88,14 +91,18 @@ impl Remembered {
             user: user.clone(),
             may_use_virtual_time: tries_virtual_time || user.clock.virtual_time,
             space: space.clone(),
-            tests: records.into_iter().map(|record| Test { record, ..Test::default() }).collect(),
-        }
+            tests: Vec::new(),
+        };
+        let test = |record| Test { exclusion: remembered.exclusion(&record), record, ..Test::default() };
+        remembered.tests = records.into_iter().map(test).collect();
+        remembered
     }
 
     /// Plays all replays in a pool of their own.
     pub(super) fn replay_all(&mut self, mut pool: Pool<Replay>, outcome: &mut Outcome) {
-        if !self.tests.is_empty() {
-            announce(&format!("replaying {}", counted(self.tests.len(), "earlier finding")));
+        let open = self.tests.iter().filter(|test| test.exclusion.is_none()).count();
+        if open > 0 {
+            announce(&format!("replaying {}", counted(open, "earlier finding")));
         }
         while let Some((order, trial)) =
             next_aloud(&mut pool, "replaying earlier findings", || self.next_order())
@@ -112,7 +119,7 @@ impl Remembered {
             !test.has_failed
                 && test.begun < TRIES
                 && (test.begun == 0 || test.ended > 0)
-                && self.allows(&test.record)
+                && test.exclusion.is_none()
         };
         let due = self.tests.iter().enumerate().filter(|(_, test)| is_due(test));
         let (finding, _) =
@@ -130,13 +137,31 @@ impl Remembered {
         names
     }
 
-    fn allows(&self, record: &Record) -> bool {
+    fn workload_of(&self, round: &Request) -> Option<&Workload> {
+        self.space.workloads.iter().find(|workload| Some(&workload.name) == round.load.workload.as_ref())
+    }
+
+    fn exclusion(&self, Record { promise, drawn, faults, .. }: &Record) -> Option<String> {
         let allowed = self.allowed_faults();
-        let Request { load, hosts, .. } = &record.drawn;
-        let nodes = hosts.nodes.as_ref().map(Nodes::count);
-        record.promise.iter().all(|fault| allowed.contains(fault))
-            && self.space.workloads.iter().any(|workload| Some(&workload.name) == load.workload.as_ref())
-            && nodes.is_none_or(|count| self.space.sizes.contains(&count))
+        if let Some(fault) = promise.iter().find(|fault| !allowed.contains(fault)) {
+            return Some(format!("this search does not inject {fault}"));
+        }
+        if self.workload_of(drawn).is_none() {
+            return Some(format!("this search does not have the workload {}", drawn.workload()));
+        }
+        if let Some(count) =
+            drawn.hosts.nodes.as_ref().map(Nodes::count).filter(|count| !self.space.sizes.contains(count))
+        {
+            return Some(format!("this search has no cluster of {count} nodes"));
+        }
+        if drawn.overlap() > self.space.overlap_max.max(1) {
+            return Some(format!("this search does not inject {} faults at a time", drawn.overlap()));
+        }
+        let longest_ms = faults.iter().map(|line| line.planned.duration_ms).max()?;
+        let limit = self.user.faults.fault_time.filter(|limit| {
+            limit.as_millis() < longest_ms.into() && drawn.faults.fault_time != Some(*limit)
+        })?;
+        Some(format!("its faults last longer than --fault-time {}", duration::format(limit)))
     }
 
     fn order(&self, replay: Replay) -> io::Result<Order<Replay>> {
@@ -174,8 +199,14 @@ impl Remembered {
                 workload_file: base.load.workload_file.clone(),
                 deadline: base.load.deadline.or(round.load.deadline),
                 concurrency: base.load.concurrency.or(round.load.concurrency),
+                impatient: base.load.impatient.or(round.load.impatient),
+                rate: base.load.rate.or(round.load.rate),
+                overrides: base.load.overrides,
                 ..round.load.clone()
             };
+            if let Some(workload) = self.workload_of(round) {
+                drawn_load(round, workload, run);
+            }
             run.faults = round.faults.clone();
             run.checks.must_recover |= round.checks.must_recover;
             run.network.latency = base.network.latency.clone().or(round.network.latency.clone());
@@ -220,15 +251,15 @@ impl Remembered {
     }
 
     /// Drops the earlier findings with these signatures, for which an accepted one stands.
-    pub(super) fn forget(&mut self, signatures: &[String]) {
-        self.tests.retain(|test| !signatures.contains(&test.record.signature));
+    pub(super) fn forget(&mut self, signatures: &[Signature]) {
+        self.tests.retain(|test| !signatures.iter().any(|other| test.record.is(other)));
     }
 
     /// Gives each finding of the outcome its state, adds the earlier ones, and stores all. A failure to store them is only a warning.
     pub(super) fn save(&mut self, outcome: &mut Outcome) {
         let mut records = Vec::new();
         for finding in &mut outcome.findings {
-            let earlier = self.tests.iter_mut().find(|test| test.record.signature == finding.signature);
+            let earlier = self.tests.iter_mut().find(|test| test.record.is(&finding.identity()));
             if let Some(test) = earlier {
                 test.has_failed = true;
                 finding.state = State::Ongoing;
@@ -237,9 +268,7 @@ impl Remembered {
         }
         outcome.earlier = self.tests.iter().map(Test::conclusion).collect();
         for (Test { record, .. }, finding) in self.tests.iter().zip(&outcome.earlier) {
-            if finding.passed_searches < SEARCHES
-                && records.iter().all(|new| new.signature != record.signature)
-            {
+            if finding.passed_searches < SEARCHES && !records.iter().any(|new| new.is(&record.identity())) {
                 let updated_ms =
                     if finding.state == State::Unchecked { record.updated_ms } else { self.now_ms };
                 records.push(Record { finding: finding.clone(), updated_ms, ..record.clone() });
@@ -259,7 +288,7 @@ impl Remembered {
     }
 
     fn record(&self, finding: &Finding) -> Option<Record> {
-        let earlier = self.tests.iter().find(|test| test.record.signature == finding.signature);
+        let earlier = self.tests.iter().find(|test| test.record.is(&finding.identity()));
         let folder = self.out.join(&finding.smallest);
         // Another build may not read the data of a crash image. The next rounds of images take the same one anew.
         if folder.join(run::runner::IMAGE).is_dir() {
@@ -306,13 +335,15 @@ impl Test {
             self.has_same_build |= build_of(results) == self.record.build;
             return false;
         }
-        let is_same = results.anomalies().any(|(.., anomaly)| anomaly.kind == self.record.finding.kind);
+        let earlier = self.record.identity();
+        let is_same = results.signatures().iter().any(|seen| seen.is_same_mistake(&earlier));
         self.has_failed |= is_same;
         let is_kept = outcome.add_finding(results, out);
-        if is_same
-            && let Some(finding) = outcome.findings.iter_mut().find(|finding| out.ends_with(&finding.first))
+        // The replay may have had other faults around its witness.
+        if let Some(finding) = outcome.findings.iter_mut().find(|finding| out.ends_with(&finding.first))
+            && finding.identity().is_same_mistake(&earlier)
         {
-            finding.signature.clone_from(&self.record.signature);
+            finding.signature = Signature { faults: earlier.faults, ..finding.identity() }.to_string();
         }
         is_kept
     }
@@ -321,12 +352,21 @@ impl Test {
         let earlier = &self.record.finding;
         let (state, passed_searches) = match self.passed {
             _ if self.has_failed => (State::Ongoing, 0),
+            _ if self.exclusion.is_some() => (State::Closed, earlier.passed_searches.saturating_add(1)),
             TRIES.. if self.has_same_build => (State::Dormant, earlier.passed_searches.saturating_add(1)),
             TRIES.. => (State::Gone, earlier.passed_searches.saturating_add(1)),
             _ => (State::Unchecked, earlier.passed_searches),
         };
         let has_recurred = earlier.has_recurred || self.has_failed;
-        Earlier { state, has_recurred, passed_replays: self.passed, passed_searches, ..earlier.clone() }
+        let exclusion = self.exclusion.clone().unwrap_or_default();
+        Earlier {
+            state,
+            has_recurred,
+            passed_replays: self.passed,
+            passed_searches,
+            exclusion,
+            ..earlier.clone()
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::earlier::Earlier;
 use checker::sort::SharedSort;
 use cluster::faults::PlanLine;
+use judge::Signature;
 use run::request::Request;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -32,6 +33,17 @@ pub(super) struct Record {
     pub(super) faults: Vec<PlanLine>,
 }
 
+impl Record {
+    pub(super) fn identity(&self) -> Signature {
+        Signature::parse(&self.signature)
+            .unwrap_or_else(|| Signature { anomaly: self.finding.kind.clone(), ..Signature::default() })
+    }
+
+    pub(super) fn is(&self, other: &Signature) -> bool {
+        self.identity().is_same_finding(other)
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 struct File {
     v: u32,
@@ -40,7 +52,7 @@ struct File {
 
 /// Returns the records, the latest first, and the files that had them. Other files are ignored.
 pub(super) fn read_all(folder: &Path) -> (Vec<Record>, Vec<PathBuf>) {
-    let mut records = Vec::new();
+    let mut records: Vec<Record> = Vec::new();
     let mut paths = Vec::new();
     for path in folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
         if let Some(file) = read(&path) {
@@ -49,10 +61,13 @@ pub(super) fn read_all(folder: &Path) -> (Vec<Record>, Vec<PathBuf>) {
         }
     }
     records.shared_sort_by_key(|record| Reverse(record.updated_ms));
-    let mut signatures = BTreeSet::new();
-    records.retain(|record| signatures.insert(record.signature.clone()));
-    records.truncate(RECORDS_MAX);
-    (records, paths)
+    let mut latest: Vec<Record> = Vec::new();
+    for record in records {
+        if latest.len() < RECORDS_MAX && !latest.iter().any(|later| later.is(&record.identity())) {
+            latest.push(record);
+        }
+    }
+    (latest, paths)
 }
 
 fn read(path: &Path) -> Option<File> {

@@ -1,7 +1,6 @@
 use super::*;
 use cluster::faults::FaultSet;
 use judge::{Anomaly, Check, FaultResult, RESULTS_VERSION};
-use run::setup::rounds::Workload;
 use serde_json::json;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -98,6 +97,30 @@ fn replay_tests_todays_store_with_the_drawn_parts() {
 }
 
 #[test]
+fn replay_has_todays_load_and_only_the_drawn_parts_of_the_old_one() {
+    let request = |flags: &str| {
+        let words = format!("run --workload lin-kv {flags}");
+        Request::of_command(&words.split(' ').map(str::to_owned).collect::<Vec<_>>()).unwrap()
+    };
+    let mut bed = Bed::with_finding("crash");
+    bed.space.workloads[0].open = vec!["keys", "amount"];
+    let round = request("--rate 400 --load keys=3,value-bytes=5000,amount=9");
+    let replay = bed.open().with_drawn(&request("--rate 7 --load adds-per-element=1"), &round);
+    assert_eq!(replay.load, request("--rate 7 --load keys=3,adds-per-element=1").load);
+}
+
+#[test]
+fn record_of_the_second_release_is_the_same_finding() {
+    let bed = Bed::with_finding("stale-read");
+    let file = bed.ledger().join("1.json");
+    let stored = fs::read_to_string(&file).unwrap();
+    assert!(stored.contains("faults = ["), "{stored}");
+    fs::write(&file, stored.replace("faults = [", "during = [")).unwrap();
+    let outcome = bed.search("1", &[Some("stale-read")]);
+    assert_eq!([outcome.earlier[0].state, outcome.findings[0].state], [State::Ongoing; 2]);
+}
+
+#[test]
 fn finding_is_gone_only_after_all_its_replays_pass_on_another_build() {
     for (build, kinds, state, findings) in [
         ("2", &[None, None, Some("crash")][..], State::Ongoing, &[State::Ongoing][..]),
@@ -124,12 +147,16 @@ fn finding_is_forgotten_after_some_searches_in_a_row_without_it() {
 }
 
 #[test]
-fn finding_outside_todays_promise_is_kept_and_not_replayed() {
+fn finding_outside_todays_promise_is_closed_with_the_reason() {
     let mut bed = Bed::with_finding("crash");
     bed.space.faults = FaultSet::default();
     for _ in 0..2 {
         let outcome = bed.search("1", &[Some("crash")]);
-        assert!(outcome.findings.is_empty() && outcome.earlier[0].state == State::Unchecked);
+        assert!(outcome.findings.is_empty() && outcome.earlier[0].state == State::Closed);
+        assert_eq!(
+            outcome.earlier[0].evidence(),
+            "is not replayed, since this search does not inject kill-one"
+        );
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::episodes::set_steps;
 use harness::scenario::Step;
 use run::request::{Flag, Request, flags_of};
-use run::runner::{SCENARIO, may_be_secret};
+use run::runner::{SCENARIO, may_be_secret, varied};
 use run::setup::scenario_draft::ScenarioDraft;
 use run::setup::scenario_file::SETTINGS;
 use serde_json::{Map, Value};
@@ -38,6 +38,17 @@ impl Draft {
 
     pub(super) fn with_steps(&self, steps: Vec<Step>) -> Draft {
         Draft { steps, ..self.clone() }
+    }
+
+    /// The same with defaults in place of the values under `[vary]`: first for all of them, and then for each one alone.
+    pub(super) fn with_fewer_variables(&self) -> Vec<Draft> {
+        let varied = varied(&self.request).unwrap_or_default();
+        let all = (varied.len() > 1).then_some(&varied[..]);
+        let without = |removed: &[(String, String)]| Draft {
+            request: self.request.with(|run| run.store.env.retain(|variable| !removed.contains(variable))),
+            ..self.clone()
+        };
+        all.into_iter().chain(varied.chunks(1)).map(without).collect()
     }
 
     /// The request of a run. Its seed is that of the finding plus `seed_offset`.

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use judge::Results;
 use judge::words::counted;
 use run::failure::Failure;
 use run::folder::RunFolder;
@@ -17,9 +18,9 @@ pub(super) struct Found {
     pub(super) sentence: Option<String>,
 }
 
-/// Replays the faults of two runs under new schedules, until one has an anomaly of this `kind` or the pool stops.
+/// Replays the faults of two runs under new schedules, until one has an anomaly of the `finding` or the pool stops.
 pub(super) fn find(
-    kind: &str,
+    finding: &Results,
     smallest: &Path,
     original: &Path,
     mut pool: Pool<()>,
@@ -44,7 +45,7 @@ pub(super) fn find(
             continue;
         }
         let results = trial.inspect_err(|_| trial::remove(&order.out))?.results;
-        if results.anomalies().any(|(.., anomaly)| anomaly.kind == kind && anomaly.accepted.is_none())
+        if results.shares_anomaly(finding)
             && let Some((true, note)) = results.exactness()
         {
             return Ok(Found { folder: Some(order.out), sentence: Some(format!("on virtual time, {note}")) });

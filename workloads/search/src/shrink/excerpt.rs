@@ -6,8 +6,8 @@ use super::starts;
 use crate::episodes::forget_unused_rate;
 use cluster::faults::Fault;
 use harness::scenario::shrink;
+use judge::Signature;
 use run::folder::RunFolder;
-use run::ready_stores::case::Case;
 use run::request::Request;
 use std::path::Path;
 
@@ -17,8 +17,8 @@ pub(crate) struct Excerpt {
 }
 
 impl Excerpt {
-    /// Takes the shortest witness of this case. Returns `None` if steps cannot stand for the run in `folder`.
-    pub(crate) fn of(folder: &Path, case: &Case) -> Option<Excerpt> {
+    /// Takes the shortest witness of this anomaly. Returns `None` if steps cannot stand for the run in `folder`.
+    pub(crate) fn of(folder: &Path, seen: &Signature) -> Option<Excerpt> {
         if folder.join(run::runner::IMAGE).is_dir() {
             return None;
         }
@@ -29,11 +29,11 @@ impl Excerpt {
         if obstacle(&request, &results).is_some() {
             return None;
         }
-        let anomalies = results.anomalies().map(|(.., anomaly)| anomaly);
-        let of_case = anomalies.filter(|anomaly| case.is_part_of(&Case::of(anomaly, &results.faults)));
-        let span_s = of_case
-            .filter(|anomaly| Case::of(anomaly, &results.faults).is_part_of(case))
-            .map(|anomaly| anomaly.span_s.unwrap_or([0.0, f64::INFINITY]))
+        let span_s = results
+            .decisive_signatures()
+            .into_iter()
+            .filter(|(_, other)| other.is_same_finding(seen))
+            .map(|(anomaly, _)| anomaly.span_s.unwrap_or([0.0, f64::INFINITY]))
             .min_by(|one, other| (one[1] - one[0]).total_cmp(&(other[1] - other[0])))?;
         let steps = starts::around(span_s, &results, &stored.steps(), &request, &plan.file);
         let draft = Draft { is_optional: true, ..Draft::new(&request, steps) };

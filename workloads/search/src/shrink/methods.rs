@@ -53,9 +53,9 @@ pub struct Shrunk {
     /// The number of steps of the smallest run, if it follows steps.
     pub steps: Option<usize>,
     pub tries: u64,
-    /// Replays of the original run, and those among them that failed.
+    /// Replays of the smallest run, or else of the original one, and those among them that failed.
     pub replays: u32,
-    pub(crate) came_again: u32,
+    pub came_again: u32,
     /// The folder of a failing run that repeats exactly.
     pub exact: Option<PathBuf>,
     /// The outcome of looking for such a run among replays, as a sentence.
@@ -130,6 +130,8 @@ impl Methods<'_, '_> {
         }
         if !is_played || self.shrunk.scenario.is_err() && self.has_share_left(0.5) {
             self.by_replays()?;
+        } else if self.shrunk.smallest.is_none() && self.effort.search.is_some() {
+            self.count_replays()?;
         }
         if self.effort.stop.is_stopped() && self.shrunk.scenario.is_err() {
             self.shrunk.scenario = Err("the search was interrupted".to_owned());
@@ -152,6 +154,8 @@ impl Methods<'_, '_> {
                 // The failing cluster may have played many other candidates first.
                 if results.faults.len() <= self.run.results.faults.len() {
                     self.shrunk.smallest = Some((folder, results));
+                    self.shrunk.came_again = reliability.failures;
+                    self.shrunk.replays = reliability.runs;
                 }
                 self.shrunk.scenario = Ok(reliability);
                 self.shrunk.steps = Some(steps);
@@ -174,6 +178,9 @@ impl Methods<'_, '_> {
         }?;
         self.shrunk.exact = results.exactness().is_some_and(|(is_exact, _)| is_exact).then(|| folder.clone());
         self.shrunk.smallest = Some((folder, results));
+        // The counts of real time say nothing about this run.
+        (self.shrunk.came_again, self.shrunk.replays) =
+            if self.shrunk.exact.is_some() { (0, 0) } else { (reliability.failures, reliability.runs) };
         self.shrunk.scenario = Ok(reliability);
         self.shrunk.steps = Some(steps);
         self.shrunk.tries += tries;
@@ -208,7 +215,7 @@ impl Methods<'_, '_> {
             announce(&format!("looking for {kind} on virtual time, where it would repeat exactly"));
             let mut pool = Pool::new(width.on_virtual_time(), stop);
             pool.end_at(self.end);
-            match exact_replay::find(kind, smallest, original, pool) {
+            match exact_replay::find(results, smallest, original, pool) {
                 Ok(exact_replay::Found { folder, sentence }) => {
                     self.shrunk.exact = folder;
                     self.shrunk.exactness = sentence;
@@ -220,6 +227,16 @@ impl Methods<'_, '_> {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Uses the time that is left to learn how often the original run fails again.
+    fn count_replays(&mut self) -> Result<(), Failure> {
+        let FailingRun { folder, results, plan } = &self.run;
+        let limits = Limits { tries: self.effort.tries, budget: self.left(), width: self.effort.width };
+        let mut shrinker = Shrinker::new(results, plan, folder.join("shrink"), limits, self.effort.stop);
+        shrinker.keep_time();
+        (self.shrunk.came_again, self.shrunk.replays) = shrinker.count_failures(REPLAYS)?;
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 //! as an episode of its scenario. The run ends at its first wrong answer, and the time of that answer tells the candidate.
 //!
 //! ```text
-//! the situation or fault at the witness -> fewer steps, as long as time is left -> new clusters confirm them
+//! the situation or fault at the witness -> fewer settings and steps, as long as time is left -> new clusters confirm them
 //! ```
 
 use super::draft::{Draft, REPEATS};
@@ -109,6 +109,9 @@ impl Task<'_> {
         batches.retain(|batch| !batch.is_empty());
         let mut shrinker = Shrinker { task: self, finding, runs: 0, status: StatusLine::default() };
         let mut hits: Vec<Hit> = shrinker.play(batches, self.left().mul_f64(0.7)).into_iter().collect();
+        while let Some(plainer) = hits.last().and_then(|best| shrinker.reduce_variables(best)) {
+            hits.push(plainer);
+        }
         while let Some(smaller) = hits.last().and_then(|best| shrinker.reduce(best)) {
             hits.push(smaller);
         }
@@ -196,10 +199,22 @@ impl Shrinker<'_> {
         None
     }
 
+    /// The time for further candidates; `None` if the time that is left would not confirm one.
+    fn spare_time(&self, best: &Hit) -> Option<Duration> {
+        let one_try = self.task.start_up + best.took.max(TRY_MIN);
+        self.task.left().checked_sub(one_try * 2).filter(|time| *time >= one_try * 2)
+    }
+
+    /// Plays the draft with more of the store's defaults, since an entry of `findings.toml` demands the settings that remain. Each
+    /// candidate needs a cluster of its own.
+    fn reduce_variables(&mut self, best: &Hit) -> Option<Hit> {
+        let time = self.spare_time(best)? / 2;
+        self.play(best.draft.with_fewer_variables().into_iter().map(|draft| vec![draft; 2]).collect(), time)
+    }
+
     /// Plays the drafts with fewer steps, the shortest first. Returns `None` if none fails, or if the time that is left would not confirm one.
     fn reduce(&mut self, best: &Hit) -> Option<Hit> {
-        let one_try = self.task.start_up + best.took.max(TRY_MIN);
-        let time = self.task.left().checked_sub(one_try * 2).filter(|time| *time >= one_try * 2)?;
+        let time = self.spare_time(best)?;
         let steps = &best.draft.steps;
         if steps.len() <= STEPS_ENOUGH {
             return None;

@@ -1,15 +1,15 @@
 //! Shrinks a failing run by replaying it with less.
 //!
 //! A candidate is a run with fewer workloads, faults, operations or processes, or less time. It is executed again,
-//! several times if necessary, unless it is on virtual time. It replaces the run if it fails with an
-//! anomaly of the same kind. Faults are removed in halves, then in quarters, and so on down to single ones (Zeller and
+//! several times if necessary, unless it is on virtual time. It replaces the run if it shows the
+//! same mistake. Faults are removed in halves, then in quarters, and so on down to single ones (Zeller and
 //! Hildebrandt, delta debugging).
 
 use crate::episodes::{Episode, episodes_of, forget_unused_rate, set_episodes};
 use cluster::faults::{PlanFile, PlanLine};
 use generator::Rate;
 use harness::duration;
-use judge::{Acceptance, Conclusion, DoubtKind, Results, WorkloadResult};
+use judge::{Conclusion, DoubtKind, Results, WorkloadResult};
 use run::failure::Failure;
 use run::folder::{RecordedPlan, RunFolder};
 use run::request::Concurrency;
@@ -80,14 +80,6 @@ fn whole(results: &Results, RecordedPlan { request, file }: &RecordedPlan) -> Ca
     }
 }
 
-/// The kinds of anomaly found. An accepted one never stands for another.
-fn kinds(results: &Results) -> BTreeSet<(String, Option<Acceptance>)> {
-    results
-        .decisive_anomalies()
-        .map(|(.., anomaly)| (anomaly.kind.clone(), anomaly.accepted.clone()))
-        .collect()
-}
-
 /// The run with a single workload, at that workload's rate, with the duration and the faults of its phase.
 fn alone(whole: &Candidate, results: &Results, workload: &WorkloadResult) -> Candidate {
     let phases = results.workloads.iter().map(|workload| workload.phase).max().unwrap_or(1);
@@ -120,7 +112,7 @@ pub struct Shrinker {
     pub(super) on_smaller: Option<fn(&Path)>,
     folder: PathBuf,
     header: Vec<String>,
-    kinds: BTreeSet<(String, Option<Acceptance>)>,
+    finding: Results,
     end: Instant,
     pub(super) trials: u32,
     /// Each run is tagged with the index of its candidate.
@@ -150,7 +142,7 @@ impl Shrinker {
             on_smaller: None,
             folder,
             header: plan.file.header.args.clone(),
-            kinds: kinds(results),
+            finding: results.clone(),
             end: Instant::now() + limits.budget,
             trials: 0,
             pool: Pool::new(limits.width, stop),
@@ -176,7 +168,7 @@ impl Shrinker {
                 && trial.results.doubts.iter().all(|doubt| doubt.kind != DoubtKind::Interrupted)
             {
                 replays += 1;
-                failures += u32::from(!kinds(&trial.results).is_disjoint(&self.kinds));
+                failures += u32::from(trial.results.shares_anomaly(&self.finding));
             }
             trial::remove(&order.out);
         }
@@ -286,7 +278,7 @@ impl Shrinker {
         Instant::now() >= self.end
     }
 
-    /// Executes the candidates until one fails with an anomaly of the same kind, and makes that the best one.
+    /// Executes the candidates until one shows the same mistake, and makes that the best one.
     fn try_each(&mut self, candidates: &[Candidate]) -> Result<bool, Failure> {
         let mut orders = self.orders(candidates, self.tries, self.end)?;
         while let Some((order, trial)) = self.pool.next(|| orders.next()) {
@@ -296,7 +288,7 @@ impl Shrinker {
                 Err(usage @ Failure::Usage(_)) => return Err(usage),
                 Err(Failure::Unknown(_)) => Results { verdict: Conclusion::Unknown, ..Results::default() },
             };
-            let failed = !kinds(&results).is_disjoint(&self.kinds);
+            let failed = results.shares_anomaly(&self.finding);
             if self.on_smaller.is_some() {
                 self.tell(&candidates[order.tag], &results, failed)?;
             }

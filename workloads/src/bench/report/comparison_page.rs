@@ -20,6 +20,7 @@ pub(crate) fn page(compared: &Compared, sides: [&System; 2], check: &Check, comm
         kind: "comparison",
         system: &compared.after,
         verdict: Some(verdict),
+        is_accepted: false,
         sentence,
         remarks: left_out(compared).collect(),
         facts: vec![

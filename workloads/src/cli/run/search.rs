@@ -173,11 +173,11 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
     outcome.conclude();
     let written = outcome.write(&out, program);
     tell_ci(&outcome.summary(&out, program));
-    outcome.print_entries();
     match request.output.format {
         Format::Text => print(&outcome.screen(&out, program, colour()).text(request.output.verbose))?,
         Format::Json => print_json(&outcome)?,
     }
+    outcome.print_entries();
     written?;
     Ok(outcome.exit_code())
 }

@@ -84,6 +84,7 @@ impl Reducer<'_, '_> {
                 self.attempt(changed(self.best(), &[change]));
             }
         }
+        while self.best().with_fewer_variables().into_iter().any(|draft| self.attempt(draft)) {}
     }
 
     /// Tries each situation alone, the last one first, and then removes them one by one. A situation ends with a whole cluster.

@@ -1,4 +1,4 @@
-//! Tells apart bugs whose anomalies have the same kind. Only evidence counts, and never Assay's wording.
+//! The marks that a catalogued bug leaves in its witness. Only evidence counts, and never Assay's wording.
 
 use crate::ready_stores::findings::Evidence;
 use checker::history::Operation;
@@ -6,7 +6,7 @@ use checker::watch::{Change, EventKind, Watch, WatchOutcome, WatchRequest};
 use judge::Anomaly;
 
 /// Checks the part of the evidence that does not depend on the run's settings and faults. `all` are the operations of the anomaly's workload.
-pub fn matches_signature(evidence: &Evidence, anomaly: &Anomaly, all: &[Operation]) -> bool {
+pub fn has_marks(evidence: &Evidence, anomaly: &Anomaly, all: &[Operation]) -> bool {
     let witness = || anomaly.operations.iter().filter_map(|id| all.get(*id as usize));
     let skips_compacted_deletion = |watch| {
         let mut skipped = witness().filter_map(|write| skipped_first_deletion(watch, write));
@@ -80,7 +80,7 @@ mod tests {
             report.verdict.anomalies().iter().find(|found| found.kind == checker::AnomalyKind::WatchGap);
         let operations = gap.unwrap().witness.operations.iter().map(|operation| operation.id.0).collect();
         let evidence = Evidence { skipped_compacted_deletion: true, ..Evidence::default() };
-        matches_signature(&evidence, &Anomaly { operations, ..Anomaly::default() }, history.operations())
+        has_marks(&evidence, &Anomaly { operations, ..Anomaly::default() }, history.operations())
     }
 
     #[test]
