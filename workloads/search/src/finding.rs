@@ -114,13 +114,13 @@ impl Finding {
         }
     }
 
-    /// Whether one finding may stand for both.
+    /// Whether this finding may stand for a later one. It never stands for a worse one.
     pub(super) fn is_like(&self, other: &Finding) -> bool {
         self.novelty() == other.novelty()
             && self.known == other.known
             && self.similar == other.similar
             && match self.novelty() {
-                Novelty::New => self.cell == other.cell && self.identity().is_same_mistake(&other.identity()),
+                Novelty::New => self.cell == other.cell && self.identity().has_harm_of(&other.identity()),
                 // Each needs its own entry, and may be a bug of its own.
                 Novelty::NearAccepted => {
                     self.entry == other.entry && self.identity().is_same_finding(&other.identity())
