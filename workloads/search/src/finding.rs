@@ -36,6 +36,9 @@ pub(super) struct Finding {
     /// The same if another bug could have left their evidence. It is then treated as a new one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) similar: Vec<String>,
+    /// What the store does not promise with its settings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) unpromised: Vec<String>,
     /// The entries of the user's `findings.toml` that accept every anomaly of its run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) accepted: BTreeSet<Acceptance>,
@@ -183,6 +186,7 @@ impl Finding {
             None if self.check.is_empty() => {}
             None => all.push(format!("the store must pass the check `{}` of its workload", self.check)),
         }
+        all.extend(self.unpromised.iter().map(|what| format!("it has another cause than this: {what}")));
         let unusual =
             UNUSUAL_FAULTS.iter().filter(|(fault, _)| self.faults.iter().any(|other| other == fault));
         all.extend(unusual.map(|(fault, assumption)| format!("{assumption}; if not, add --without {fault}")));
@@ -211,6 +215,7 @@ impl Finding {
         let mut levels = Vec::new();
         let mut known = Vec::new();
         let mut similar = Vec::new();
+        let mut unpromised = Vec::new();
         for fact in &results.facts {
             match fact {
                 Fact::Level { level, .. } if results.workloads.iter().all(|one| one.name == workload) => {
@@ -218,6 +223,7 @@ impl Finding {
                 }
                 Fact::Known { name } => known.push(name.clone()),
                 Fact::Similar { name } => similar.push(name.clone()),
+                Fact::Unpromised { what } => unpromised.push(what.clone()),
                 _ => {}
             }
         }
@@ -233,6 +239,7 @@ impl Finding {
             },
             known,
             similar,
+            unpromised,
             accepted: results.acceptances().into_iter().cloned().collect(),
             entry: results.proposal().cloned(),
             objection: None,

@@ -43,6 +43,8 @@ pub(super) struct Signs {
     /// Servers that differ in it belong to different clusters.
     #[serde(default)]
     pub(super) cluster_name: Sources,
+    /// If the key is there, only servers with one of these have a failover.
+    pub(super) failover_if: Option<Sources>,
     pub(super) data_folder: Sources,
     pub(super) faults: Vec<String>,
     pub(super) forming: Option<Forming>,

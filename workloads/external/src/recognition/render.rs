@@ -39,6 +39,9 @@ pub(super) fn system_file(
         "# A store in a compose file. Check `port` and the services in [compose]; docs/compose-stores.md explains the keys.\n{keys}\n"
     );
     text += &key("port", first_port);
+    if signs.failover_if.as_ref().is_some_and(|sources| sources.find(nodes.iter().copied()).is_none()) {
+        text += &key("failover", false);
+    }
     if let Some(forming) = &signs.forming
         && forming.needed_by.find(nodes.iter().copied()).is_some()
         && forming.done_by.find(services).is_none()
