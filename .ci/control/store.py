@@ -241,7 +241,7 @@ def server() -> None:
                 with source, contextlib.suppress(ConnectionError, ValueError):
                     body = json.loads(source.recv(1 << 16))
                     meet(body.get("peers", []))
-                    status = {"address": address, "time": time.time()}
+                    status = {"address": address, "time": time.time(), "version": os.environ.get("VERSION")}
                     source.sendall(json.dumps(replica.on_request(body) if "type" in body else status).encode())
 
 
@@ -272,6 +272,10 @@ def clock() -> None:
     print(ask(os.environ["IP"], {})["time"])
 
 
+def version() -> None:
+    print(ask(os.environ["IP"], {})["version"])
+
+
 if __name__ == "__main__":
     role = sys.argv[1] if sys.argv[1:] else os.environ["ROLE"]
-    {"program": program, "server": server, "adapter": adapter, "clock": clock}[role]()
+    {"program": program, "server": server, "adapter": adapter, "clock": clock, "version": version}[role]()

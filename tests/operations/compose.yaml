@@ -1,14 +1,13 @@
 # The store of store.toml in containers. $IMAGE only links /bin and /lib to /usr, which is that of this machine.
 x-member: &member
   image: $IMAGE
-  command: [/usr/bin/python3, /assay/tests/operations/member.py]
+  command: [/usr/bin/python3, /assay/tests/operations/member.py, "1"]
   volumes: ["/usr:/usr:ro", "../..:/assay:ro", "/data"]
 x-environment: &environment
   IPS: 10.213.77.11 10.213.77.12 10.213.77.13
   JOINS: "no"
   PORT: "24690"
   DATA: /data
-  VERSION: "1"
   BUG: none
 
 services:

@@ -8,6 +8,7 @@ import asyncio
 import json
 import os
 import random
+import sys
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -15,7 +16,7 @@ from typing import Any
 
 Json = dict[str, Any]
 
-IP, PORT, VERSION, BUG = os.environ["IP"], int(os.environ["PORT"]), int(os.environ["VERSION"]), os.environ["BUG"]
+IP, PORT, VERSION, BUG = os.environ["IP"], int(os.environ["PORT"]), int(sys.argv[1]), os.environ["BUG"]
 # All in seconds.
 HEARTBEAT, ELECTION, CALL_LIMIT, COMMIT_LIMIT = 0.15, 0.6, 0.5, 1.0
 BATCH_MAX = 200

@@ -26,7 +26,7 @@ pub(crate) fn accesses(operation: &Operation) -> Vec<(String, Access)> {
 }
 
 /// Returns the writes of an operation, with their keys. It does not parse the answers of reads, which may be long.
-pub(crate) fn writes(operation: &Operation) -> Vec<(String, Value)> {
+pub fn writes(operation: &Operation) -> Vec<(String, Value)> {
     let has_reads = matches!(operation.f.as_str(), "read" | "get" | "txn");
     let all = if has_reads { with_answer(operation, None) } else { accesses(operation) };
     let write = |(key, access)| match access {

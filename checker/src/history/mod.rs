@@ -21,6 +21,7 @@ pub mod recorder;
 pub mod restores;
 pub(crate) mod text;
 
+pub use accesses::writes;
 pub use assemble::{ALL_DOWN, final_reads};
 pub use assemble::{Builder, History, Observation, Phase};
 pub use event::Header;

@@ -2,11 +2,12 @@
 
 use crate::backup_load::BackupWriter;
 use crate::coverage::Coverage;
+use crate::fault_client::FaultClient;
 use crate::ordered::{Ordered, Orders};
 use crate::{Clients, Flag, Gap, Load, Sent, Waits};
 use async_trait::async_trait;
 use checker::history::recorder::Recorder;
-use cluster::testbed::BackupLoad;
+use cluster::testbed::{BackupLoad, Client};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,6 +73,10 @@ pub trait Job: Send + Sync {
     fn backup_load(self: Arc<Self>) -> Option<Arc<dyn BackupLoad>> {
         None
     }
+
+    fn fault_client(self: Arc<Self>) -> Option<Arc<dyn Client>> {
+        None
+    }
 }
 
 #[async_trait]
@@ -119,5 +124,9 @@ impl<L: Load> Job for Clients<L> {
 
     fn backup_load(self: Arc<Self>) -> Option<Arc<dyn BackupLoad>> {
         (self.settings.rate_per_s > 0).then(|| Arc::new(BackupWriter::new(self)) as _)
+    }
+
+    fn fault_client(self: Arc<Self>) -> Option<Arc<dyn Client>> {
+        Some(Arc::new(FaultClient::new(self)))
     }
 }

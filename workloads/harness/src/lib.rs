@@ -136,6 +136,7 @@ mod driver;
 pub mod duration;
 mod ending;
 mod evidence;
+mod fault_client;
 mod job;
 mod load;
 pub mod memory;

@@ -7,7 +7,7 @@ use crate::{Driver, Flag, Gap, GapKind, Job, Sent, Show, duration};
 use checker::history::event::What;
 use checker::history::recorder::{Record, Recorder};
 use cluster::faults::{self, Plan, Summary};
-use cluster::testbed::{BackupLoad, Testbed};
+use cluster::testbed::{BackupLoad, Client, Testbed};
 use cluster::{Crash, ProcessState};
 use futures_util::future::join_all;
 use parking_lot::Mutex as SyncMutex;
@@ -130,7 +130,27 @@ impl Phase<'_> {
             self.hear_restarted(testbed, patience, outcome).await;
             self.describe_outages(testbed, outcome);
         }
+        self.await_last_recovery(patience, outcome).await;
         Ok(())
+    }
+
+    /// Clients may be served by a store that could not survive another fault. Any other gap has its own report.
+    async fn await_last_recovery(&self, limit: Duration, outcome: &mut PhaseResult) {
+        let is_whole = outcome.gaps.iter().all(|gap| gap.kind == GapKind::FaultFailed);
+        if outcome.faults.outcomes.is_empty() || !is_whole || !self.crashed().await.is_empty() {
+            return;
+        }
+        let limit = limit.max(self.driver.recovery_limit().unwrap_or_default());
+        let mut wait = self.jobs[0].waits().service(limit, self.stop);
+        while let Err(lack) = self.driver.recovered().await {
+            if !wait.goes_on(&lack, true).await {
+                let sentence = format!(
+                    "the store has not recovered after healing: {lack}; if it needs longer, raise `recovery` in [time-limits]"
+                );
+                outcome.gaps.extend((!wait.is_cut_short()).then(|| Gap::new(GapKind::NotSettled, sentence)));
+                return;
+            }
+        }
     }
 
     fn wind_up(&self) -> Flag {
@@ -195,6 +215,7 @@ impl Phase<'_> {
         let may_end = Flag::new();
         let loaded = Flag::new();
         let recorders = self.recorders();
+        let _client = self.lend_client(scenario);
         let load = async {
             let mut done: Vec<_> = self.jobs.iter().map(|_| Ok(Ok(Sent::default()))).collect();
             tokio::select! {
@@ -267,6 +288,16 @@ impl Phase<'_> {
         outcome.sent =
             done.into_iter().map(|sent| finished(sent).map_err(|error| errors.push(error)).ok()).collect();
         errors
+    }
+
+    /// The faults get this client until it is dropped. A test with its own client has no adapters.
+    fn lend_client(&self, scenario: Option<&Scenario>) -> Option<Arc<dyn Client>> {
+        if scenario.is_some_and(|scenario| scenario.vocabulary.has_own_client) {
+            return None;
+        }
+        let client = Arc::clone(&self.jobs[0]).fault_client()?;
+        self.driver.testbed()?.set_client(&client);
+        Some(client)
     }
 
     /// Each backup gets these loads until they are dropped.

@@ -122,7 +122,7 @@ pub(super) fn of_faults(Case { observed, faults, workloads, .. }: &Case<'_>, fin
     }
     if !terms.is_round && terms.steps.is_none() {
         // Nodes without a failover may be shards, of which each has its own data.
-        let members = if terms.has_failover { &[][..] } else { &observed.nodes };
+        let members = if terms.has_failover && observed.nodes.len() > 1 { &[][..] } else { &observed.nodes };
         let spared = [members, &observed.other_nodes].map(|nodes| never_killed(faults, nodes)).concat();
         if !spared.is_empty() {
             let can_hit_any = |fault: Fault| {

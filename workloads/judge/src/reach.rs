@@ -3,7 +3,7 @@
 use super::cause::lack_of_service;
 use super::{Check, ERASING, FaultResult, Observations, WorkloadResult, recorded_faults};
 use checker::History;
-use checker::history::Operation;
+use checker::history::{Operation, writes};
 use checker::verdict::LOST;
 use cluster::faults::{DiskTrouble, Fault, PowerLoss, Reach};
 use std::ops::Range;
@@ -26,7 +26,8 @@ pub fn faults(observed: &Observations, phase: usize, history: &History) -> Vec<F
         let undo_s = fault.start_s + in_force.as_secs_f64();
         let reach = missed_clients(fault, undo_s, history.operations(), &members)
             .or_else(|| seen.reaches.get(&fault.number).cloned())
-            .or_else(|| missed_memory(fault, undo_s, history.operations()));
+            .or_else(|| missed_memory(fault, undo_s, history.operations()))
+            .or_else(|| missed_restore(fault, undo_s, history.operations()));
         if let Some(reach) = reach {
             reach.add_to(&mut fault.proof);
         }
@@ -151,6 +152,22 @@ fn missed_memory(fault: &FaultResult, undo_s: f64, operations: &[Operation]) -> 
     })
 }
 
+/// A miss if a restore through a running server had no write to undo, so that a script without any effect would pass. Before another
+/// restore, Assay itself removes the data.
+fn missed_restore(fault: &FaultResult, undo_s: f64, operations: &[Operation]) -> Option<Reach> {
+    if fault.proof["restores_online"] != true {
+        return None;
+    }
+    let is_later = |one: &&Operation| (fault.start_s..undo_s).contains(&seconds(one.invoked.t));
+    let has_write = operations.iter().filter(is_later).any(|one| one.is_ok() && !writes(one).is_empty());
+    (!has_write).then(|| {
+        Reach::Missed(
+            "no write succeeded between the backup and its restore, so nothing shows the restore; write in that time, or raise --rate"
+                .to_owned(),
+        )
+    })
+}
+
 fn is_usual(undisturbed: usize, slow: usize) -> bool {
     undisturbed >= UNDISTURBED_MIN.max(slow * UNDISTURBED_PER_SLOW)
 }
@@ -195,6 +212,22 @@ mod tests {
             all[at as usize] = Operation { invoked, ..request(at * 100 + took_ms, "n1", f, error) };
         }
         missed_clients(&fault, 3.0, &all, members).or(missed_memory(&fault, 3.0, &all)).is_some()
+    }
+
+    #[test]
+    fn online_restore_needs_a_write_to_undo() {
+        for (is_online, at_ms, f, error, is_missed) in [
+            (true, 2000, "add", None, false),
+            (true, 500, "add", None, true),
+            (true, 2000, "add", Some("unavailable"), true),
+            (true, 2000, "read", None, true),
+            (false, 2000, "read", None, false),
+        ] {
+            let proof = json!({"restores_online": is_online});
+            let fault = FaultResult { proof, start_s: 1.0, ..FaultResult::default() };
+            let operation = Operation { value: json!(7).into(), ..request(at_ms, "n1", f, error) };
+            assert_eq!(missed_restore(&fault, 3.0, &[operation]).is_some(), is_missed, "{at_ms} {f}");
+        }
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Decides which system calls a [`Failpoint`] hits, on real and on virtual time.
 
+use crate::kernel::pending_write::PendingWrite;
 use crate::kernel::tracee::Tracee;
-use crate::{Failpoint, Seen};
+use crate::{Action, Failpoint, Seen};
 use glob::MatchOptions;
 use nix::libc::*;
 use std::collections::BTreeMap;
@@ -104,6 +105,25 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    pub(crate) fn pending_write(&self) -> Option<PendingWrite> {
+        PendingWrite::of(self.thread, self.number, &self.args)
+    }
+
+    /// Whether the calls of a failpoint include this one, which has that name.
+    fn is_wanted(&self, name: &str, Failpoint { calls, action, .. }: &Failpoint) -> bool {
+        let has = |name: &str| calls.iter().any(|wanted| wanted == name);
+        let needs_data = matches!(action, Action::HoldUnsynced);
+        if needs_data
+            && [SYS_fsync, SYS_fdatasync].contains(&self.number)
+            && self.thread.descriptor_link(self.args[0] as i32).is_dir()
+        {
+            return false;
+        }
+        has(name)
+            || has("fdatasync")
+                && self.pending_write().is_some_and(|write| write.syncs || needs_data && write.is_direct)
+    }
+
     /// The address of a datagram that names its receiver.
     fn receiver(&self) -> Option<Ipv4Addr> {
         let address = if self.number == SYS_sendto {
@@ -142,10 +162,11 @@ impl Tally {
         entry: &Entry,
         remote: impl FnOnce(u64) -> Option<Ipv4Addr>,
     ) -> Option<String> {
-        let Failpoint { calls, files, pattern, is_by_peer, reported, when, .. } = failpoint;
+        let Failpoint { files, pattern, is_by_peer, reported, when, .. } = failpoint;
         let (_, name, operand) = CALLS.iter().find(|(other, ..)| *other == entry.number)?;
-        let is_in = |names: &[String]| names.iter().any(|wanted| wanted == name);
-        if !is_in(calls) && !is_in(reported) {
+        let is_wanted = entry.is_wanted(name, failpoint);
+        let is_reported = reported.iter().any(|other| other == name);
+        if !is_wanted && !is_reported {
             return None;
         }
         let mut file = operand.file(entry.thread, &entry.args).filter(|file| !entry.only_opens(file))?;
@@ -163,13 +184,13 @@ impl Tally {
         let call = format!("{name}({})", file.to_string_lossy().split(":[").next().unwrap_or_default());
         let letters = |report: &str| report.replace(char::is_numeric, "");
         let is_excepted = failpoint.except.iter().any(|report| letters(report) == letters(&call));
-        if is_in(calls) && pattern.as_deref().is_none_or(|pattern| fits(pattern, below)) && !is_excepted {
+        if is_wanted && pattern.as_deref().is_none_or(|pattern| fits(pattern, below)) && !is_excepted {
             self.matching += 1;
             if when.is_none_or(|when| when == self.matching) {
                 return Some(call);
             }
         }
-        if is_in(reported) {
+        if is_reported {
             let kind = if *is_by_peer { call.clone() } else { call.replace(char::is_numeric, "") };
             if self.reported.len() < REPORTED_MAX || self.reported.contains_key(&kind) {
                 self.reported.entry(kind).or_insert(Seen { call, first_at: entry.at, count: 0 }).count += 1;
@@ -196,7 +217,6 @@ fn fits(pattern: &str, below: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Action;
     use std::os::fd::AsRawFd;
 
     #[test]

@@ -70,6 +70,10 @@ pub enum Request {
     /// Makes a folder the disk of a host.
     Mount(Host, PathBuf),
     Sync(Host),
+    /// Makes the names and lengths on a disk durable. Its next power loss takes all other changes.
+    CommitJournal(Host),
+    /// The number of syncs of files on a disk.
+    CountSyncs(Host),
     SetDisk(Host, DiskState),
     /// The number of the failpoint.
     Arm(Failpoint),
@@ -125,7 +129,7 @@ pub enum DiskState {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Failpoint {
     pub host: Host,
-    /// Names of calls that change a disk, connect or send.
+    /// Names of calls that change a disk, connect or send. `fdatasync` includes each write that syncs itself, as with `O_DSYNC`.
     pub calls: Vec<String>,
     /// Files and folders, as `/proc/PID/fd` names them; empty for all. The file of a `connect` is the IP address of its peer.
     pub files: Vec<PathBuf>,
@@ -182,6 +186,9 @@ pub enum Action {
     HoldBefore,
     /// The same after the call.
     HoldAfter,
+    /// The thread waits with its data in the page cache: before the sync of a file, or in the middle of a write that goes straight to the
+    /// disk. Such a write cannot go on, so the process is killed when the failpoint is disarmed.
+    HoldUnsynced,
 }
 
 /// Whether this process has a supervisor, also one that has released it.

@@ -1,5 +1,5 @@
-//! Applies failpoints to one server on real time: kills it instead of its n-th call, or holds it there. strace would count each thread and
-//! each kind of call apart.
+//! Applies failpoints to one server on real time: delays its n-th call, lets it fail, holds it there, or kills it instead. strace would count
+//! each thread and each kind of call apart, and knows neither the file of an `msync` nor a write that syncs itself.
 //!
 //! Failpoints come and go while the tracer stays attached, so no call passes unseen between two of them.
 
@@ -21,6 +21,7 @@ use std::os::fd::FromRawFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
+use std::time::Instant;
 use std::{fs, io};
 
 /// Maximum number of stops between two looks for orders.
@@ -44,7 +45,12 @@ pub(crate) fn command(pids: Vec<Pid>) -> Command {
         }
         // SAFETY: both are open, and this process has no other use for them.
         let [orders, starts] = [0, 1].map(|descriptor| unsafe { UnixStream::from_raw_fd(descriptor) });
-        let tracer = Tracer { orders: BufReader::new(orders), starts, failpoints: BTreeMap::new() };
+        let tracer = Tracer {
+            orders: BufReader::new(orders),
+            starts,
+            failpoints: BTreeMap::new(),
+            failing: BTreeSet::new(),
+        };
         let status = i32::from(tracer.run().is_err());
         // SAFETY: it ends the process without the parent's handlers.
         unsafe { libc::_exit(status) }
@@ -81,6 +87,8 @@ struct Tracer {
     /// Takes the id of each new process of the server, and answers with a byte.
     starts: UnixStream,
     failpoints: BTreeMap<usize, Armed>,
+    /// The threads whose call is skipped, and gets its error at the exit.
+    failing: BTreeSet<Pid>,
 }
 
 struct Armed {
@@ -88,7 +96,10 @@ struct Armed {
     tally: Tally,
     /// The thread that is held at the exit of its call, and that call.
     finishing: Option<(Pid, String)>,
-    held: Vec<Tracee>,
+    /// Each with the end of its delay, if it has one.
+    held: Vec<(Tracee, Option<Instant>)>,
+    /// The files that [`Action::HoldUnsynced`] has written to.
+    written: Vec<fs::File>,
 }
 
 impl Tracer {
@@ -104,7 +115,8 @@ impl Tracer {
                 poll_entry(&self.starts, libc::POLLIN),
                 poll_entry(&signals, libc::POLLIN),
             ];
-            if is_idle { sys::await_any(&mut inputs) } else { sys::poll(&mut inputs) }?;
+            let limit_ms = self.end_delays();
+            sys::poll_for(&mut inputs, if is_idle { limit_ms } else { 0 })?;
             let [has_order, has_start, has_stop] = inputs.map(|input| input.revents != 0);
             if has_order && !self.serve_orders()? {
                 return Ok(());
@@ -118,6 +130,17 @@ impl Tracer {
         }
     }
 
+    /// Resumes the threads whose delay is over. Returns the time until the next one's is, in ms; -1 if there is none.
+    fn end_delays(&mut self) -> i32 {
+        let now = Instant::now();
+        for armed in self.failpoints.values_mut() {
+            let due = armed.held.extract_if(.., |(_, end)| end.is_some_and(|end| end <= now));
+            due.for_each(|(thread, _)| resume(thread, Stop::SystemCall));
+        }
+        let ends = self.failpoints.values().flat_map(|armed| &armed.held).filter_map(|(_, end)| *end);
+        ends.min().map_or(-1, |end| i32::try_from((end - now).as_millis() + 1).unwrap_or(i32::MAX))
+    }
+
     /// Returns whether more orders may come.
     fn serve_orders(&mut self) -> io::Result<bool> {
         loop {
@@ -127,15 +150,26 @@ impl Tracer {
             }
             let notice = match serde_json::from_str(&line)? {
                 Order::Arm(number, failpoint) => {
-                    let armed =
-                        Armed { failpoint, tally: Tally::default(), finishing: None, held: Vec::new() };
+                    let armed = Armed {
+                        failpoint,
+                        tally: Tally::default(),
+                        finishing: None,
+                        held: Vec::new(),
+                        written: Vec::new(),
+                    };
                     self.failpoints.insert(number, armed);
                     Notice::Armed(number)
                 }
                 Order::Disarm(number) => {
-                    let Armed { tally, held, .. } =
+                    let Armed { failpoint, tally, held, .. } =
                         self.failpoints.remove(&number).ok_or(io::ErrorKind::InvalidInput)?;
-                    held.into_iter().for_each(|thread| resume(thread, Stop::SystemCall));
+                    for (thread, _) in held {
+                        if matches!(failpoint.action, Action::HoldUnsynced) {
+                            sys::kill(thread.0, None, libc::SIGKILL);
+                        } else {
+                            resume(thread, Stop::SystemCall);
+                        }
+                    }
                     Notice::Disarmed(number, tally.seen())
                 }
             };
@@ -169,6 +203,10 @@ impl Tracer {
 
     /// Applies the failpoints to a thread at the entry or the exit of a call. Returns whether it must not go on.
     fn holds(&mut self, thread: Tracee) -> io::Result<bool> {
+        if self.failing.remove(&thread.0) {
+            fail_call(thread);
+            return Ok(false);
+        }
         let entry = entry(thread);
         for (&number, armed) in &mut self.failpoints {
             let finished = armed.finishing.take_if(|(tid, _)| *tid == thread.0);
@@ -185,11 +223,25 @@ impl Tracer {
                 }
                 call
             };
+            if matches!(armed.failpoint.action, Action::HoldUnsynced)
+                && let Some(write) = entry.as_ref().and_then(Entry::pending_write)
+            {
+                // After an error, the disk has nothing of this call.
+                armed.written.extend(write.bytes().and_then(|bytes| write.write_unsynced(&bytes)));
+            }
             tell(self.orders.get_ref(), &Notice::Hit(number, call))?;
             match armed.failpoint.action {
-                Action::HoldBefore | Action::HoldAfter => armed.held.push(thread),
+                Action::HoldBefore | Action::HoldAfter | Action::HoldUnsynced => {
+                    armed.held.push((thread, None))
+                }
+                Action::Delay(time) => armed.held.push((thread, Instant::now().checked_add(time))),
+                Action::Fail => {
+                    fail_call(thread);
+                    self.failing.insert(thread.0);
+                    return Ok(false);
+                }
                 // The kernel skips the call of a thread that is killed at its entry.
-                Action::Kill | Action::Fail | Action::Delay(_) => sys::kill(thread.0, None, libc::SIGKILL),
+                Action::Kill => sys::kill(thread.0, None, libc::SIGKILL),
             }
             return Ok(true);
         }
@@ -208,6 +260,15 @@ fn resume(thread: Tracee, stop: Stop) {
         Stop::Signal(signal) => thread.resume(Until::SystemCall, signal),
         _ => thread.resume(Until::SystemCall, 0),
     };
+}
+
+/// The kernel skips a call of the number -1. The seccomp filter of a container may replace the result, so the exit needs it again.
+fn fail_call(thread: Tracee) {
+    if let Ok(registers) = thread.registers() {
+        let rax = i64::from(-libc::EIO).cast_unsigned();
+        // It fails if the thread has been killed.
+        let _ = thread.set_registers(&libc::user_regs_struct { orig_rax: u64::MAX, rax, ..registers });
+    }
 }
 
 /// `None` at the exit of a call.

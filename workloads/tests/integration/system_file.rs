@@ -27,6 +27,11 @@ ready = 'test -e "$DATA/up"'
 adapter = "exec python3 adapter.py"
 "#;
 
+/// The same with a command that differs between versions.
+fn server_with_versions() -> String {
+    SERVER.replace("sleep 600", r#"tail -F "$DATA/$VERSION""#)
+}
+
 /// Runs `assay` with a system file; `None` if Python is missing.
 fn assay(file: &str, arguments: &str) -> Option<(TempDir, Output)> {
     if without_python() {
@@ -58,8 +63,9 @@ fn log(dir: &Path, node: &str) -> String {
 
 #[test]
 fn every_key_gives_its_faults() {
+    let server = server_with_versions();
     let file = format!(
-        r#"{SERVER}
+        r#"{server}
         start-in-turn = true
         setup = 'echo "routers at $ROUTER_IPS"'
         leader = 'test "$NUMBER" = 2'
@@ -109,8 +115,9 @@ fn clients_ask_new_and_removed_nodes_while_versions_change() {
           { sleep = "500ms" },
         ]"#;
     fs::write(&steps, scenario).unwrap();
+    let server = server_with_versions();
     let file = format!(
-        r#"{SERVER}
+        r#"{server}
         leave = 'echo "leaves"'
         join = 'echo "joins $(echo $IPS | wc -w)"'
         upgrade = {{ environment.VERSION = "two", rollback = "while-mixed" }}
@@ -377,12 +384,14 @@ fn next_fault_waits_for_recovery() {
         + r#"recovered = 'echo >> "$DATA/looks"; test "$(wc -l < "$DATA/looks")" = 3 && echo >> recoveries'"#;
     let arguments = "--nodes 1 --faults kill,stop-one --time-limit 1s";
     let Some((dir, output)) = run(&file, arguments) else { return };
-    assert_eq!(fs::read_to_string(dir.path().join("recoveries")).unwrap(), "\n", "{}", text(&output));
+    assert_eq!(fs::read_to_string(dir.path().join("recoveries")).unwrap(), "\n\n", "{}", text(&output));
     assert!(!text(&output).contains("in vain"), "{}", text(&output));
 
     let file = format!("{SERVER}recovered = 'echo behind; false'\n[time-limits]\nrecovery = 2");
-    let Some((dir, output)) = run(&file, arguments) else { return };
-    assert!(text(&output).contains("the next fault waited 2s in vain"), "{}", text(&output));
+    let Some((dir, output)) = run(&file, &format!("{arguments} --final-reads 1s")) else { return };
+    assert!(text(&output).contains("has not recovered after healing"), "{}", text(&output));
+    assert_eq!(output.status.code(), Some(3));
+    assert!(results(dir.path())["notes"].to_string().contains("the next fault waited 2s in vain"));
     assert_eq!(results(dir.path())["faults"].as_array().unwrap().len(), 2);
 }
 

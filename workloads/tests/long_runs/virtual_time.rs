@@ -177,11 +177,11 @@ def sync(file):
     thread = threading.Thread(target=lambda: (os.ftruncate(file.fileno(), os.fstat(file.fileno()).st_size), real(file)))
     thread.start(); thread.join()
 os.fsync = sync";
-    let has_strace = cluster::testbed::Need::Syscalls.lack_of_hosts(cluster::Kind::Local).is_none();
-    if !has_strace {
-        crate::skip("crash points on real time need strace");
+    let has_tracer = cluster::testbed::Need::Syscalls.lack_of_hosts(cluster::Kind::Local).is_none();
+    if !has_tracer {
+        crate::skip("crash points on real time need the right to trace");
     }
-    for clock in ["--virtual-time "].into_iter().chain(has_strace.then_some("")) {
+    for clock in ["--virtual-time "].into_iter().chain(has_tracer.then_some("")) {
         let run = "--program ./node.py -w g-set --nodes 1 --env SYNC=1 --time-limit 6s --rate 30 --seed 1 --rough 600ms";
         for (point, call) in [("sync", "fsync"), ("truncate", "ftruncate")] {
             let out = format!("{point}{}", clock.trim());

@@ -99,7 +99,7 @@ impl Sighting {
         self.tracer.is_some()
     }
 
-    /// Lets a held call go on. If no other watch traces its node, it waits until strace can attach.
+    /// Lets a held call go on. If no other watch traces its node, it waits until another tracer can attach.
     pub async fn release_call(&mut self) {
         if let Some(tracer) = self.tracer.take() {
             // A tracer that does not answer ends with its orders.

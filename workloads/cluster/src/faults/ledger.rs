@@ -87,8 +87,11 @@ impl Ledger {
             Ok(proof) => proof,
             Err(error) => return self.fail(planned, &error),
         };
-        if let Some(reach) = self.data.reach(planned.fault, &hit).await {
-            reach.add_to(&mut proof);
+        let has_missed = matches!(Reach::in_proof(&proof), Some(Reach::Missed(_)));
+        match self.data.reach(planned.fault, &hit).await {
+            Some(Reach::Touched(_)) if has_missed => {}
+            Some(reach) => reach.add_to(&mut proof),
+            None => {}
         }
         let proof = rename::value(self.testbed.nodes(), proof);
         self.reaches.lock().extend(Reach::in_proof(&proof).map(|reach| (fault, reach)));

@@ -273,10 +273,13 @@ impl Shared {
         let testbed = &self.ledger.testbed;
         let is_leader_known = testbed.database().view().await.is_some();
         let lacking = || failovers.lacking(is_leader_known, testbed.members());
-        // Without a known leader, a node that gets no requests may hold the data, like the store behind an application.
-        let behind = testbed.indexes().skip(testbed.members());
+        // A node that gets no requests may hold the data, like the store behind an application. A sole member has no failover to test.
+        let members = testbed.members();
+        let beside = testbed.indexes().skip(if members == 1 { 0 } else { members });
         let past: Vec<_> = outcomes.iter().map(|one| (one.planned.fault, &one.planned.nodes[..])).collect();
-        let others = if is_leader_known { Vec::new() } else { failovers.never_hit(behind, &past) };
+        let mut others = failovers.never_hit(beside, &past);
+        // The data is on the leader, so the other nodes need only a restart.
+        others.retain(|(fault, _)| !is_leader_known || fault.family() == Family::Kill);
         let mut next = lacking().into_iter().chain(others).peekable();
         if next.peek().is_none() {
             return Vec::new();
@@ -299,7 +302,7 @@ impl Shared {
                 next = pause => next,
             };
             let Some((fault, node)) = next else { break };
-            let awaits_failover = node.is_none_or(|node| node.0 < testbed.members());
+            let awaits_failover = members > 1 && node.is_none_or(|node| node.0 < members);
             let limit_ms = if awaits_failover { failovers.limit() } else { BESIDE_MIN }.as_millis() as u64;
             let mut planned = Planned::new(fault, self.ledger.now_ms(), limit_ms, last.choice);
             planned.number = last.number + 1;

@@ -98,7 +98,7 @@ impl Family {
             Family::Packet => {
                 "packets between nodes are delayed, lost, reordered, duplicated or throttled (NFQUEUE)"
             }
-            Family::Syscall => "system calls are delayed, fail, or trigger a kill (strace)",
+            Family::Syscall => "system calls are delayed, fail, or trigger a kill",
             Family::Disk => {
                 "unsynced data is lost or torn, the disk is full, read-only or slow (loop mounts, as root); lost: a start with an \
                  empty disk, which must stay out until it is replaced"

@@ -47,9 +47,9 @@ impl Need {
             (Need::Packets, Kind::Local | Kind::Compose) => {
                 Lack::of_namespaces("packet faults need network namespaces")
             }
-            (Need::Syscalls, Kind::Netns | Kind::Local) => no_strace().and_then(not_here),
+            (Need::Syscalls, Kind::Netns | Kind::Local) => no_tracer().and_then(not_here),
             (Need::Syscalls, Kind::Compose) => {
-                never("strace does not reach from one container into another; use --cluster netns or local")
+                never("a tracer does not reach from one container into another; use --cluster netns or local")
             }
             (Need::Disks, Kind::Netns) => no_loop_devices().and_then(not_here),
             (Need::SlowDisks, Kind::Netns) => {
@@ -86,13 +86,13 @@ impl Need {
     }
 }
 
-/// The missing requirement for attaching strace to a node's process, if any.
-fn no_strace() -> Option<String> {
-    if !on_path("strace") {
+/// The missing requirement for attaching a tracer to a node's process, if any.
+fn no_tracer() -> Option<String> {
+    if !crate::testbed::HAS_OWN_TRACER && !on_path("strace") {
         return Some("there is no program `strace`; run `sudo apt-get install strace`".into());
     }
     // With 0 and 1, a process may trace its own user's processes or its descendants. Our nodes are not descendants of
-    // strace.
+    // the tracer.
     let scope = fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default();
     let powerful = nix::unistd::geteuid().is_root();
     match scope.trim() {
@@ -100,7 +100,7 @@ fn no_strace() -> Option<String> {
         "3" => Some("tracing is disabled (kernel.yama.ptrace_scope is 3)".into()),
         _ if powerful => None,
         scope => Some(format!(
-            "strace may not attach to processes (kernel.yama.ptrace_scope is {scope}); run \
+            "a tracer may not attach to processes (kernel.yama.ptrace_scope is {scope}); run \
              `sudo sysctl -w kernel.yama.ptrace_scope=0`"
         )),
     }

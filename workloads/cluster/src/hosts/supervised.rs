@@ -121,6 +121,8 @@ impl Hosts for Supervised {
         let set = |state| ask(&Request::SetDisk(address(node), state));
         Some(match work {
             OnDisk::Sync => ask(&Request::Sync(address(node))),
+            OnDisk::CommitJournal => ask(&Request::CommitJournal(address(node))),
+            OnDisk::CountSyncs => ask(&Request::CountSyncs(address(node))),
             OnDisk::CutPower => set(DiskState::Off),
             OnDisk::Replug | OnDisk::Unfill => set(DiskState::Working),
             OnDisk::Fill => set(DiskState::Full),

@@ -116,6 +116,9 @@ impl Album {
         for node in testbed.nodes() {
             let loses_power = loss.is_some_and(|loss| loss == POWER_LOSS_OF_ALL || node.index == victim);
             if loses_power && let Some(disk) = testbed.hosts().disk(node.index) {
+                if loss == Some(TORN_WRITE) {
+                    disk.commit_journal().await?;
+                }
                 if !disk.copy_stored(&folder.join(DISKS)).await? {
                     return fs::remove_dir_all(&folder).map(|()| None).map_err(writing());
                 }

@@ -108,7 +108,7 @@ pub trait Database: Send + Sync + Debug {
         Rollback::WhileMixed
     }
 
-    /// Evidence of a running server's version, as an object with parts such as `version`, `image` and `program`.
+    /// Evidence of a running server's version, as an object with parts such as `version`, `image`, `program` and `command`.
     async fn version(&self, _node: &Node, _pids: &[u32]) -> Value {
         Value::Null
     }

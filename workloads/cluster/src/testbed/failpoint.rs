@@ -1,8 +1,7 @@
 //! Failpoints for unmodified programs: a tracer delays system calls, makes them fail, or kills the process at one of them.
 //!
 //! The tracer attaches to the process and stops it at every system call, so the program is slower while a failpoint is armed.
-//! Delays and errors are those of strace. Source: strace(1), "Tampering". Kills have a tracer of their own, except on other
-//! processors than x86-64. On virtual time, the supervisor does all three.
+//! On x86-64 the tracer is our own, and on virtual time it is the supervisor. Other processors need strace. Source: strace(1), "Tampering".
 
 use super::Testbed;
 use super::tracer::Traced;
@@ -35,8 +34,7 @@ pub(crate) const CREATIONS: &str = "open,openat,creat,mkdir,mkdirat,link,linkat,
 pub(crate) const RENAMES: &str = "rename,renameat,renameat2";
 pub(crate) const UNLINKS: &str = "unlink,unlinkat,rmdir";
 pub(crate) const SENDS: &str = "write,writev,sendto,sendmsg,sendmmsg,sendfile,splice";
-/// Whether kills have their own tracer.
-const HAS_CRASH_POINTS: bool = cfg!(target_arch = "x86_64");
+pub(crate) const HAS_OWN_TRACER: bool = cfg!(target_arch = "x86_64");
 /// Maximum number of files that strace watches besides the open ones. Those that changed last are taken.
 const CLOSED_FILES_MAX: usize = 200;
 
@@ -61,6 +59,8 @@ pub(crate) enum Tampering {
     Error(&'static str),
     /// The process is killed before the call is executed.
     Kill,
+    /// See [`Action::HoldUnsynced`]. strace can only kill the process before the call.
+    HoldUnsynced,
 }
 
 /// The affected system calls, and the effect on them.
@@ -82,6 +82,7 @@ impl Failpoint {
             Tampering::Delay(delay) => Action::Delay(delay),
             Tampering::Error(_) => Action::Fail,
             Tampering::Kill => Action::Kill,
+            Tampering::HoldUnsynced => Action::HoldUnsynced,
         };
         let calls = self.calls.split(',').map(str::to_owned).collect();
         supervisor::Failpoint {
@@ -103,7 +104,7 @@ impl Failpoint {
             Tampering::Delay(delay) => format!("delay_enter={}", delay.as_micros()),
             Tampering::Error(error) => format!("error={error}"),
             // The signal is delivered on entry, so the call is not executed.
-            Tampering::Kill => "error=EINTR:signal=KILL".to_owned(),
+            Tampering::Kill | Tampering::HoldUnsynced => "error=EINTR:signal=KILL".to_owned(),
         };
         let when = self.when.map(|number| format!(":when={number}")).unwrap_or_default();
         // With the mark, strace ignores a call that the processor lacks.
@@ -165,9 +166,7 @@ impl Testbed {
             return Err(doing()(std::io::Error::other("it does not run")));
         };
         let pids = self.pids(index).await;
-        let is_virtual = self.hosts().has_virtual_time();
-        let is_crash_point = failpoint.tampering == Tampering::Kill && HAS_CRASH_POINTS;
-        let mut files = if scope == Scope::Data && is_crash_point {
+        let mut files = if scope == Scope::Data && HAS_OWN_TRACER {
             vec![self.traced_data_folder(index)]
         } else {
             self.files_in(scope, index, &pids)
@@ -178,7 +177,7 @@ impl Testbed {
             let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };
             return Err(doing()(std::io::Error::other(format!("it has no {what}"))));
         }
-        if is_virtual || is_crash_point {
+        if HAS_OWN_TRACER {
             return self.arm_own_tracer(index, failpoint.for_supervisor(index, &files)).await;
         }
         let trace = self.fresh_trace(index, pid);

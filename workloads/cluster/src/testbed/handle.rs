@@ -3,8 +3,8 @@
 use super::shifts::Shifts;
 use super::tracer::TracerSlot;
 use super::{
-    BackupLoad, Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Version, VersionChange,
-    Versions,
+    BackupLoad, Client, Database, Hosts, Launch, Port, Process, Roster, Server, Standing, Version,
+    VersionChange, Versions,
 };
 use crate::linux::clocks;
 use crate::linux::disk::work::Storage;
@@ -88,6 +88,7 @@ pub struct Testbed {
     pub(crate) last_election: SyncMutex<Duration>,
     restores: SyncMutex<Vec<SystemTime>>,
     backup_loads: SyncMutex<Vec<Weak<dyn BackupLoad>>>,
+    client: SyncMutex<Option<Weak<dyn Client>>>,
     pub(crate) versions: SyncMutex<Versions>,
 }
 
@@ -120,6 +121,7 @@ impl Testbed {
             storages,
             restores: SyncMutex::default(),
             backup_loads: SyncMutex::default(),
+            client: SyncMutex::default(),
             versions: SyncMutex::default(),
         }
     }
@@ -174,6 +176,15 @@ impl Testbed {
 
     pub(crate) fn backup_loads(&self) -> Vec<Arc<dyn BackupLoad>> {
         self.backup_loads.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// The caller keeps it alive for as long as its faults last.
+    pub fn set_client(&self, client: &Arc<dyn Client>) {
+        *self.client.lock() = Some(Arc::downgrade(client));
+    }
+
+    pub(crate) fn client(&self) -> Option<Arc<dyn Client>> {
+        self.client.lock().as_ref()?.upgrade()
     }
 
     pub fn versions(&self) -> Versions {

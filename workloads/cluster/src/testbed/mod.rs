@@ -5,6 +5,7 @@
 
 mod backups;
 mod child;
+mod client;
 mod clocks;
 mod database;
 mod failpoint;
@@ -26,10 +27,13 @@ pub use crate::linux::disk::work::Work;
 pub use crate::linux::process::{last_lines, log_arrivals};
 pub use backups::{BackupLoad, Backups};
 pub use child::Process;
+pub use client::Client;
 pub(crate) use database::SnapshotParts;
 pub use database::{Admin, Custom, Database, Limits, Members, View};
 pub(crate) use failpoint::{Armed, Failpoint, Tampering};
-pub(crate) use failpoint::{CREATIONS, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES};
+pub(crate) use failpoint::{
+    CREATIONS, HAS_OWN_TRACER, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES,
+};
 pub use handle::{Layout, Testbed};
 pub(crate) use hosts::Tap;
 pub use hosts::{Hosts, Launcher, Port, Server};

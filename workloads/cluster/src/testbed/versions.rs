@@ -40,7 +40,9 @@ impl Versions {
         let [old, new] = &self.shown;
         let variables = old.as_object().into_iter().flatten().map(|(part, _)| part.as_str());
         // The program may be only an interpreter, so it comes last.
-        let mut parts = ["version", "image"].into_iter().chain(variables.filter(|part| *part != "program"));
+        let mut parts = ["version", "image"]
+            .into_iter()
+            .chain(variables.filter(|part| !["program", "command"].contains(part)));
         let part = parts.find(|part| !old[part].is_null() && old[part] != new[part]).unwrap_or("program");
         let name = |shown: &Value, otherwise: &str| match shown[part].as_str() {
             Some(text) if ["version", "image", "program"].contains(&part) => text.to_owned(),

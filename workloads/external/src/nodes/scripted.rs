@@ -18,6 +18,7 @@ use futures_util::future::join_all;
 use remote::compose::Containers;
 use serde_json::{Map, Value, json};
 use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -231,16 +232,20 @@ impl Database for Scripted {
 
     async fn version(&self, node: &Node, pids: &[u32]) -> Value {
         let Some(upgrade) = &self.file().upgrade else { return Value::Null };
+        let mut shown = Map::new();
         if let Some(text) = &upgrade.version {
             let output = self.scripts.look(node.index, "version", text).await;
-            return json!({"version": output.ok().map(|output| last_lines(&output))});
+            shown.insert("version".to_owned(), json!(output.ok().map(|output| last_lines(&output))));
         }
-        let mut shown = Map::new();
         if let Some(containers) = &self.containers {
             shown.insert("image".to_owned(), json!(containers.image(node.index).await.ok()));
         }
         if let Some(pid) = pids.first() {
             shown.insert("program".to_owned(), json!(fs::read_link(format!("/proc/{pid}/exe")).ok()));
+            // The first process may be a wrapper. Its arguments may hold a password, so only their hash is kept.
+            let commands: Vec<String> = pids.iter().take(2).map(|pid| proc::text(pid, "cmdline")).collect();
+            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(commands);
+            shown.insert("command".to_owned(), format!("{hash:016x}").into());
             let value = |name: &String| Some((name.clone(), proc::variable(pid, name)?.into()));
             shown.extend(upgrade.environment.keys().filter_map(value));
         }

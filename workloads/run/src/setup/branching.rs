@@ -8,6 +8,9 @@ use cluster::testbed::Need;
 use harness::scenario::{Branching, Break, Check, Step};
 use std::path::Path;
 
+pub(super) const NEEDS: &str = "crash images need real time, x86-64, the right to trace processes, a workload without a model, and a system \
+    file whose servers run in network namespaces; with [compose] they need root, and all services must be among its `nodes`";
+
 /// Whether the servers are processes of this machine that can get the same addresses in another run, and whether the workload can draw
 /// its writes again. An image would lack the state of a compose service that is no node.
 pub(super) fn are_images_possible(request: &Request, tested: &dyn StoreKind) -> bool {
@@ -37,10 +40,7 @@ pub(super) fn branching_of(
     }
     let refusal = |why: &str| Failure::Usage(format!("{name}: {why}"));
     if !are_images_possible(request, tested) {
-        return Err(refusal(
-            "crash images need real time, x86-64, a workload without a model, and a system file whose servers run in network namespaces; \
-             with [compose] they need root, and all services must be among its `nodes`",
-        ));
+        return Err(refusal(NEEDS));
     }
     if branches.is_empty() == takes_images || image.is_some() && takes_images {
         return Err(refusal("a file has either `image`, or both `branches` and a step `images`"));

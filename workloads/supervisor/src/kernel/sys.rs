@@ -87,12 +87,8 @@ pub(crate) fn poll(entries: &mut [libc::pollfd]) -> io::Result<bool> {
     poll_for(entries, 0)
 }
 
-/// The same, but waits for the first event.
-pub(crate) fn await_any(entries: &mut [libc::pollfd]) -> io::Result<bool> {
-    poll_for(entries, -1)
-}
-
-fn poll_for(entries: &mut [libc::pollfd], limit_ms: i32) -> io::Result<bool> {
+/// The same, but waits for the first event. A negative limit is none.
+pub(crate) fn poll_for(entries: &mut [libc::pollfd], limit_ms: i32) -> io::Result<bool> {
     loop {
         // SAFETY: it stays within the entries.
         match checked(unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, limit_ms) }) {

@@ -4,6 +4,7 @@ use super::state::{Armed, Call, Machine};
 use crate::Action;
 use crate::failpoint::{Entry, to_v4};
 use nix::libc;
+use std::collections::BTreeSet;
 use std::io;
 use std::net::Ipv4Addr;
 
@@ -47,6 +48,10 @@ impl Machine {
             match action {
                 Action::Delay(time) => delay(time.as_nanos() as i64),
                 Action::HoldBefore => delay(HOLD),
+                Action::HoldUnsynced => {
+                    delay(HOLD);
+                    entry.pending_write().map_or(Ok(()), |write| self.write_unsynced(call, &write))?;
+                }
                 Action::HoldAfter => armed.finishing = Some((call.tid, description)),
                 Action::Fail => return Ok(Some(libc::EIO)),
                 Action::Kill => return self.signal(call.pid, libc::SIGKILL).map(|()| None),
@@ -64,11 +69,16 @@ impl Machine {
     pub(crate) fn disarm(&mut self, number: usize) -> io::Result<()> {
         let Some(armed) = self.failpoints.get_mut(number) else { return Ok(()) };
         let action = armed.failpoint.take().map(|failpoint| failpoint.action);
+        let mut killed = BTreeSet::new();
         for tid in std::mem::take(&mut armed.delayed) {
             let Some(mut call) = self.threads.get_mut(&tid).and_then(|thread| thread.call.take()) else {
                 continue;
             };
-            call.delayed_until = 0;
+            if matches!(action, Some(Action::HoldUnsynced)) {
+                killed.insert(call.pid);
+            } else {
+                call.delayed_until = 0;
+            }
             // The thread stands at the call after the one that was hit. The failpoints that were armed since have not seen it.
             if matches!(action, Some(Action::HoldAfter)) {
                 self.tamper(&mut call)?;
@@ -78,6 +88,6 @@ impl Machine {
                 thread.wake();
             }
         }
-        Ok(())
+        killed.into_iter().try_for_each(|pid| self.signal(pid, libc::SIGKILL))
     }
 }

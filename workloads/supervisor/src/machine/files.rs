@@ -3,6 +3,7 @@
 use super::disk::{Disk, Integrity, PAGE, Rewrite, WHOLE};
 use super::state::{Call, Machine, On, Step};
 use crate::kernel::descriptor::Descriptor;
+use crate::kernel::pending_write::PendingWrite;
 use crate::kernel::sys::{fail, fatal};
 use crate::kernel::time::{MICROSECOND, MILLISECOND};
 use crate::plant::is_planted;
@@ -74,6 +75,20 @@ impl Machine {
             disk.sync_file(file.stat.st_ino, start..start + written, integrity).map_err(fatal(LOGGING))?;
         }
         Ok(Step::Pass)
+    }
+
+    /// Makes the write of a call that is held, without its sync. A write that would fail has no effect.
+    pub(crate) fn write_unsynced(&mut self, call: &Call, write: &PendingWrite) -> io::Result<()> {
+        let file = self.descriptor(call.pid, call.args[0])?;
+        let Ok(bytes) = write.bytes() else { return Ok(()) };
+        self.file_times.note_change(&file.stat, self.clock.now());
+        if let Some(disk) = self.disk_of(&file).filter(|disk| disk.admit(true).is_ok()) {
+            let range = write.offset..write.offset.saturating_add(bytes.len() as u64);
+            let content = disk.content(file.stat.st_ino, &file.link());
+            content.and_then(|content| content.before_write(range)).map_err(fatal(LOGGING))?;
+            let _ = write.write_unsynced(&bytes);
+        }
+        Ok(())
     }
 
     pub(crate) fn resize(&mut self, call: &mut Call) -> io::Result<Step> {

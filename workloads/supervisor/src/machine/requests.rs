@@ -77,6 +77,11 @@ impl Machine {
             Request::Sync(host) => {
                 self.disks.get_mut(&host).map_or(Ok(()), Disk::sync_all).map_err(fatal("syncing a disk"))?
             }
+            Request::CommitJournal(host) => {
+                let committed = self.disks.get_mut(&host).map_or(Ok(()), Disk::commit_journal);
+                committed.map_err(fatal("committing a journal"))?
+            }
+            Request::CountSyncs(host) => return Ok(json!(self.disks.get(&host).map(|disk| disk.syncs))),
             Request::SetDisk(host, state) => {
                 let Some(disk) = self.disks.get_mut(&host) else { return fail(libc::ENODEV) };
                 // ext4 turns read-only by aborting its journal, so a new mount finds only what was synced.

@@ -75,7 +75,9 @@ async fn take_on_any(scene: &mut Scene) -> Result<Option<Injection>, FaultError>
         let act_at = Instant::now();
         match take(scene, node).await {
             Ok(bytes) => {
-                let proof = Ok(json!({node.to_string(): {"backup_bytes": bytes}}));
+                let proof = Ok(
+                    json!({node.to_string(): {"backup_bytes": bytes}, "restores_online": backups(scene)?.restores_online()}),
+                );
                 let detail = json!({"nodes": names(&[node])});
                 return Ok(Some(Injection { active: Box::new(Taken { node }), detail, act_at, proof }));
             }

@@ -6,7 +6,7 @@
 //! leave when the fault ends. At the end, the cluster has its first members again.
 //!
 //! Proof: the store's answer to the change, its list of members if it has one, and the answer of a new member; or the new
-//! leader.
+//! leader. Without such a list, a spare node must serve a request of the workload. The second audit asks the first members.
 
 use super::kill;
 use super::recovery::{note_crash, note_end};
@@ -14,9 +14,9 @@ use crate::faults::injection::{
     Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
 };
 use crate::faults::words::words;
-use crate::faults::{Family, Target};
+use crate::faults::{Family, Reach, Target};
 use crate::testbed::{Members, Need, Standing, Version, last_lines};
-use crate::{NodeIndex, ProcessState};
+use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::sort::SharedSort;
 use serde_json::{Map, Value, json};
 use std::collections::VecDeque;
@@ -27,6 +27,8 @@ use tokio::time::sleep;
 /// Time limit for a request that fails, because there is no leader, a learner has not caught up, or another fault has hit
 /// the member that gets it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Time for which a new member is asked while another fault may keep it from serving.
+const BESIDE_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// How etcd and our server end if the peer that they ask does not know them, in the words of the kernel and of docker.
 const REFUSALS: [&str; 2] = ["exit status: 1", "exit status 1"];
@@ -36,12 +38,50 @@ const REFUSALS: [&str; 2] = ["exit status: 1", "exit status 1"];
 struct Changed {
     nodes: Vec<NodeIndex>,
     is_learner: bool,
+    /// Those that have joined beside another fault, and have not served yet.
+    unproved: Vec<NodeIndex>,
+}
+
+impl Changed {
+    fn of(nodes: Vec<NodeIndex>, is_learner: bool) -> Changed {
+        Changed { nodes, is_learner, unproved: Vec::new() }
+    }
+}
+
+/// Asks a new member until it serves a client. Returns a sentence if it never does.
+async fn lack_of_service(scene: &Scene, node: NodeIndex) -> Result<Option<String>, FaultError> {
+    let testbed = &scene.testbed;
+    let (Some(client), None) = (testbed.client(), testbed.database().admin()) else { return Ok(None) };
+    let start = Instant::now();
+    while let Some(error) = client.ask(node).await.map_err(ClusterError::io("recording a request"))? {
+        let limit = if (scene.others_active)() { BESIDE_TIMEOUT } else { testbed.database().limits().start };
+        if start.elapsed() > limit {
+            return Ok(Some(format!(
+                "{node} served no request for {} s after `join` had succeeded ({error}); let that script add the node, and wait until it is a member",
+                start.elapsed().as_secs()
+            )));
+        }
+        sleep(RETRY_PAUSE).await;
+    }
+    Ok(None)
 }
 
 impl Active for Changed {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
         Box::pin(async move {
             let mut proof = json!({});
+            for &node in &self.unproved {
+                let lack = if scene.testbed.roster().is_member(node) {
+                    lack_of_service(scene, node).await?
+                } else {
+                    Some(format!(
+                        "{node} has left before it served a request; give it time without other faults"
+                    ))
+                };
+                if let Some(lack) = lack {
+                    Reach::Missed(lack).add_to(&mut proof);
+                }
+            }
             for &node in &self.nodes {
                 let mut operator = Operator::new(scene, node, FaultError::NotUndone).await?;
                 proof[node.to_string()] = if scene.testbed.roster().is_spare(node) {
@@ -322,7 +362,7 @@ async fn shrink(scene: &mut Scene, change: Change) -> Result<Option<Injection>, 
     // A member whose removal has failed is a voter already.
     let is_learner = is_learner && (proof.is_ok() || !scene.testbed.roster().is_member(node));
     let proof = proof.map(|proof| json!({node.to_string(): proof}));
-    Ok(Some(Injection { active: Box::new(Changed { nodes: vec![node], is_learner }), detail, act_at, proof }))
+    Ok(Some(Injection { active: Box::new(Changed::of(vec![node], is_learner)), detail, act_at, proof }))
 }
 
 async fn grow(scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
@@ -334,18 +374,26 @@ async fn grow(scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
         return Err(FaultError::NotProved(why.to_owned()));
     }
     let act_at = Instant::now();
-    let proof = join(scene, &nodes).await;
     let detail = json!({"nodes": names(&nodes)});
-    Ok(Some(Injection { active: Box::new(Changed { nodes, is_learner: false }), detail, act_at, proof }))
+    let mut changed = Changed::of(nodes, false);
+    let proof = join(scene, &mut changed).await;
+    Ok(Some(Injection { active: Box::new(changed), detail, act_at, proof }))
 }
 
-async fn join(scene: &Scene, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
+async fn join(scene: &Scene, Changed { nodes, unproved, .. }: &mut Changed) -> Result<Value, FaultError> {
     let mut proof = Map::new();
-    for &node in nodes {
+    for &node in &*nodes {
         let mut operator = Operator::new(scene, node, FaultError::NotProved).await?;
         let added = operator.add(false).await?;
         proof.insert(node.to_string(), merged(added, operator.await_answer().await?));
         proof.extend(operator.count_voters().await?.map(|voters| ("voters".to_owned(), voters.into())));
+    }
+    for &node in &*nodes {
+        match lack_of_service(scene, node).await? {
+            Some(_) if (scene.others_active)() => unproved.push(node),
+            Some(lack) => return Err(FaultError::NotProved(lack)),
+            None => {}
+        }
     }
     Ok(proof.into())
 }
@@ -354,7 +402,7 @@ async fn join(scene: &Scene, nodes: &[NodeIndex]) -> Result<Value, FaultError> {
 pub(crate) async fn replace(scene: &Scene, node: NodeIndex) -> Result<Value, FaultError> {
     scene.testbed.kill(node).await?;
     let removed = Operator::new(scene, node, FaultError::NotUndone).await?.remove().await?;
-    let back = Changed { nodes: vec![node], is_learner: false }.undo(scene).await?;
+    let back = Changed::of(vec![node], false).undo(scene).await?;
     Ok(json!({"replaced": {node.to_string(): removed}, "back": back}))
 }
 

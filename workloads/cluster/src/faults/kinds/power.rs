@@ -5,7 +5,8 @@
 //!
 //! `power-loss-all`: all nodes are frozen before the first is killed, so no node flushes because another has ended.
 //! `torn-write`: some unsynced sectors reach the disk. A store that syncs at once has hardly any, so its server is killed
-//! right before a sync if a tracer can do that.
+//! between a write and its sync if a tracer can do that. The journal is committed while the server is frozen. A torn write that finds no
+//! unsynced sector has missed.
 //!
 //! Proof: each disk refuses a test write, and each process has ended; for a torn write also the numbers of unsynced and of
 //! kept sectors, as read from the disk. Undone when the disks work and the nodes answer.
@@ -13,18 +14,18 @@
 use super::kill;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names};
 use crate::faults::words::words;
-use crate::faults::{Family, Target};
+use crate::faults::{Family, Reach, Target};
 use crate::linux::disk::work::{OnDisk, OnFiles};
-use crate::testbed::{Need, SYNCS, Testbed};
-use crate::{Failpoint, NodeIndex, Tampering};
+use crate::testbed::{Need, SYNCS, Scope, Testbed};
+use crate::{Failpoint, NodeIndex, ProcessState, Tampering};
 use futures_util::future::join_all;
 use rand::RngExt;
 use serde_json::{Map, Value, json};
 use std::time::{Duration, Instant};
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 /// Time that a server has to reach a sync.
-const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
 words! {
     /// The extent of a power loss.
@@ -42,20 +43,25 @@ pub(crate) struct Off {
     nodes: Vec<NodeIndex>,
     /// Those whose disks have no power.
     unplugged: Vec<NodeIndex>,
+    miss: Option<Reach>,
 }
 
 impl Active for Off {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
         Box::pin(async move {
             self.replug(&scene.testbed).await?;
-            kill::revive_all(scene, &self.nodes).await
+            let mut proof = kill::revive_all(scene, &self.nodes).await?;
+            if let Some(miss) = self.miss.take() {
+                miss.add_to(&mut proof);
+            }
+            Ok(proof)
         })
     }
 }
 
 impl Off {
     pub(crate) fn new(nodes: Vec<NodeIndex>) -> Off {
-        Off { nodes, unplugged: Vec::new() }
+        Off { nodes, unplugged: Vec::new(), miss: None }
     }
 
     /// Ends all processes, and then stops all disks.
@@ -105,6 +111,14 @@ impl Off {
         self.replug(testbed).await?;
         let [unsynced, kept]: [usize; 2] =
             testbed.on_files(node, OnFiles::Tear { seed: scene.rng.random() }).await?;
+        if kept == 0 {
+            let remedy = if before_sync {
+                "raise --time-limit for more tries"
+            } else {
+                "raise --rate, or leave the fault out if the server writes through io_uring or cannot be traced"
+            };
+            self.miss = Some(Reach::Missed(format!("{node} had no unsynced sector to tear; {remedy}")));
+        }
         let proof = json!({
             "ended": ended, "before_a_sync": before_sync, "sectors_unsynced": unsynced, "sectors_kept": kept,
         });
@@ -121,17 +135,36 @@ pub(crate) async fn end(testbed: &Testbed, node: NodeIndex) -> Result<Option<Str
 /// Kills a server, if possible between a write and its sync. Returns whether that succeeded, and how the server ended.
 async fn kill_before_sync(testbed: &Testbed, node: NodeIndex) -> Result<(bool, Option<String>), FaultError> {
     testbed.expect_end(node).await;
-    let failpoint = Failpoint { calls: SYNCS, tampering: Tampering::Kill, when: Some(1), on_log: false };
-    let armed =
-        if testbed.pids(node).await.is_empty() { None } else { testbed.arm(node, &failpoint).await.ok() };
-    let Some(armed) = armed else { return Ok((false, end(testbed, node).await?)) };
-    let start = Instant::now();
-    while armed.effects().is_empty() && start.elapsed() < SYNC_TIMEOUT {
-        sleep(Duration::from_millis(10)).await;
+    let failpoint = Failpoint { calls: SYNCS, tampering: Tampering::HoldUnsynced, when: None, on_log: false };
+    let armed = if testbed.pids(node).await.is_empty() {
+        None
+    } else {
+        testbed.arm_on(node, &failpoint, Scope::Data).await.ok()
+    };
+    let mut is_held = false;
+    if let Some(armed) = &armed {
+        is_held = timeout(SYNC_TIMEOUT, armed.first_effect()).await.is_ok();
     }
-    let outcome = (!armed.effects().is_empty(), end(testbed, node).await?);
-    armed.disarm().await?;
-    Ok(outcome)
+    // The end of a process closes its files, and ext4 then starts to write an emptied one. A later commit would make that durable.
+    let is_frozen = matches!(testbed.pause(node).await, Ok(ProcessState::Paused { .. }));
+    if is_frozen {
+        commit_journal(testbed, node).await?;
+    }
+    let ended = end(testbed, node).await?;
+    if !is_frozen {
+        commit_journal(testbed, node).await?;
+    }
+    if let Some(armed) = armed {
+        armed.disarm().await?;
+    }
+    Ok((is_held, ended))
+}
+
+async fn commit_journal(testbed: &Testbed, node: NodeIndex) -> Result<(), FaultError> {
+    if testbed.hosts().has_disk(node) {
+        testbed.on_disk::<()>(node, OnDisk::CommitJournal).await?;
+    }
+    Ok(())
 }
 
 pub(crate) struct Power;

@@ -5,7 +5,8 @@
 //! time. Version changes are spread over the planned time, so that the load meets a mixed cluster.
 //!
 //! Proof: each server has ended, as for `stop`, and answers again. After a version change, it also reports another version than
-//! before.
+//! before. Variables are no proof, since the server may ignore them. So a server that cannot be asked must be another image, program or
+//! command.
 
 use super::kill::{expose_start, revive};
 use super::stop::stop;
@@ -264,17 +265,35 @@ impl Restart {
         let node = self.node;
         let Some(to) = self.to else { return revive(testbed, node, others_active).await };
         testbed.set_version(node, to).await.map_err(FaultError::NotProved)?;
+        let database = testbed.database();
+        let has_admin = database.admin().is_some();
+        let without_server =
+            if has_admin { Value::Null } else { database.version(testbed.node(node), &[]).await };
         expose_start(testbed, &[node], detachment).await?;
         let started = revive(testbed, node, others_active).await?;
         let after = version(testbed, node).await;
-        // A missing part proves no change, since its query may have failed.
-        let differs = |(name, value): (&String, &Value)| {
-            !value.is_null() && !before[name].is_null() && *value != before[name]
+        // A script that tells the new version before the server starts does not ask that server.
+        let is_asked =
+            after.get("version").is_some_and(|told| told.is_null() || *told != without_server["version"]);
+        let parts: &[&str] = if has_admin {
+            &["version", "program"]
+        } else if is_asked {
+            &["version"]
+        } else {
+            &["image", "program", "command"]
         };
-        if !after.as_object().is_some_and(|parts| parts.iter().any(differs)) {
+        // A missing part proves no change, since its query may have failed.
+        let differs =
+            |part: &&str| !after[part].is_null() && !before[part].is_null() && after[part] != before[part];
+        if !parts.iter().any(differs) {
             let change = if to == Version::New { "upgrade" } else { "rollback" };
+            let remedy = if is_asked {
+                ""
+            } else {
+                "; give [upgrade] a `version` script that asks the running server"
+            };
             return Err(FaultError::NotProved(format!(
-                "{node} shows the same version after its {change}: {after}"
+                "{node} shows the same version after its {change}: {after}{remedy}"
             )));
         }
         Ok(merged(started, json!({"from": before, "to": after})))

@@ -7,8 +7,8 @@
 //! `failed-rename` hits a file that gets its final name: the next segment of a log, one of our snapshots, or etcd's
 //! defragmented database. It is skipped if no file is renamed. The kills at a call are in `crash_point`.
 //!
-//! Proof: strace's report of the affected calls, or, for the sync that does not return, the blocked thread. Undone when
-//! strace has detached, and the node answers itself. It needs servers on this machine, to which strace may attach.
+//! Proof: the tracer's report of the affected calls, or, for a sync that strace holds, the blocked thread. Undone when
+//! the tracer has detached, and the node answers itself. It needs servers on this machine, to which a tracer may attach.
 
 use super::crash_point::{self, CrashPoint};
 use super::kill;
@@ -16,7 +16,7 @@ use crate::faults::Family;
 use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
 use crate::faults::words::words;
 use crate::linux::proc;
-use crate::testbed::{Need, RENAMES, SYNCS, WRITES};
+use crate::testbed::{HAS_OWN_TRACER, Need, RENAMES, SYNCS, WRITES};
 use crate::{Armed, Failpoint, NodeIndex, Tampering};
 use rand::RngExt;
 use serde_json::{Value, json};
@@ -158,12 +158,12 @@ async fn prove(scene: &Scene, node: NodeIndex, call: Call, armed: &Armed) -> Res
     let start = Instant::now();
     loop {
         // strace reports a call only when it returns.
-        if call == Call::StuckSync && !scene.testbed.hosts().has_virtual_time() {
+        if call == Call::StuckSync && !HAS_OWN_TRACER {
             if let Some(thread) = stuck_thread(&armed.pids).await {
                 return Ok(json!({node.to_string(): {"pid": armed.pid, "thread_stands_still": thread}}));
             }
         } else if let Some(told) = armed.effects().last() {
-            let tracer = if scene.testbed.hosts().has_virtual_time() { "supervisor" } else { "strace" };
+            let tracer = if scene.testbed.hosts().has_virtual_time() { "supervisor" } else { "tracer" };
             return Ok(json!({node.to_string(): {"pid": armed.pid, tracer: told}}));
         }
         if start.elapsed() > scene.patience() {

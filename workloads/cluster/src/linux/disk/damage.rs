@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
 use std::{fmt, io};
 
 /// Maximum number of flipped bits.
@@ -124,10 +126,15 @@ pub(crate) fn put_back(path: &Path, older: &Path) -> io::Result<()> {
     copy(from, to)
 }
 
-/// Copies a file or a folder with its owners, modes, times and holes.
+/// Copies a file or a folder with its owners, modes and times. BusyBox's `cp` fills the holes.
 pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    let mut command = std::process::Command::new("cp");
-    let output = command.args(["-a", "--sparse=always", "-T", "--"]).arg(from).arg(to).output()?;
+    const SPARSE: &str = "--sparse=always";
+    static KEEPS_HOLES: LazyLock<bool> = LazyLock::new(|| {
+        Command::new("cp").args([SPARSE, "--version"]).output().is_ok_and(|output| output.status.success())
+    });
+    let mut command = Command::new("cp");
+    let output =
+        command.args(KEEPS_HOLES.then_some(SPARSE)).args(["-a", "-T", "--"]).arg(from).arg(to).output()?;
     if output.status.success() {
         Ok(())
     } else {

@@ -5,6 +5,7 @@
 
 pub(crate) mod damage;
 pub mod files;
+mod statistics;
 mod stored;
 mod throttle;
 mod torn;
@@ -25,7 +26,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{self, Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 use tokio::time::sleep;
 
 /// Size of a disk in bytes. The file is sparse, so only written data takes space.
@@ -86,9 +87,9 @@ impl Disk {
     }
 
     async fn mount(&self) -> Result<(), ClusterError> {
-        run(Command::new("mount").args(["-o", "loop,noinit_itable"]).arg(&self.image).arg(&self.mount), "")
-            .await
-            .map(drop)
+        // The journal's timer would spare names that the server has not synced, and look like a sync. The interval is in seconds.
+        let options = "loop,noinit_itable,commit=86400";
+        run(Command::new("mount").args(["-o", options]).arg(&self.image).arg(&self.mount), "").await.map(drop)
     }
 
     /// Makes everything durable that was written so far.
@@ -97,6 +98,18 @@ impl Disk {
     /// If `sync` fails.
     pub async fn sync(&self) -> Result<(), ClusterError> {
         run(Command::new("sync").arg("-f").arg(&self.mount), "").await.map(drop)
+    }
+
+    /// Makes all names and lengths durable, as ext4 may do at any time. Data that has no blocks yet stays in the page cache.
+    pub(crate) async fn commit_journal(&self) -> Result<(), ClusterError> {
+        let root = self.mount.clone();
+        let commit = move || {
+            // Older kernels commit only if the running transaction has changed the folder.
+            let root = File::open(root)?;
+            root.set_modified(SystemTime::now())?;
+            root.sync_all()
+        };
+        blocking("committing the journal of", self.node, commit).await
     }
 
     /// Simulates a power loss: unsynced data is lost, and all further operations fail.

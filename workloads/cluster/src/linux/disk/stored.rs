@@ -3,11 +3,12 @@
 //! The file behind the loop device has only the blocks that the file system has written to the device. Mounting a copy of it replays the
 //! journal, as after a real power loss.
 
-use super::{Disk, blocking, damage};
+use super::{Disk, blocking};
 use crate::{ClusterError, NodeIndex};
-use nix::sys::stat::{major, minor};
-use std::fs;
-use std::os::unix::fs::MetadataExt;
+use nix::errno::Errno;
+use nix::unistd::{Whence, lseek};
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 impl Disk {
@@ -17,7 +18,7 @@ impl Disk {
         let from = self.image.clone();
         let to = folder.join(from.file_name().unwrap_or_default());
         let folder = folder.to_owned();
-        let copy = move || fs::create_dir_all(folder).and_then(|()| damage::copy(&from, &to));
+        let copy = move || fs::create_dir_all(folder).and_then(|()| copy_sparse(&from, &to));
         blocking("copying the disk of", self.node, copy).await?;
         Ok(before.is_some() && self.completed_writes() == before)
     }
@@ -30,29 +31,40 @@ impl Disk {
         disk.mount().await?;
         Ok(disk)
     }
-
-    fn completed_writes(&self) -> Option<u64> {
-        let device = fs::metadata(&self.mount).ok()?.dev();
-        let path = format!("/sys/dev/block/{}:{}/stat", major(device), minor(device));
-        completed_writes(&fs::read_to_string(path).ok()?)
-    }
 }
 
-/// `None` while a request is in flight, or if the device keeps no statistics. Source: Linux, Documentation/block/stat.rst.
-fn completed_writes(stat: &str) -> Option<u64> {
-    let field = |at: usize| stat.split_whitespace().nth(at)?.parse::<u64>().ok();
-    let writes = field(4)?;
-    (writes > 0 && field(8)? == 0).then_some(writes)
+/// Keeps the holes, which are nearly all of a device's file. Source: lseek(2).
+fn copy_sparse(from: &Path, to: &Path) -> io::Result<()> {
+    let mut from = File::open(from)?;
+    let mut to = File::create(to)?;
+    to.set_len(from.metadata()?.len())?;
+    let mut end = 0;
+    loop {
+        let start = match lseek(&from, end, Whence::SeekData) {
+            Err(Errno::ENXIO) => return Ok(()),
+            start => start?,
+        };
+        end = lseek(&from, start, Whence::SeekHole)?;
+        for file in [&mut from, &mut to] {
+            file.seek(SeekFrom::Start(start.cast_unsigned()))?;
+        }
+        io::copy(&mut from.by_ref().take((end - start).cast_unsigned()), &mut to)?;
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::fs::FileExt;
 
     #[test]
-    fn only_a_device_at_rest_has_a_count() {
-        assert_eq!(completed_writes("  31 2 493 45   42 20 493 40 0 406 831\n"), Some(42));
-        assert_eq!(completed_writes("31 2 493 45 42 20 493 40 1 406 831"), None);
-        assert_eq!(completed_writes("0 0 0 0 0 0 0 0 0 0 0"), None);
+    fn sparse_copy_has_the_same_bytes() {
+        let folder = tempfile::tempdir().unwrap();
+        let [from, to] = ["from", "to"].map(|name| folder.path().join(name));
+        let file = File::create(&from).unwrap();
+        file.set_len(1 << 20).unwrap();
+        [5000, 300_000].iter().for_each(|offset| file.write_all_at(b"data", *offset).unwrap());
+        copy_sparse(&from, &to).unwrap();
+        assert!(fs::read(&from).unwrap() == fs::read(&to).unwrap());
     }
 }

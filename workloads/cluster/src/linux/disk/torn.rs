@@ -2,6 +2,9 @@
 //!
 //! The page cache is read before the power fails. Sectors that differ from it afterwards were written and not synced, so the
 //! disk might have stored any of them. Synced sectors do not differ, and are never written.
+//!
+//! The journal must be committed first. Otherwise a truncation could be lost, and new sectors would land in the old content, whose blocks
+//! ext4 does not reuse before the commit (`ext4_mb_clear_bb`). A file could also grow although an earlier rename is lost.
 
 use super::files::{self, SECTOR};
 use rand::{Rng, RngExt};
@@ -96,7 +99,7 @@ impl Cached {
 }
 
 impl CachedFile {
-    /// Whether the path still names this file. After a lost rename or truncation it has older content, which was synced.
+    /// Whether the path still names this file, with no content that it had before a truncation.
     fn has_survived(&self) -> bool {
         let identity = |metadata: &Metadata| (metadata.ino(), metadata.created().ok());
         let now = self.path.symlink_metadata();

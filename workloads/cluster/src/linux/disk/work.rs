@@ -10,6 +10,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::cmp::Reverse;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,6 +30,9 @@ pub enum Work {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum OnDisk {
     Sync,
+    CommitJournal,
+    /// A number that grows with the syncs on the disk, if the kernel tells.
+    CountSyncs,
     CutPower,
     Replug,
     /// The number of bytes written.
@@ -51,8 +55,8 @@ pub enum OnDisk {
 pub enum OnFiles {
     /// A [`Stamp`] for each file that the server has written, the latest one first; in the older copy, if asked.
     List { is_older: bool },
-    /// The name of the latest file outside the folder that the server has open for writing, if there is one.
-    FindOutside,
+    /// The same for each file outside the folder that the server has open for writing.
+    ListOutside,
     /// Makes the older copy.
     Copy,
     /// Harms the first of these files that it changes, or all. A sentence for each change.
@@ -76,11 +80,20 @@ pub enum Harm {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stamp {
-    /// Below the data folder.
+    /// Relative for a file below the data folder.
     pub path: PathBuf,
     pub bytes: u64,
     /// Since 1970 on the host's clock, so only of use for comparing stamps.
     modified: Duration,
+}
+
+impl Stamp {
+    /// `None` for a name that is not UTF-8, since JSON cannot hold it.
+    fn of((path, metadata): (PathBuf, fs::Metadata)) -> Option<Stamp> {
+        path.to_str()?;
+        let modified = metadata.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
+        Some(Stamp { path, bytes: metadata.len(), modified })
+    }
 }
 
 /// The data folder of a node, with what faults remember of it.
@@ -125,7 +138,7 @@ impl Storage {
         let (work, disk) = match (work, disk) {
             (Work::Files(work), _) => {
                 let storage = Arc::clone(self);
-                let pids = if matches!(work, OnFiles::FindOutside) { pids.await } else { Vec::new() };
+                let pids = if matches!(work, OnFiles::ListOutside) { pids.await } else { Vec::new() };
                 return blocking("working on the files of", self.node, move || storage.on_files(work, &pids))
                     .await;
             }
@@ -136,6 +149,8 @@ impl Storage {
         let nothing = |()| Value::Null;
         match work {
             OnDisk::Sync => disk.sync().await.map(nothing),
+            OnDisk::CommitJournal => disk.commit_journal().await.map(nothing),
+            OnDisk::CountSyncs => Ok(json!(disk.count_syncs())),
             OnDisk::CutPower => disk.cut_power().map(nothing),
             OnDisk::Replug => disk.replug().await.map(nothing),
             OnDisk::Fill => disk.fill().map(Value::from),
@@ -153,7 +168,7 @@ impl Storage {
             OnFiles::List { is_older } => {
                 return Ok(json!(self.list(if is_older { &self.older } else { &self.data })));
             }
-            OnFiles::FindOutside => return Ok(json!(self.find_outside(pids))),
+            OnFiles::ListOutside => return Ok(json!(self.list_outside(pids))),
             OnFiles::Copy => {
                 self.drop_older();
                 damage::copy(&self.data, &self.older)?;
@@ -177,25 +192,19 @@ impl Storage {
     }
 
     /// Compares inodes, since a container has other paths.
-    fn find_outside(&self, pids: &[u32]) -> Option<String> {
+    fn list_outside(&self, pids: &[u32]) -> Vec<Stamp> {
         let inode = |file: &fs::Metadata| (file.dev(), file.ino());
-        let open = written_files(pids);
+        let mut open = written_files(pids);
         let inside: Vec<_> = files::list(&self.data).iter().map(|(_, file)| inode(file)).collect();
-        let outside = open.iter().filter(|(_, file)| !inside.contains(&inode(file)));
-        Some(outside.max_by_key(|(_, file)| file.modified().ok())?.0.display().to_string())
+        open.retain(|(_, file)| !inside.contains(&inode(file)));
+        open.sort_by_cached_key(|(_, file)| Reverse(file.modified().ok()));
+        open.into_iter().filter_map(Stamp::of).collect()
     }
 
-    /// Files whose names are not UTF-8 are left out, since JSON cannot hold them.
     fn list(&self, folder: &Path) -> Vec<Stamp> {
         let first_start = self.memory().first_start;
-        let stamp = |(path, metadata): (PathBuf, fs::Metadata)| {
-            let modified = metadata
-                .modified()
-                .ok()
-                .filter(|time| Some(*time) >= first_start && path.to_str().is_some())?;
-            Some(Stamp { path, bytes: metadata.len(), modified: modified.duration_since(UNIX_EPOCH).ok()? })
-        };
-        files::list(folder).into_iter().filter_map(stamp).collect()
+        let written = files::list(folder).into_iter().filter(|(_, file)| file.modified().ok() >= first_start);
+        written.filter_map(Stamp::of).collect()
     }
 
     fn damage(

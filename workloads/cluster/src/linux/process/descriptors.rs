@@ -21,7 +21,7 @@ fn descriptors(pids: &[u32]) -> Option<Vec<PathBuf>> {
 }
 
 /// The regular files that these processes have open for writing, by their names there, without standard output and error.
-pub(crate) fn written_files(pids: &[u32]) -> Vec<(PathBuf, fs::Metadata)> {
+pub fn written_files(pids: &[u32]) -> Vec<(PathBuf, fs::Metadata)> {
     let written = |link: PathBuf| {
         // The link has the owner's write permission if the file was opened for writing.
         let is_writable = fs::symlink_metadata(&link).ok()?.permissions().mode() & 0o200 != 0;

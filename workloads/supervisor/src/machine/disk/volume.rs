@@ -39,6 +39,8 @@ pub(crate) struct Disk {
     pub has_mappings: bool,
     /// Whether a server has synced since the last power loss.
     pub has_synced: bool,
+    /// The number of syncs that were meant for the data of its files.
+    pub syncs: u64,
     model: DiskModel,
     rng: ChaCha8Rng,
     contents: BTreeMap<Inode, Content>,
@@ -51,7 +53,8 @@ pub(crate) struct Disk {
     /// The files that were emptied and not closed since.
     rewrites: Vec<Rewrite>,
     files_seen: u64,
-    has_lost_power: bool,
+    /// Whether the next power loss is certain to take all unsynced changes.
+    loses_all: bool,
 }
 
 impl Disk {
@@ -63,6 +66,7 @@ impl Disk {
             state: DiskState::Working,
             has_mappings: false,
             has_synced: false,
+            syncs: 0,
             model,
             rng,
             contents: BTreeMap::new(),
@@ -71,7 +75,7 @@ impl Disk {
             in_transaction: BTreeMap::new(),
             rewrites: Vec::new(),
             files_seen: 0,
-            has_lost_power: false,
+            loses_all: true,
         })
     }
 
@@ -181,6 +185,7 @@ impl Disk {
         integrity: Integrity,
     ) -> io::Result<()> {
         self.flush_closed()?;
+        self.syncs += 1;
         let bytes = if is_planted("range-syncs-file") { WHOLE } else { bytes };
         if self.model == DiskModel::Posix {
             return self.write_back(inode, bytes).map(drop);
@@ -209,7 +214,15 @@ impl Disk {
         }
     }
 
+    /// See [`Request::CommitJournal`](crate::Request::CommitJournal).
+    pub(crate) fn commit_journal(&mut self) -> io::Result<()> {
+        self.flush_closed()?;
+        self.loses_all = true;
+        self.commit(self.latest)
+    }
+
     pub(crate) fn sync_all(&mut self) -> io::Result<()> {
+        self.syncs += 1;
         for inode in self.contents.keys().copied().collect::<Vec<_>>() {
             self.write_back(inode, WHOLE)?;
         }
@@ -236,9 +249,9 @@ impl Disk {
     pub(crate) fn lose_power(&mut self) -> io::Result<()> {
         self.flush_closed()?;
         self.rewrites.clear();
-        let is_first = !std::mem::replace(&mut self.has_lost_power, true);
+        let loses_all = std::mem::take(&mut self.loses_all);
         let has_synced = std::mem::take(&mut self.has_synced);
-        let is_total = is_first || !has_synced || self.rng.random_ratio(1, TOTAL_LOSS_ONE_IN);
+        let is_total = loses_all || !has_synced || self.rng.random_ratio(1, TOTAL_LOSS_ONE_IN);
         let keeps_all_names = !is_total && self.rng.random();
         if keeps_all_names && self.model == DiskModel::Ext4 {
             self.commit(self.latest)?;
