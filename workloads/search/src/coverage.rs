@@ -1,5 +1,6 @@
 //! The faults, workloads, messages and assertions that the rounds of a search have tested.
 
+use super::attempts::Failed;
 use super::growth::{Growth, Step};
 use super::required::Counts;
 use harness::scenario::SOME_SKIPPED;
@@ -37,6 +38,12 @@ pub struct Coverage {
     /// For each family with a fault that missed the store, the first such observation.
     #[serde(default)]
     pub(super) misses: BTreeMap<String, String>,
+    /// The faults that have failed in a round, with or without a verdict.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) failed: BTreeMap<String, Failed>,
+    /// The workloads that have had a round without a verdict.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) unjudged: BTreeSet<String>,
     pub(super) message_types: Counts,
     /// How often each held.
     pub(super) assertions: Counts,
@@ -59,6 +66,15 @@ pub struct Coverage {
 impl Coverage {
     pub(super) fn has(&self, name: &str) -> bool {
         self.faults.contains_key(name) || self.stood_for.contains(name) || self.workloads.contains_key(name)
+    }
+
+    pub(super) fn add_failure(&mut self, fault: String, Failed { tries, sentence }: Failed) {
+        self.failed.entry(fault).or_insert(Failed { tries: 0, sentence }).tries += tries;
+    }
+
+    /// Those of the failed faults that have succeeded in no round.
+    pub(super) fn only_failed(&self) -> impl Iterator<Item = (&String, &Failed)> {
+        self.failed.iter().filter(|(name, _)| !self.has(name))
     }
 
     pub(super) fn add_round(&mut self, results: &Results, at_s: f64) {
@@ -109,6 +125,8 @@ impl Coverage {
         self.situations += other.situations;
         self.reached_situations += other.reached_situations;
         self.misses.extend(other.misses);
+        other.failed.into_iter().for_each(|(fault, failed)| self.add_failure(fault, failed));
+        self.unjudged.extend(other.unjudged);
         self.stood_for.extend(other.stood_for);
         self.operations += other.operations;
         self.leader_changes += other.leader_changes;

@@ -10,6 +10,8 @@ use run::setup::rounds::VALUE_BYTES;
 pub(super) const LIGHT_RATE: u64 = 5;
 /// Far below the time limit of a check.
 const QUICK_MS: u64 = 5000;
+/// The anomalies that a lack of CPU time can cause.
+const BY_CLOCK: [&str; 2] = ["no-recovery", "unavailable"];
 /// The store did not recover, and the machine was too busy to blame it. No gentler run can tell more.
 pub(super) const OVERLOADED_MACHINE: &str = "overloaded-machine";
 
@@ -27,7 +29,7 @@ impl NoVerdict {
 
     pub(super) fn of(request: &Request, results: &Results, is_overloaded: bool) -> Option<NoVerdict> {
         let find = |kind| results.doubts.iter().find(|doubt| doubt.kind == kind);
-        let only_timed_out = results.anomalies().all(|(.., anomaly)| anomaly.kind == "no-recovery")
+        let only_timed_out = results.anomalies().all(|(.., anomaly)| BY_CLOCK.contains(&&*anomaly.kind))
             && (results.verdict == Conclusion::Anomaly || find(DoubtKind::NotSettled).is_some());
         let malformed = malformed(results);
         let may_be_slow = !results.is_virtual() && only_timed_out && malformed.is_none();

@@ -8,6 +8,7 @@
 mod accepted;
 mod acts;
 mod announce;
+mod attempts;
 mod budget;
 mod bug;
 mod calibration;

@@ -236,10 +236,7 @@ impl Outcome {
 
     /// The families of the promise that no round has tested.
     pub(super) fn untested_families(&self) -> Vec<&str> {
-        let mut families = self.named.missing_families(&self.coverage.faults);
-        families.retain(|family| !self.named.implied.contains(*family));
-        families.retain(|family| self.named.families[*family].is_disjoint(&self.coverage.stood_for));
-        families
+        self.named.untested_families(&self.coverage)
     }
 
     pub(super) fn new_findings(&self) -> usize {
@@ -321,7 +318,7 @@ impl Outcome {
             self.reasons.push(format!("{rounds} of the rounds got no verdict ({kind}): {sentence}"));
         }
         if self.coverage.rounds > 0 {
-            self.reasons.extend(self.named.doubts(&self.coverage.faults, &self.coverage.workloads));
+            self.reasons.extend(self.named.doubts(&self.coverage));
         } else if self.reasons.is_empty() {
             self.doubt("no round came to its end; raise --time-limit");
         }

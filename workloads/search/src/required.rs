@@ -1,5 +1,7 @@
 //! The faults and workloads that the user named, and the families of the promise. A search proves nothing about one that had no turn.
 
+use crate::coverage::Coverage;
+use cluster::faults::{Fault, FaultSet};
 use run::setup::rounds::Space;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +25,9 @@ pub(super) struct Required {
     /// Those of the families that the promise does not name. They get their turn, but a reader does not count on them.
     #[serde(default)]
     pub(super) implied: BTreeSet<String>,
+    /// Those for which the store has too few nodes, or no workload.
+    #[serde(default)]
+    impossible: BTreeSet<String>,
 }
 
 impl Required {
@@ -40,6 +45,13 @@ impl Required {
         for fault in space.faults.iter() {
             named.families.entry(fault.family().to_string()).or_default().insert(fault.to_string());
         }
+        let nodes_max =
+            space.sizes.iter().copied().fold(space.members.len() + space.groups.len(), usize::max);
+        let can_restore = space.workloads.iter().any(|workload| workload.can_be_restored);
+        let fits = |fault: &Fault| fault.nodes_min() <= nodes_max && (can_restore || *fault != Fault::BACKUP);
+        let possible: FaultSet = space.faults.iter().filter(fits).collect();
+        named.impossible =
+            space.faults.families().difference(&possible.families()).map(ToString::to_string).collect();
         if space.names_workloads {
             named.workloads.extend(space.workload_names());
         }
@@ -52,6 +64,7 @@ impl Required {
         }
         self.families.extend(other.families);
         self.implied.extend(other.implied);
+        self.impossible.extend(other.impossible);
         self.workloads.extend(other.workloads);
     }
 
@@ -81,27 +94,77 @@ impl Required {
         missing(&self.families, proved)
     }
 
-    /// A sentence for each name without a turn.
-    pub(super) fn doubts(&self, proved: &Counts, judged: &Counts) -> Vec<String> {
-        let of_fault = |name: &str| {
-            if self.faults[name].is_empty() {
-                format!(
-                    "the fault {name} is impossible with these nodes; raise --nodes, or leave it out of --faults"
-                )
+    /// The families of the promise that no round has tested.
+    pub(super) fn untested_families(&self, covered: &Coverage) -> Vec<&str> {
+        let mut families = self.missing_families(&covered.faults);
+        families.retain(|family| !self.implied.contains(*family));
+        families.retain(|family| self.families[*family].is_disjoint(&covered.stood_for));
+        families
+    }
+
+    /// Whether a fault or a workload that the user has named has had no round.
+    pub(super) fn lacks_named(&self, covered: &Coverage) -> bool {
+        !self.missing_faults(&covered.faults).is_empty()
+            || self.workloads.iter().any(|name| !covered.has(name))
+    }
+
+    /// The workloads that were named or tried, and have had no round with a verdict.
+    pub(super) fn lacking_workloads<'a>(&'a self, covered: &'a Coverage) -> impl Iterator<Item = &'a str> {
+        self.workloads.union(&covered.unjudged).filter(|name| !covered.has(name)).map(String::as_str)
+    }
+
+    /// For each turn that `valid` still needs, the faults that would give it.
+    pub(super) fn lacking_faults(&self, covered: &Coverage) -> Vec<BTreeSet<String>> {
+        self.lacks(covered)
+            .into_iter()
+            .map(|(faults, _)| faults)
+            .filter(|faults| !faults.is_empty())
+            .collect()
+    }
+
+    /// The same with a sentence for each. One fault is enough for a name and its family.
+    fn lacks(&self, covered: &Coverage) -> Vec<(BTreeSet<String>, String)> {
+        let mut lacks: Vec<(BTreeSet<String>, String)> = Vec::new();
+        for (name, failed) in covered.only_failed() {
+            let sentence = format!("the fault {name} was tried and never succeeded: {}", failed.sentence);
+            lacks.push(([name.clone()].into(), sentence));
+        }
+        let named = self.missing_faults(&covered.faults).into_iter().map(|name| {
+            let sentence = if self.faults[name].is_empty() {
+                format!("the fault {name} is impossible with these nodes; raise --nodes, or leave it out of --faults")
             } else {
                 format!(
                     "the fault {name} took effect in no round; raise --time-limit, or see with \
                      `assay run --faults {name}` whether it can"
                 )
+            };
+            (&self.faults[name], sentence)
+        });
+        let families = self.untested_families(covered).into_iter();
+        let families = families.filter(|family| !self.impossible.contains(*family)).map(|family| {
+            let sentence = format!(
+                "no fault of the kind {family} took effect; see with `assay run --faults {family}` whether one can, or accept \
+                 less with --without {family}"
+            );
+            (&self.families[family], sentence)
+        });
+        for (faults, sentence) in named.chain(families) {
+            if !lacks.iter().any(|(earlier, _)| !earlier.is_empty() && earlier.is_subset(faults)) {
+                lacks.push((faults.clone(), sentence));
             }
-        };
+        }
+        lacks
+    }
+
+    /// A sentence for each turn that `valid` still needs.
+    pub(super) fn doubts(&self, covered: &Coverage) -> Vec<String> {
         let of_workload = |name| {
             format!(
                 "the workload {name} had no round with a verdict; raise --time-limit, or name fewer with --workload"
             )
         };
-        let workloads = self.workloads.iter().filter(|name| !judged.contains_key(*name));
-        self.missing_faults(proved).into_iter().map(of_fault).chain(workloads.map(of_workload)).collect()
+        let of_faults = self.lacks(covered).into_iter().map(|(_, sentence)| sentence);
+        of_faults.chain(self.lacking_workloads(covered).map(of_workload)).collect()
     }
 }
 
@@ -114,18 +177,46 @@ fn missing<'a>(names: &'a BTreeMap<String, BTreeSet<String>>, proved: &Counts) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::faults::FaultSet;
+    use crate::attempts::Failed;
+    use run::setup::rounds::Workload;
+
+    fn required(faults: &str, can_be_restored: bool) -> Required {
+        let parse = |names| FaultSet::parse(names, &[], |_| None).unwrap();
+        Required::of(&Space {
+            faults: parse(faults),
+            named_faults: [("kill".to_owned(), parse("kill-minority"))].into(),
+            implied_families: vec!["cpu".to_owned()],
+            sizes: vec![3],
+            workloads: vec![Workload { can_be_restored, ..Workload::default() }],
+            ..Space::default()
+        })
+    }
+
+    fn with_proved(faults: &[&str]) -> Coverage {
+        Coverage { faults: faults.iter().map(|name| (name.to_string(), 1)).collect(), ..Coverage::default() }
+    }
 
     #[test]
-    fn any_fault_of_a_family_gives_it_its_turn() {
-        let parse = |names| FaultSet::parse(names, &[], |_| None).unwrap();
-        let named = Required::of(&Space {
-            faults: parse("kill-one,kill-minority,disk-power-loss"),
-            named_faults: [("kill".to_owned(), parse("kill-minority"))].into(),
-            ..Space::default()
-        });
-        let proved = Counts::from([("kill-one".to_owned(), 1)]);
-        assert!(named.doubts(&proved, &Counts::new()).is_empty());
-        assert_eq!(named.missing_families(&proved), ["disk"]);
+    fn each_possible_family_of_the_promise_needs_one_fault() {
+        let named = required("kill-one,kill-minority,disk-power-loss,cpu-one,backup-restore", false);
+        let doubts = |proved| named.doubts(&with_proved(proved));
+        assert_eq!(doubts(&[]).len(), 2, "the name `kill` stands for its family");
+        assert!(matches!(&doubts(&["kill-one"])[..], [doubt] if doubt.contains("kind disk")));
+        assert!(doubts(&["kill-one", "disk-power-loss"]).is_empty());
+    }
+
+    #[test]
+    fn other_rounds_do_not_make_up_for_a_failed_attempt() {
+        let named = required("kill-one,upgrade-one,upgrade-rollback", true);
+        let mut covered = with_proved(&["kill-one", "upgrade-one"]);
+        covered.add_failure("upgrade-rollback".into(), Failed { tries: 1, sentence: "n1 ended".into() });
+        covered.unjudged.insert("lock".into());
+        assert!(matches!(
+            &named.doubts(&covered)[..],
+            [fault, workload] if fault.ends_with("never succeeded: n1 ended") && workload.contains("workload lock")
+        ));
+        covered.faults.insert("upgrade-rollback".into(), 1);
+        covered.workloads.insert("lock".into(), 1);
+        assert!(named.doubts(&covered).is_empty());
     }
 }

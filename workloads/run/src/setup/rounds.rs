@@ -325,7 +325,8 @@ impl Space {
     fn draw_named(&self, name: &str, workload: &Workload, rng: &mut ChaCha8Rng) -> Option<Fault> {
         let largest = self.sizes.iter().copied().max();
         let fits = |fault: &Fault| self.faults.contains(*fault) && workload.allows(*fault, largest);
-        let of_family = || self.faults.iter().filter(|fault| fault.family().to_string() == name).collect();
+        let is_meant = |fault: &Fault| fault.family().to_string() == name || fault.to_string() == name;
+        let of_family = || self.faults.iter().filter(is_meant).collect();
         let faults: Vec<Fault> =
             self.named_faults.get(name).cloned().unwrap_or_else(of_family).iter().filter(fits).collect();
         faults.choose(rng).copied()

@@ -67,6 +67,9 @@ pub fn space(
             || request.store.system_file.is_some(),
         ..Space::default()
     };
+    if file.is_some() && !are_images_possible(request, tested) {
+        space.leave_out("crash images", super::branching::NEEDS);
+    }
     if !cfg!(target_arch = "x86_64") {
         space.leave_out("rounds of crash points", "their steps need an x86-64 processor");
     }
@@ -294,6 +297,7 @@ pub fn width(request: &Request, tested: &dyn StoreKind, jobs: Option<usize>) -> 
         bytes_each,
         has_servers: !is_routed,
         has_containers: is_of_compose_files,
+        shares_files: runs_side_by_side && !is_of_compose_files,
     };
     Ok(if request.clock.virtual_time { width.on_virtual_time() } else { width })
 }

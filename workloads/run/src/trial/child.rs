@@ -2,6 +2,8 @@
 
 use super::cpu::Processes;
 use super::interruption::Interruption;
+use super::private_folders;
+use super::shared_files::Writers;
 use crate::failure::{Failure, USAGE};
 use crate::folder::RunFolder;
 use crate::request::Request;
@@ -34,6 +36,9 @@ pub(super) struct Child {
     cpu: Duration,
     /// The CPU time of its family at the last reading. It falls if a process ends and no parent waits for it.
     family_cpu: Duration,
+    /// The age at which its open files are due to be read.
+    next_look: Duration,
+    pub(super) had_neighbours: bool,
     is_wound_up: bool,
     interruption: Interruption,
 }
@@ -44,9 +49,14 @@ impl Child {
         request: &Request,
         out: &Path,
         shows_progress: bool,
+        has_private_folders: bool,
     ) -> io::Result<Child> {
-        fs::create_dir_all(out.parent().unwrap_or(Path::new(".")))?;
+        let parent = Path::new(".").join(out.parent().unwrap_or(Path::new("")));
+        fs::create_dir_all(&parent)?;
         let mut command = Command::new(program);
+        if has_private_folders {
+            private_folders::give(&mut command, &request.command().join(" "), &parent);
+        }
         if program == Path::new(THIS_PROGRAM) {
             // The results name the program in the command that repeats the run.
             command.arg0(std::env::args_os().next().unwrap_or_else(|| "assay".into()));
@@ -76,6 +86,8 @@ impl Child {
             start_up: None,
             cpu: Duration::ZERO,
             family_cpu: Duration::ZERO,
+            next_look: Duration::ZERO,
+            had_neighbours: false,
             is_wound_up: false,
             interruption: Interruption::default(),
         })
@@ -110,6 +122,14 @@ impl Child {
         let spent = self.family_cpu.saturating_sub(before);
         self.cpu += spent;
         spent
+    }
+
+    /// A server opens most files early, so the intervals grow.
+    pub(super) fn observe_files(&mut self, writers: &mut Writers) {
+        if self.age() >= self.next_look {
+            self.next_look = self.age().mul_f64(1.5);
+            writers.observe(self.process.id(), &self.out);
+        }
     }
 
     /// Asks a run of a search to end its faults and its load, and to give its verdict.

@@ -44,10 +44,18 @@ pub struct Width {
     pub has_servers: bool,
     /// Whether the nodes are processes of a daemon, and not of their run.
     pub(crate) has_containers: bool,
+    /// Whether all nodes are processes of their run on this machine, and would share its files.
+    pub(crate) shares_files: bool,
 }
 
 impl Width {
-    pub const ONE: Width = Width { runs: Some(1), bytes_each: 0, has_servers: false, has_containers: false };
+    pub const ONE: Width = Width {
+        runs: Some(1),
+        bytes_each: 0,
+        has_servers: false,
+        has_containers: false,
+        shares_files: false,
+    };
 
     /// Such a run never waits, so it takes a whole core.
     pub fn on_virtual_time(self) -> Width {
@@ -114,6 +122,10 @@ impl Machine {
             spent: Duration::ZERO,
             start_cost: None,
         }
+    }
+
+    pub(super) fn may_share_files(&self) -> bool {
+        self.width.shares_files && self.width.runs != Some(1)
     }
 
     pub(super) fn is_reading_due(&self) -> bool {

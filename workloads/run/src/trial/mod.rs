@@ -6,6 +6,8 @@ mod cpu;
 mod interruption;
 mod machine;
 mod offline;
+mod private_folders;
+mod shared_files;
 
 use crate::failure::Failure;
 use crate::request::Request;
@@ -17,12 +19,14 @@ pub use interruption::{GRACE, Interruption};
 use machine::Machine;
 pub use machine::Width;
 pub(crate) use offline::run_offline;
+use shared_files::Writers;
+pub use shared_files::shared_file;
 use std::path::{Path, PathBuf};
 use std::task::Poll;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use judge::Results;
+use judge::{Conclusion, Results};
 
 /// Additional time for a run beyond its load: to start, to heal and settle, and to check.
 pub const OVERHEAD: Duration = Duration::from_secs(240);
@@ -64,6 +68,9 @@ pub struct Pool<T> {
     running: Vec<(Child, Option<Order<T>>)>,
     /// An order that has not started yet. Only one that [runs alone](Order::is_alone) stays here for long.
     waiting: Option<Order<T>>,
+    /// Orders whose runs may have failed because of their neighbours.
+    repeats: Vec<Order<T>>,
+    writers: Writers,
     /// Whether the latest run to start was such an order.
     is_reserved: bool,
     machine: Machine,
@@ -80,6 +87,8 @@ impl<T> Pool<T> {
         Pool {
             running: Vec::new(),
             waiting: None,
+            repeats: Vec::new(),
+            writers: Writers::default(),
             is_reserved: false,
             machine: Machine::new(width),
             stop: stop.clone(),
@@ -109,8 +118,8 @@ impl<T> Pool<T> {
     }
 
     /// From this time on no run starts, and all runs are late. Those that are still starting are interrupted.
-    pub fn wind_up_at(&mut self, end: Instant) {
-        self.wind_up = Some(end);
+    pub fn wind_up_at(&mut self, end: Option<Instant>) {
+        self.wind_up = end;
     }
 
     pub fn is_stopped(&self) -> bool {
@@ -149,6 +158,9 @@ impl<T> Pool<T> {
                     None => continue,
                 }
             }
+            if self.waiting.is_none() {
+                self.waiting = self.repeats.pop();
+            }
             if !is_stopped && self.has_room() {
                 self.waiting = source();
             }
@@ -167,8 +179,12 @@ impl<T> Pool<T> {
 
     fn has_room(&self) -> bool {
         self.waiting.is_none()
-            && (self.running.is_empty() || !self.is_reserved)
+            && (self.running.is_empty() || !self.is_reserved && !self.must_take_turns())
             && self.machine.has_room(self.running.iter().map(|(child, _)| child.age()))
+    }
+
+    fn must_take_turns(&self) -> bool {
+        self.machine.may_share_files() && shared_file().is_some()
     }
 
     fn start(&mut self, order: &Order<T>, is_stopped: bool) -> Result<Child, Failure> {
@@ -178,8 +194,14 @@ impl<T> Pool<T> {
             return Err(cannot_begin("it was stopped while it waited for the other runs".to_owned()));
         }
         self.is_reserved = order.is_alone;
-        Child::start(Path::new(THIS_PROGRAM), &order.request, &order.out, self.shows_progress)
-            .map_err(|error| cannot_begin(error.to_string()))
+        Child::start(
+            Path::new(THIS_PROGRAM),
+            &order.request,
+            &order.out,
+            self.shows_progress,
+            self.machine.may_share_files(),
+        )
+        .map_err(|error| cannot_begin(error.to_string()))
     }
 
     /// Reads the CPU time of the runs at intervals, and whenever one has come up or ended.
@@ -188,6 +210,12 @@ impl<T> Pool<T> {
             (0..self.running.len()).filter(|at| self.running[*at].0.notice_start()).collect();
         if !has_one_ended && risen.is_empty() && !self.machine.is_reading_due() {
             return;
+        }
+        if self.machine.may_share_files() && self.running.len() > 1 {
+            for (child, _) in &mut self.running {
+                child.had_neighbours = true;
+                child.observe_files(&mut self.writers);
+            }
         }
         let processes = Processes::read();
         let spent = self.running.iter_mut().map(|(child, _)| child.measure(&processes)).sum();
@@ -223,7 +251,7 @@ impl<T> Pool<T> {
         }
     }
 
-    /// `None` for a run that was cancelled.
+    /// `None` for a run that was cancelled, or is to be repeated alone.
     fn reap(&mut self, at: usize) -> Option<Ended<T>> {
         let (mut child, order) = self.running.remove(at);
         let Some(order) = order else {
@@ -232,13 +260,28 @@ impl<T> Pool<T> {
         };
         let took = child.age();
         let start_up = child.start_up().unwrap_or(took);
-        Some((order, child.results().map(|results| Trial { results, took, start_up, cpu: child.cpu() })))
+        let mut results = child.results();
+        if let Some(file) = shared_file()
+            && child.had_neighbours
+            && !results.as_ref().is_ok_and(|results| results.verdict == Conclusion::Valid)
+        {
+            if !self.is_stopped() {
+                child.discard();
+                self.repeats.push(Order { is_alone: true, ..order });
+                return None;
+            }
+            let why =
+                format!("runs side by side wrote to {}; keep it in the node's data folder", file.display());
+            results.iter_mut().for_each(|results| results.withdraw_anomalies(&why));
+        }
+        Some((order, results.map(|results| Trial { results, took, start_up, cpu: child.cpu() })))
     }
 
     /// Discards the runs in progress, without waiting for them.
     pub fn cancel(&mut self) {
         self.running.iter_mut().for_each(|(_, order)| *order = None);
         self.waiting = None;
+        self.repeats.clear();
     }
 
     /// Whether the machine was so busy lately that a missed deadline says nothing about the store.
@@ -282,7 +325,7 @@ impl Request {
         }
         let cannot_start =
             |error| Failure::Usage(format!("{} cannot run into {}: {error}", assay.display(), out.display()));
-        Child::start(assay, self, out, false).map_err(cannot_start)?.results()
+        Child::start(assay, self, out, false, false).map_err(cannot_start)?.results()
     }
 }
 

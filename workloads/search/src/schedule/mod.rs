@@ -3,10 +3,13 @@
 mod cell_rounds;
 mod clocks;
 mod image_rounds;
+mod overtime;
 mod probes;
 mod progress;
 mod shares;
 
+use super::announce::announce;
+use super::attempts::{self, Failed};
 use super::budget::Budget;
 use super::capacity::Capacity;
 use super::cells::Cells;
@@ -19,6 +22,7 @@ use super::outcome::Outcome;
 use super::survey::{CALM, Calm};
 use super::variants::{self, Variant};
 use clocks::Clocks;
+use overtime::Overtime;
 use shares::{Lane, Shares};
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -81,6 +85,7 @@ pub(super) struct Schedule<'a> {
     under_load: u64,
     rounds_for_named: usize,
     has_drawn_verdict: bool,
+    overtime: Overtime,
     /// Whether the time is over, so that the rounds end early.
     is_winding_up: bool,
     again: Vec<Round>,
@@ -137,6 +142,7 @@ struct Round {
     is_confirmation: bool,
     /// Whether it has the named faults that were still missing at its start.
     has_due_faults: bool,
+    is_overtime: bool,
 }
 
 impl<'a> Schedule<'a> {
@@ -187,6 +193,7 @@ impl<'a> Schedule<'a> {
             under_load: 0,
             rounds_for_named: 0,
             has_drawn_verdict: false,
+            overtime: Overtime::default(),
             is_winding_up: false,
             again: Vec::new(),
             unconfirmed: Vec::new(),
@@ -205,6 +212,7 @@ impl<'a> Schedule<'a> {
         let mut pool = Pool::new(width, stop);
         pool.wind_up_late(|job| matches!(job, Job::Round(_)));
         let mut has_unchecked_round = false;
+        let mut takes_turns = false;
         let mut status = StatusLine::default();
         loop {
             match pool.next_within(TICK, || self.next_order()) {
@@ -216,8 +224,16 @@ impl<'a> Schedule<'a> {
                     self.check_breadth();
                 }
             }
-            if !self.owes_round() && !self.running.iter().any(|job| matches!(job, Job::Probe(_))) {
-                pool.wind_up_at(start + time_limit.mul_f64(1.0 + OVERTIME));
+            let goes_on = self.owes_round()
+                || self.owes_turn()
+                || self.running.iter().any(|job| matches!(job, Job::Probe(_)));
+            pool.wind_up_at((!goes_on).then(|| start + time_limit.mul_f64(1.0 + OVERTIME)));
+            if !takes_turns && let Some(file) = trial::shared_file() {
+                takes_turns = true;
+                announce(&format!(
+                    "the nodes of all rounds write to {}, so one round runs at a time; keep that file in the node's data folder",
+                    file.display()
+                ));
             }
             // A pool without room asks for no order.
             self.notice_first_start();
@@ -269,6 +285,11 @@ impl<'a> Schedule<'a> {
         });
         let is_cut_off = self.is_winding_up && is_interrupted != Some(false);
         let had_faults = trial.as_ref().is_ok_and(|trial| !trial.results.faults.is_empty());
+        if let Job::Round(Round { is_confirmation: false, .. }) = job
+            && let (Ok(trial), Some(false)) = (&trial, is_interrupted)
+        {
+            self.note_failures(&trial.results, &out);
+        }
         let is_kept = match job {
             Job::Probe(variant) if is_cut_off => {
                 self.unprobed.push_back(variant);
@@ -281,7 +302,10 @@ impl<'a> Schedule<'a> {
             _ if is_interrupted == Some(true) && self.take_back_overrun(job, limit, &out) => true,
             Job::Probe(variant) => self.add_probe(variant, trial, &out),
             Job::Round(round) if round.is_confirmation => trial.is_ok_and(|Trial { results, .. }| {
-                results.verdict == Conclusion::Anomaly && self.add_verdict(round, &request, &results, &out)
+                // Other programs may still overload the machine.
+                results.verdict == Conclusion::Anomaly
+                    && NoVerdict::of(&request, &results, is_overloaded).is_none()
+                    && self.add_verdict(round, &request, &results, &out)
             }),
             Job::Round(round) if round.kind == Kind::Cells => {
                 self.add_round_of_cells(round, &request, trial, &out, is_overloaded)
@@ -294,7 +318,26 @@ impl<'a> Schedule<'a> {
         if !is_kept {
             trial::remove(&out);
         }
+        if let Job::Round(Round { is_overtime: true, .. }) = job {
+            self.end_round_in_overtime();
+        }
         is_cut_off && had_faults && matches!(job, Job::Round(_))
+    }
+
+    /// Takes note of the promised faults and the workloads that a round has tried in vain.
+    fn note_failures(&mut self, results: &Results, out: &Path) {
+        if results.verdict == Conclusion::Anomaly {
+            return;
+        }
+        let covered = &mut self.outcome.coverage;
+        for (fault, sentence) in attempts::failures(results, out) {
+            if self.space.faults.contains(fault) {
+                covered.add_failure(fault.to_string(), Failed { tries: 1, sentence });
+            }
+        }
+        if results.verdict == Conclusion::Unknown && !self.is_winding_up {
+            covered.unjudged.extend(results.workloads.iter().map(|workload| workload.name.clone()));
+        }
     }
 
     /// Runs side by side compete for CPU time, and runs in turn for real time.
@@ -328,10 +371,8 @@ impl<'a> Schedule<'a> {
         self.calm.took = self.calm.took.max(Calm::after(start_up).took);
     }
 
-    /// Whether a fault or a workload that the user has named has had no round.
     fn lacks_named(&self) -> bool {
-        let covered = &self.outcome.coverage;
-        !self.outcome.named.doubts(&covered.faults, &covered.workloads).is_empty()
+        self.outcome.named.lacks_named(&self.outcome.coverage)
     }
 
     /// Whether a round for the named faults and workloads comes before all other runs, since the verdict needs them. A store may never
@@ -361,7 +402,8 @@ impl<'a> Schedule<'a> {
         if self.first_start.is_some() {
             return None;
         }
-        let order = self.unconfirmed.pop().or_else(|| self.opening()).or_else(|| self.next_in_turn())?;
+        let order = self.unconfirmed.pop().or_else(|| self.opening()).or_else(|| self.next_in_turn());
+        let order = order.or_else(|| self.round_in_overtime())?;
         if let Job::Round(round) = order.tag {
             self.shares.begin(round.lane);
         }
@@ -437,6 +479,7 @@ impl<'a> Schedule<'a> {
             is_virtual: false,
             is_confirmation: false,
             has_due_faults: false,
+            is_overtime: false,
         }
     }
 
@@ -549,7 +592,7 @@ impl<'a> Schedule<'a> {
         if is_last {
             self.unknown_in_a_row += 1;
         } else if round.lane == Lane::Load {
-            self.again.push(Round { ease: round.ease + 1, kind: Kind::Mixed, ..round });
+            self.again.push(Round { ease: round.ease + 1, kind: Kind::Mixed, is_overtime: false, ..round });
         }
         self.outcome.add_unknown(kind, sentence, out, is_last)
     }
