@@ -1,5 +1,6 @@
 """Chooses the cells of the table, and builds the command of each."""
 
+import shlex
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -7,8 +8,9 @@ from random import Random
 from table import MODELS, SAMPLE, TABLE, Row
 
 HERE = Path(__file__).resolve().parent
+NODE = HERE / "reference/node.py"
 MODEL_FILES = HERE.parents[1] / "examples/models"
-MODES = ["run", "test", "search", "bench", "model", "virtual-time"]
+MODES = ["run", "test", "search", "bench", "plain-bench", "comparison", "model", "virtual-time"]
 # Late and slow answers hold up their clients.
 CLIENTS = "30"
 
@@ -24,6 +26,8 @@ class Cell:
 
 
 def is_possible(cell: Cell) -> bool:
+    if cell.mode not in cell.row.modes.split():
+        return False
     if cell.mode == "bench":
         # Only the reads and writes of `lin-kv` have --check.
         return cell.workload == "lin-kv" and cell.row.name not in ("condition-ignored", "removal-denies", "long-values", "function-dies")
@@ -68,10 +72,26 @@ def model_flags(workload: str) -> list[str]:
     return ["--model", str(HERE / "lenient_model.py"), "--keep-checks"]
 
 
-def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
+def operation_flags(cell: Cell) -> list[str]:
+    # The rounds of the further fault succeed, and must not make up for the operation.
+    in_search = [f"{cell.row.operations},cpu-one", "--jobs", "1", "--shrink-time", "0s"]
+    faults = in_search if cell.mode == "search" else [cell.row.operations]
+    return [cell.mode, "--system-file", str(HERE / "operated/store.toml"), "--time-limit", "8s" if cell.mode == "search" else "4s", "--faults", *faults]
+
+
+def figure_flags(cell: Cell, folder: Path) -> list[str]:
+    words = ["bench", "--nodes", "1", "--workload", "mix", "--mix", "get=1,put=1", "--keys", "10", "--warmup", "0s", "--time-limit", "3s"]
+    if cell.mode == "plain-bench":
+        return [*words, "--program", str(NODE)]
+    sound = folder / "sound"
+    sound.write_text(f"#!/bin/sh\nSWITCH=sound TRACE=/dev/null exec {shlex.quote(str(NODE))}\n")
+    sound.chmod(0o755)
+    return [*words, "--program", str(sound), "--vs", f"program:{NODE}", "--rounds", "5"]
+
+
+def history_flags(cell: Cell) -> list[str]:
     row, mode = cell.row, cell.mode
-    words = [mode if mode in ("test", "search", "bench") else "run", "--program", str(HERE / "reference/node.py"), "--nodes", "3"]
-    words += ["--rate", str(row.rate), "--seed", str(seed), "--out", str(folder / "out"), *row.flags.split()]
+    words = [mode if mode in ("test", "search", "bench") else "run", "--program", str(NODE), "--nodes", "3"]
     if mode == "bench":
         words += ["--workload", "mix", "--mix", "get=1,put=1", "--keys", "10", "--check", "all", "--warmup", "0s", "--preload", "false"]
     else:
@@ -87,4 +107,16 @@ def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
         words += model_flags(cell.workload)
     if mode == "virtual-time":
         words.append("--virtual-time")
+    return words
+
+
+def arguments(cell: Cell, seed: int, folder: Path) -> list[str]:
+    row = cell.row
+    if row.operations:
+        words = operation_flags(cell)
+    elif cell.mode in ("plain-bench", "comparison"):
+        words = figure_flags(cell, folder)
+    else:
+        words = history_flags(cell)
+    words += ["--rate", str(row.rate), "--seed", str(seed), "--out", str(folder / "out"), *row.flags.split()]
     return [*words, f"--env=SWITCH={row.switch or row.name}", f"--env=WORKLOAD={cell.workload}", f"--env=TRACE={folder / 'trace'}"]

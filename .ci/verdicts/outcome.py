@@ -25,9 +25,10 @@ class Outcome(NamedTuple):
 
 
 def read_reasons(folder: Path) -> list[str]:
-    """A bench that ends before its load has no results."""
-    results = folder / "out/results.json"
-    return json.loads(results.read_text())["reasons"] if results.exists() else [(folder / "output").read_text()]
+    """A bench that ends before its load has no results, and those of a comparison have no reasons."""
+    file = folder / "out/results.json"
+    results = json.loads(file.read_text()) if file.exists() else {}
+    return results.get("reasons", [(folder / "output").read_text()])
 
 
 def read_verdict(cell: Cell, status: int, folder: Path) -> str:
@@ -45,6 +46,9 @@ def find_mistake(cell: Cell, verdict: str, folder: Path) -> str:
             return f"the store is {line}"
     if verdict not in VERDICTS.values():
         return "there is no verdict"
+    printed = re.findall(r"^(valid|anomaly|unknown)  ", (folder / "output").read_text(), re.MULTILINE)
+    if printed and cell.mode != "bench" and verdict not in printed:
+        return f"the output says {printed[-1]}"
     if "shown" not in trace:
         return NOT_SHOWN
     verdicts, reason = cell.row.verdicts, cell.row.reason

@@ -37,6 +37,10 @@ class Row:
     rate: int = 100
     # By default the name.
     switch: str = ""
+    # The modes that can show it; by default all that check a history.
+    modes: str = "run test search bench model virtual-time"
+    # If there are any, the row runs the store of `operated` under these faults.
+    operations: str = ""
 
     @property
     def is_misbehaviour(self) -> bool:
@@ -133,7 +137,36 @@ ODDITIES = [
     Row("string-epochs", {"consumer-group"}, "unknown", MALFORMED),
 ]
 
-TABLE = MISBEHAVIOURS + ODDITIES
+
+def operation(name: str, faults: str, verdicts: str, reason: str = "", switch: str = "") -> Row:
+    return Row(name, {"lin-kv"}, verdicts, reason, rate=40, switch=switch, modes="run search", operations=faults)
+
+
+OPERATIONS = [
+    operation("join-ignored", "member-grow", EITHER, "served no request"),
+    operation("upgrade-ignored", "upgrade-rolling", EITHER, "the same version"),
+    operation("version-of-script", "upgrade-rolling", EITHER, "the same version"),
+    operation("backup-empty", "backup", "anomaly"),
+    operation("restore-ignored", "backup", "anomaly"),
+    operation("restore-fails", "backup", EITHER, "the backup is corrupt"),
+    operation("never-recovered", "stop-one", EITHER, "a replica is behind"),
+    operation("sound-join", "member-grow", "valid", switch="sound"),
+    operation("sound-upgrade", "upgrade-rolling", "valid", switch="sound"),
+    operation("sound-restore", "backup", "valid", switch="sound"),
+]
+
+# A plain bench has only its figures. A comparison gives the switch to the second store, and the first one is sound.
+FIGURES = [
+    Row("read-denies", {"lin-kv"}, EITHER, "miss", modes="plain-bench"),
+    Row("too-slow", {"lin-kv"}, "anomaly", flags="--require p50<50ms", switch="slow", modes="plain-bench"),
+    Row("lost-answers-with-a-limit", {"lin-kv"}, EITHER, "max", flags=f"{LATE} --require max<5s", switch="lost-answers", modes="plain-bench"),
+    Row("regression", {"lin-kv"}, "anomaly", rate=20, switch="slow", modes="comparison"),
+    Row("sound-figures", {"lin-kv"}, "valid", flags="--require p50<1s", switch="sound", modes="plain-bench"),
+    # Noise may leave a difference undecided.
+    Row("no-regression", {"lin-kv"}, "valid unknown", rate=20, switch="sound", modes="comparison"),
+]
+
+TABLE = MISBEHAVIOURS + ODDITIES + OPERATIONS + FIGURES
 
 # The gate's cells, as mode, name and workload. None of them depends on chance or waits for a time limit.
 SAMPLE = [
@@ -143,14 +176,13 @@ SAMPLE = [
     ("run", "late-answers", "queue"),
     ("run", "late-refusal-applied", "kafka"),
     ("run", "empty-polls", "consumer-group"),
-    ("run", "long-fractions", "change-stream"),
     ("run", "removal-denies", "objects"),
+    ("run", "upgrade-ignored", "lin-kv"),
     ("test", "other-name", "lin-kv"),
     ("test", "half-applied", "txn-list-append"),
     ("search", "write-lost", "lin-kv"),
     ("bench", "lagging-reads", "lin-kv"),
     ("model", "nothing-shared", "txn-rw-register"),
-    ("model", "extra-fields", "lin-kv"),
     ("virtual-time", "stale-node", "g-set"),
     ("virtual-time", "only-leader-writes", "bank"),
 ]
