@@ -42,7 +42,8 @@ pub(super) fn give(command: &mut Command, words: &str, results: &Path) {
     let paths = named.filter(|word| word.contains('/')).map(PathBuf::from).chain([".".into()]);
     let existing = |path: PathBuf| path.ancestors().find_map(|part| part.canonicalize().ok());
     let paths: Vec<PathBuf> = paths.filter_map(existing).chain([results.clone()]).collect();
-    let folders: BTreeSet<PathBuf> = FOLDERS.iter().flat_map(fs::canonicalize).collect();
+    let folders: BTreeSet<PathBuf> =
+        FOLDERS.map(PathBuf::from).into_iter().chain([env::temp_dir()]).flat_map(fs::canonicalize).collect();
     // The folder of the run does not exist yet, so it would become private too.
     let overlays = folders.into_iter().filter(|folder| *folder != results);
     apply(command, overlays.map(|folder| Overlay::of(folder, &paths)).collect());
