@@ -14,7 +14,8 @@ const SECRET: &str = "ASSAY_SECRET";
 /// The flag of the words for a program, which may also follow `--`.
 const ARGUMENT: &str = "arg";
 /// Flags whose values are any text. Those of the others are paths, numbers, names and addresses.
-const FREE: [&str; 7] = ["env", "vary", "vs", ARGUMENT, "model", "generator", "scenario-text"];
+const FREE: [&str; 10] =
+    ["env", "vary", "vs", ARGUMENT, "model", "generator", "scenario-text", "url", "header", "body"];
 
 /// A secret within a value, and the name for its variable.
 type Found = (Range<usize>, String);
@@ -127,9 +128,27 @@ fn in_value(flag: &str, value: &str) -> Vec<Found> {
             variables.flat_map(|(at, (name, rest))| in_variable(name, rest, at + name.len() + 1)).collect()
         }
         ("endpoints", _) => named([in_urls(value), in_addresses(value)].concat(), PASSWORD),
+        ("header", _) => named(in_header(value), SECRET),
+        ("url" | "body", _) => {
+            let parts = in_options(value).into_iter().map(|part| {
+                let next_field = value[part.clone()].find('&').filter(|_| value[..part.start].ends_with('='));
+                part.start..next_field.map_or(part.end, |at| part.start + at)
+            });
+            named(parts.filter(|part| !value[part.clone()].contains("${")).collect(), SECRET)
+        }
         (ARGUMENT | "model" | "generator" | "env", _) => named(in_options(value), SECRET),
         _ => named(in_urls(value), SECRET),
     }
+}
+
+/// The value of an HTTP header that is a secret, without its scheme. A value with a placeholder is drawn, as an idempotency key is.
+fn in_header(header: &str) -> Vec<Range<usize>> {
+    let Some((name, value)) = header.split_once(':') else { return Vec::new() };
+    let value = value.trim_start();
+    let has_scheme = name.to_ascii_lowercase().ends_with("authorization");
+    let secret = value.split_once(' ').filter(|_| has_scheme).map_or(value, |(_, rest)| rest).trim_start();
+    let is_secret = (is_secret_by_name(name, secret) || is_secret_by_shape(secret)) && !secret.contains("${");
+    is_secret.then(|| header.len() - secret.len()..header.len()).into_iter().collect()
 }
 
 /// The items of a list that begins at the offset `at`, each with its own offset.
@@ -188,6 +207,23 @@ fn with_references(value: &str, mut secrets: Vec<Found>) -> String {
 mod tests {
     use super::*;
     use crate::{masked, restore_handed_over};
+
+    #[test]
+    fn secrets_of_http_requests_are_found() {
+        for (flag, value, expected) in [
+            ("header", "Authorization: Bearer gorse-77", Some("gorse-77")),
+            ("header", "X-Api-Key:gorse-77", Some("gorse-77")),
+            ("header", "Cookie: id=gorse-77; a=b", Some("id=gorse-77; a=b")),
+            ("header", "Idempotency-Key: a${unique}", None),
+            ("header", "Accept: text/html", None),
+            ("url", "http://h/?token=gorse-77&id=${key}", Some("gorse-77")),
+            ("url", "http://u:gorse-77@h/", Some("gorse-77")),
+            ("body", r#"{"password": "gorse-77"}"#, Some("gorse-77")),
+        ] {
+            let found = in_value(flag, value);
+            assert_eq!(found.first().map(|(part, _)| &value[part.clone()]), expected, "{value}");
+        }
+    }
 
     fn words(line: &str) -> Vec<String> {
         line.split(' ').map(|word| word.replace('~', " ")).collect()

@@ -32,6 +32,8 @@ pub(crate) struct Setup {
     pub guest: Option<(Vec<String>, String)>,
     /// Follows the name of a store that the benchmark starts.
     details: Option<String>,
+    /// Takes the place of the name.
+    url: Option<String>,
     /// The settings that select the store.
     selection: Vec<(String, String)>,
     store: Arc<dyn PreparedStore>,
@@ -53,6 +55,7 @@ impl Setup {
 
     pub(super) fn name(&self, started: &Started) -> String {
         match (&self.details, &self.guest) {
+            _ if let Some(url) = &self.url => url.clone(),
             (Some(details), _) => format!("{}{details}", started.system()),
             (None, Some((urls, _))) => urls.join(","),
             (None, None) => "the store of assay-server, in this process".to_owned(),
@@ -142,7 +145,7 @@ impl BenchArgs {
             ));
         }
         let calm = self.required().map(|slo| slo.recovery_time()).unwrap_or_default();
-        Ok(Setup { guest: None, details: None, selection: Vec::new(), store, spec, calm })
+        Ok(Setup { guest: None, details: None, url: None, selection: Vec::new(), store, spec, calm })
     }
 
     fn behind_protocol(&self, store: request::Store) -> Result<Setup, Failure> {
@@ -163,7 +166,12 @@ impl BenchArgs {
         let details = Some(format!("{variables}, {} node(s), {}", subject.members(), subject.hosts_name()));
         let selection = selection(&request, &subject);
         let workload = self.own_workload().map_or(WorkloadName::LinKv.name(), |own| own.name());
-        Ok(Setup { details, selection, ..self.setup(Arc::new(subject), workload, request, notes)? })
+        Ok(Setup {
+            details,
+            url: self.http.url.clone(),
+            selection,
+            ..self.setup(Arc::new(subject), workload, request, notes)?
+        })
     }
 
     fn with_etcd_api(&self, flag: &str, text: &str, site: Option<Arc<dyn Site>>) -> Result<Setup, Failure> {

@@ -137,7 +137,9 @@ fn stored_failure(dir: &Path) -> Option<String> {
 }
 
 /// Settings that may differ between compared benchmarks: the target, the connection to it, and the duration.
-const MAY_DIFFER: [&str; 25] = [
+const MAY_DIFFER: [&str; 27] = [
+    "url",
+    "header",
     "quota",
     "require",
     "store",

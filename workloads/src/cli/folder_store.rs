@@ -9,8 +9,18 @@ use std::path::Path;
 const FILE: &str = "store.toml";
 const SUBCOMMANDS: [&str; 4] = ["run", "search", "bench", "events"];
 /// The ids of the arguments that name a store, or a run or suite that has one.
-const NAMING: [&str; 9] =
-    ["program", "store", "system_file", "compose_file", "statefulset", "endpoints", "replay", "suite", "dir"];
+const NAMING: [&str; 10] = [
+    "program",
+    "store",
+    "system_file",
+    "compose_file",
+    "statefulset",
+    "endpoints",
+    "url",
+    "replay",
+    "suite",
+    "dir",
+];
 
 /// Follows a usage error, which may be about a flag that the user did not type.
 pub(super) const REMARK: &str = "the command names no store, so it has --system-file store.toml; for Assay's own server, add --store assay";

@@ -80,6 +80,7 @@ const BENCH: Groups = &[
         "What to measure",
         "store etcd-bin endpoints program system-file env compose-file nodes-from targets adapter data-folder allow-outside nodes cluster",
     ),
+    ("An HTTP service", "url method header body"),
     (
         "Load",
         "workload workload-file model keep-checks generator mix rate arrivals in-flight clients threads time-limit warmup deadline seed suite",

@@ -156,3 +156,31 @@ fn comparison_names_each_run_and_each_kind_of_operation() {
         .prints("p50 of get")
         .prints("p99 of put");
 }
+
+#[test]
+fn url_is_measured_without_a_file_and_hides_its_secrets() {
+    use std::io::{BufRead, BufReader, Write};
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/items/${{key}}", listener.local_addr().unwrap());
+    // It refuses every request, and repeats the login in its answer.
+    let serve = |stream: std::net::TcpStream| {
+        for line in BufReader::new(&stream).lines().map_while(Result::ok) {
+            if line.starts_with("Authorization") {
+                let length = line.len();
+                let _ = write!(&stream, "HTTP/1.1 401 No\r\nContent-Length: {length}\r\n\r\n{line}");
+            }
+        }
+    };
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            std::thread::spawn(move || serve(stream));
+        }
+    });
+    let dir = Folder::new();
+    let mut command = dir.command("bench --rate 20 --warmup 0s --time-limit 1s --out out");
+    let run = finish(command.args(["--url", &url, "--header", "Authorization: Bearer sesame-1234"]));
+    let run = run.exits(3).prints("GET refused").prints("http-401").prints("the login is missing or wrong");
+    for text in [run.stdout.clone(), dir.read("out/results.json"), dir.read("out/report.html")] {
+        assert!(text.contains("Bearer") && !text.contains("sesame"), "{text}");
+    }
+}

@@ -110,6 +110,10 @@ impl Driver for Http {
         Duration::from_secs(20)
     }
 
+    fn only_reads(&self, request: usize) -> bool {
+        self.0.routes[request].only_reads
+    }
+
     fn maps_workload(&self, request: &str) -> bool {
         self.0.route(request).is_some()
     }

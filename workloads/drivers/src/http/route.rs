@@ -45,6 +45,8 @@ pub(super) struct Route {
     /// `None` if the request has no `Content-Length`.
     pub body: Option<Pieces>,
     pub is_head: bool,
+    /// Whether its method is one that RFC 9110 calls safe.
+    pub only_reads: bool,
     pub result: Option<Pointer>,
     pub outcomes: Outcomes,
 }
@@ -145,6 +147,7 @@ impl Route {
             has_host,
             body,
             is_head: method == "HEAD",
+            only_reads: ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&&*method),
             result: table.result.map(|text| Pointer::new(&parse(&text)?)).transpose()?,
             outcomes: Outcomes::new(table.ok, errors)?,
             placeholders: names.iter().map(|name| (*name).to_owned()).collect(),

@@ -44,6 +44,16 @@ impl SystemFile {
         file.contradiction().map_or(Ok(file), |why| Err(SystemError(format!("{name}: {why}"))))
     }
 
+    /// A file that flags stand for. Its text may hold secrets, so a run does not write it into its folder.
+    ///
+    /// # Errors
+    /// If it has a mistake.
+    pub fn of_text(text: &str) -> Result<SystemFile, SystemError> {
+        let file: SystemFile = toml::from_str(text).map_err(|why| SystemError(why.message().to_owned()))?;
+        let file = SystemFile { path: "./store.toml".into(), built_in: &[("store.toml", "")], ..file };
+        file.contradiction().map_or(Ok(file), |why| Err(SystemError(why)))
+    }
+
     /// Adds the variables of `[server]`, unless the file has them.
     fn add_choices(&mut self) -> io::Result<()> {
         let Some(server) = &mut self.server else { return Ok(()) };

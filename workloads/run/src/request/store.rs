@@ -65,6 +65,10 @@ pub struct Store {
     /// only chooses the checks.
     #[arg(long)]
     pub own_client: bool,
+    /// The text of the system file that `assay bench --url` stands for.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub system_text: Option<String>,
 }
 
 /// The pods of a StatefulSet that exists.
@@ -141,7 +145,10 @@ impl Store {
     }
 
     pub fn has_system_file(&self) -> bool {
-        self.ready_store().is_some() || self.system_file.is_some() || self.needs_recognition()
+        self.ready_store().is_some()
+            || self.system_file.is_some()
+            || self.system_text.is_some()
+            || self.needs_recognition()
     }
 
     /// `false` also if the system file has a mistake, which the run reports.
@@ -152,6 +159,11 @@ impl Store {
     }
 
     pub fn read_system_file(&self) -> Result<Option<(SystemFile, &Path)>, Failure> {
+        if let Some(text) = &self.system_text {
+            let file =
+                SystemFile::of_text(text).map_err(|error| Failure::Usage(format!("--url: {error}")))?;
+            return Ok(Some((file, Path::new("--url"))));
+        }
         let mut found = match &self.system_file {
             Some(path) if self.own_client => match SystemFile::read_for_own_client(path) {
                 Ok(file) => Some((file, &**path)),
@@ -178,6 +190,7 @@ impl Store {
     pub fn flag(&self) -> &'static str {
         match (&self.program, self.compose_file.first()) {
             (Some(_), _) => "--program",
+            _ if self.system_text.is_some() => "--url",
             (None, Some(_)) => "--compose-file",
             (None, None) if self.ready_store().is_some() => "--store",
             (None, None) if self.system_file.is_none() && self.adapter.is_some() => "--statefulset",

@@ -1,6 +1,7 @@
 //! The arguments of `assay bench`, and their validation.
 
 use super::shared::SharedFlags;
+use super::url::UrlArgs;
 use clap::builder::{StringValueParser, TypedValueParser};
 use clap::{ValueEnum, value_parser};
 use harness::duration;
@@ -26,9 +27,20 @@ fn only_unset(value: &str) -> Result<bool, &'static str> {
     if value == "false" { Ok(false) } else { Err("a bench has its own load; leave it out") }
 }
 
+/// For a flag that needs `--endpoints` in `assay run`.
+fn of_running(arg: clap::Arg) -> clap::Arg {
+    arg.requires(clap::builder::Resettable::Reset).requires("running")
+}
+
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(mut_group("subject", |group| group.conflicts_with("suite")))]
+#[command(group(clap::ArgGroup::new("running").args(["endpoints", "url"])))]
+#[command(
+    mut_arg("cacert", of_running),
+    mut_arg("insecure_skip_tls_verify", of_running),
+    mut_arg("user", of_running)
+)]
 #[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
 #[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreName::named))))]
 #[command(mut_arg("own_client", |arg| arg.hide(true).value_parser(only_unset)))]
@@ -51,6 +63,8 @@ pub(crate) struct BenchArgs {
     pub(crate) run: SharedFlags,
     #[command(flatten)]
     pub(crate) store: request::Store,
+    #[command(flatten)]
+    pub(crate) http: UrlArgs,
     #[command(flatten)]
     pub(crate) network: Network,
     #[command(flatten)]

@@ -99,6 +99,7 @@ impl BenchArgs {
         if self.own_workload().is_some() {
             config.retain(|name, _| !OF_MIX.contains(&name.as_str()));
         }
+        self.http.amend(&mut config);
         config
     }
 }

@@ -5,6 +5,7 @@ mod config;
 mod effects;
 mod protocol;
 mod shared;
+mod url;
 mod workers;
 
 pub(crate) use args::{BenchArgs, Suite, share};

@@ -25,7 +25,7 @@ fn warn_if_not_optimised() {
 }
 
 pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
-    let args = &args.with_workload_of_file()?.in_effect()?;
+    let args = &args.with_url_as_store()?.with_workload_of_file()?.in_effect()?;
     print_notes(&args.notes);
     if args.workload_name() == "list" {
         let lines = Workload::NAMES.map(|(name, what)| format!("{name:<20}{what}\n"));
@@ -45,7 +45,9 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
         (Some((name, second)), _) => session.versus(name, second),
         (None, Some(slo)) => session.objective(slo),
         (None, None) => {
-            let judged = session.measure(&session.first, &session.dir, None)?;
+            let judged = session
+                .measure(&session.first, &session.dir, None)
+                .map_err(|failure| args.http.blame(failure))?;
             match args.run.output.format {
                 Format::Text if args.run.output.verbose => {
                     print(&bench::judged_text(&judged, &session.dir, colour()))?
