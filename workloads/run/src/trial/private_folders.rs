@@ -35,7 +35,10 @@ struct Overlay {
 
 /// Does nothing if the machine allows no namespaces. `words` is the command of the run, and `results` the parent of its folder.
 pub(super) fn give(command: &mut Command, words: &str, results: &Path) {
-    let (true, Ok(results)) = (*ARE_POSSIBLE, results.canonicalize()) else { return };
+    let Ok(results) = results.canonicalize() else { return };
+    if !*ARE_POSSIBLE {
+        return;
+    }
     let values = env::vars_os().map(|(_, value)| value.to_string_lossy().into_owned());
     let text = values.chain([words.to_owned()]).collect::<Vec<_>>().join(" ");
     let named = text.split(|letter: char| letter.is_whitespace() || "=:,'\"".contains(letter));

@@ -286,7 +286,8 @@ impl<'a> Schedule<'a> {
         let is_cut_off = self.is_winding_up && is_interrupted != Some(false);
         let had_faults = trial.as_ref().is_ok_and(|trial| !trial.results.faults.is_empty());
         if let Job::Round(Round { is_confirmation: false, .. }) = job
-            && let (Ok(trial), Some(false)) = (&trial, is_interrupted)
+            && let Ok(trial) = &trial
+            && is_interrupted == Some(false)
         {
             self.note_failures(&trial.results, &out);
         }

@@ -2,10 +2,12 @@
 
 use super::{Job, Round, Schedule};
 use crate::announce::announce;
+use crate::outcome::Outcome;
 use cluster::faults::Fault;
 use run::setup::rounds::{Draw, Space};
 use run::trial::Order;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// A store may never give a fault its moment. So the search ends after this number of such rounds in a row without progress.
 const FUTILE_MAX: u32 = 3;
@@ -21,7 +23,7 @@ pub(super) struct Overtime {
 
 impl Schedule<'_> {
     fn lacking_turns(&self) -> usize {
-        let (named, covered) = (&self.outcome.named, &self.outcome.coverage);
+        let Outcome { named, coverage: covered, .. } = &*self.outcome;
         named.lacking_faults(covered).len() + named.lacking_workloads(covered).count()
     }
 
@@ -39,12 +41,13 @@ impl Schedule<'_> {
 
     /// It waits for the other rounds, which may give the turns.
     pub(super) fn round_in_overtime(&mut self) -> Option<Order<Job>> {
-        if !self.owes_turn() || self.running.iter().any(|job| matches!(job, Job::Round(_))) {
+        let has_time = self.budget.longest_round(false).is_some();
+        if has_time || !self.owes_turn() || self.running.iter().any(|job| matches!(job, Job::Round(_))) {
             return None;
         }
         let round = Round { has_due_faults: true, is_overtime: true, ..self.new_round(self.under_load + 1) };
         self.under_load += 1;
-        let (named, covered) = (&self.outcome.named, &self.outcome.coverage);
+        let Outcome { named, coverage: covered, .. } = &*self.outcome;
         let faults: Vec<String> =
             named.lacking_faults(covered).iter().filter_map(|faults| plainest(faults, round.seed)).collect();
         let workloads: Vec<&str> = named.lacking_workloads(covered).collect();
@@ -58,7 +61,7 @@ impl Schedule<'_> {
         }
         let mut request = space.draw(self.setting.user, Draw { due: &due, ..Draw::of(round.seed) });
         self.outcome.accepted.keep_apart(&mut request);
-        self.budget.lengthen(&mut request, std::time::Duration::MAX);
+        self.budget.lengthen(&mut request, Duration::MAX);
         self.overtime.lacking = Some(self.lacking_turns());
         Some(self.order(round, request))
     }

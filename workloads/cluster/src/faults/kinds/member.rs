@@ -51,7 +51,10 @@ impl Changed {
 /// Asks a new member until it serves a client. Returns a sentence if it never does.
 async fn lack_of_service(scene: &Scene, node: NodeIndex) -> Result<Option<String>, FaultError> {
     let testbed = &scene.testbed;
-    let (Some(client), None) = (testbed.client(), testbed.database().admin()) else { return Ok(None) };
+    let Some(client) = testbed.client() else { return Ok(None) };
+    if testbed.database().admin().is_some() {
+        return Ok(None);
+    }
     let start = Instant::now();
     while let Some(error) = client.ask(node).await.map_err(ClusterError::io("recording a request"))? {
         let limit = if (scene.others_active)() { BESIDE_TIMEOUT } else { testbed.database().limits().start };
