@@ -22,7 +22,7 @@ enum Standing {
 }
 
 impl Gap {
-    /// The final balances are compared exactly. So is the last read of a counter, unless nearly every total is a possible sum.
+    /// The final balances are compared exactly. So is the last read of a counter.
     pub(crate) const BOUNDED_READS: Gap = Gap::approximated("reads compared with bounds only");
     /// Each is compared with the transfers, and the final balances exactly.
     pub(crate) const UNORDERED_READS: Gap = Gap::approximated("reads not compared with each other");

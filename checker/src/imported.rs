@@ -24,12 +24,14 @@ pub(crate) fn problem(history: &History) -> Option<Problem> {
     kinds::mismatch(history)
 }
 
-/// Runs all checks for the verdict. A user's own file must also show that the writes were read back.
+/// Runs all checks for the verdict. A stored history must also show that the writes were read back, whatever its format.
 pub(crate) fn judged(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
-    checks::all(
-        context,
-        &OddReads { are_of_user: readings::is_own_test(context.history), ..odd_reads(context.history) },
-    )
+    let mut odd = odd_reads(context.history);
+    if readings::must_show_receipts(context.history) {
+        odd.are_due = true;
+        odd.suspects = readings::suspect_reads(context.history);
+    }
+    checks::all(context, &odd)
 }
 
 /// Runs all checks to learn whether the answers are right.
@@ -42,7 +44,7 @@ fn odd_reads(history: &History) -> OddReads {
     OddReads {
         absences: absences.map(|read| read.id).collect(),
         scans: readings::scans(history).iter().map(|read| read.id).collect(),
-        are_of_user: false,
+        ..OddReads::default()
     }
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Spreads messages to all nodes. Each node sends what its neighbours have not confirmed again and again."""
 
+import os
 import threading
 import time
 
@@ -23,6 +24,7 @@ def store(new):
             for pending in unconfirmed.values():
                 pending.add(message)
     save.flush()
+    os.fsync(save.fileno())
 
 
 def start():
@@ -30,7 +32,11 @@ def start():
     global save
     save = open(node.data_file("messages"), "a+")
     save.seek(0)
-    messages.extend(int(line) for line in save if line.endswith("\n"))
+    # A power loss can leave a part of the last line, or zeros.
+    intact = save.read().partition("\0")[0].rpartition("\n")
+    save.truncate(len(intact[0] + intact[1]))
+    os.fsync(save.fileno())
+    messages.extend(int(line) for line in intact[0].split())
     unconfirmed.update({other: set(messages) for other in node.others()})
     threading.Thread(target=spread, daemon=True).start()
 

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use super::balances::{Found, Ledger, Unexplained};
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
-use super::losses::doubt;
 use super::{agreement, bank_order};
 use crate::budget::Stop;
 use crate::decode::bank::{Bank, Read, Transfer, banks};
@@ -41,11 +40,13 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
         } else if verdict.anomalies().len() < REPORTED_MAX && has_one_total(bank) {
             let ledger = Ledger::new(bank);
             bounded += ledger.bounded_reads();
-            verdict = verdict.merge(compare(context, bank, &ledger, &mut unordered).unwrap_or_else(|stop| {
-                Verdict::unknown(
-                    context.budget.why(stop, Progress { of: reads as u64, ..Progress::default() }),
-                )
-            }));
+            verdict = verdict.merge(
+                compare(context, bank, &ledger, banks.len(), &mut unordered).unwrap_or_else(|stop| {
+                    Verdict::unknown(
+                        context.budget.why(stop, Progress { of: reads as u64, ..Progress::default() }),
+                    )
+                }),
+            );
         }
     }
     if !banks.iter().any(|bank| is_strict(context, bank)) {
@@ -125,11 +126,12 @@ fn is_strict(context: Context<'_>, bank: &Bank) -> bool {
     context.options.model.map_or(has_revisions, |level| level == STRONGEST)
 }
 
-/// Adds the reads for which no single order was searched to `unordered`.
+/// `banks` is their number in the history. Adds the reads for which no single order was searched to `unordered`.
 fn compare(
     context: Context<'_>,
     bank: &Bank,
     ledger: &Ledger<'_>,
+    banks: usize,
     unordered: &mut usize,
 ) -> Result<Verdict, Stop> {
     let has_final_reads = final_reads(bank).next().is_some();
@@ -162,7 +164,7 @@ fn compare(
     // Without a level, only the bank of a run is known to allow old reads.
     let may_be_strict = is_strict || context.options.model.is_none() && !has_final_reads;
     if anomaly.is_none() && may_be_strict {
-        match bank_order::check(context, bank, &starts, allows_debt(context)) {
+        match bank_order::check(context, bank, &starts, allows_debt(context), banks) {
             Some(verdict @ Verdict::Unknown(_)) => return Ok(verdict),
             Some(verdict) => anomaly = verdict.anomalies().first().cloned(),
             None => *unordered += bank.reads.len(),
@@ -185,7 +187,7 @@ fn compare(
         });
     }
     if has_final_reads {
-        Ok(evidence_of_run(context, bank, ledger))
+        Ok(evidence_of_run(bank, ledger))
     } else {
         evidence(context, bank, ledger, allows_old)
     }
@@ -227,12 +229,12 @@ fn evidence(
     })
 }
 
-fn evidence_of_run(context: Context<'_>, bank: &Bank, ledger: &Ledger<'_>) -> Verdict {
+fn evidence_of_run(bank: &Bank, ledger: &Ledger<'_>) -> Verdict {
     let is_initial = |(read, initial): (&Read, i64)| read.balances.iter().all(|balance| *balance == initial);
     let what = "whether transfers were kept: every account ends at its initial balance, and only unanswered transfers \
                 explain that";
     if ledger.changes_a_balance() && final_reads(bank).all(is_initial) {
-        doubt(context, Verdict::Valid, what.to_owned())
+        not_observed(what)
     } else {
         Verdict::Valid
     }

@@ -15,7 +15,7 @@ use crate::sort::SharedSort;
 use crate::spec::bank::{Accounts, BankOp};
 use crate::verdict::Verdict;
 
-/// Each transfer without an answer can double the work, so the search is only tried.
+/// Each transfer without an answer can double the work, so the search is only tried. The banks of a history share this time.
 const SEARCH_TIME: Duration = Duration::from_secs(2);
 
 /// `starts` are the possible initial balances. Returns `None` if they are not known exactly, or the search gives up.
@@ -24,9 +24,10 @@ pub(super) fn check(
     bank: &Bank,
     starts: &[Vec<Range>],
     allows_debt: bool,
+    banks: usize,
 ) -> Option<Verdict> {
     let calls = calls(context, bank, allows_debt);
-    let budget = context.budget.part(SEARCH_TIME);
+    let budget = context.budget.part(SEARCH_TIME.div_f64(banks as f64));
     let names: Vec<String> = (0..bank.accounts.len()).map(|account| bank.name(account).to_owned()).collect();
     let mut refuted = None;
     for start in starts {

@@ -2,6 +2,7 @@
 //! happened, plus some of those that were in flight. (`jepsen.checker/counter` only requires a sum between the minimum
 //! and the maximum.) This is weaker than a linearizable counter, whose reads must also agree with each other.
 
+pub(super) mod blindness;
 pub(super) mod rounding;
 mod subset_sum;
 
@@ -9,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::context::{Context, ResultBuilder, conclude, not_observed};
-use super::losses::{Holders, Losses, calm_from, doubt, is_recent};
+use super::losses::{Holders, Losses, calm_from, is_recent};
 use crate::budget::Stop;
 use crate::decode::Decoded;
 use crate::gap::Gap;
@@ -41,7 +42,8 @@ struct Read<'a> {
 
 pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result<CheckResult, Vec<Problem>> {
     let mut builder = ResultBuilder::new("counter");
-    let first = i128::from(first(context)?);
+    let initial = first(context)?;
+    let first = i128::from(initial);
     let reads = reads(&decoded.calls);
     builder.count("adds", decoded.calls.iter().filter(|call| is_add(call)).count());
     builder.count("reads", reads.iter().filter(|read| !is_add(read.call)).count());
@@ -97,17 +99,16 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
     });
     let is_empty = !last.is_empty() && last.values().all(|read| read.found == first && read.done != 0);
     let what = "whether additions were kept: the counter ends at its initial value, and only unanswered additions explain that";
-    let mut verdict = if is_empty { doubt(context, verdict, what.to_owned()) } else { verdict };
-    // Where random amounts are too many for the search, nearly every total within the bounds is a
-    // possible sum. Other amounts may leave wide gaps.
-    let has_dense_sums =
-        |read: &Read<'_>| context.history.conventions().draws_amounts && read.has_usual_amounts();
-    if bounded.iter().any(|read| is_last(read) && !has_dense_sums(read)) {
-        verdict = verdict.merge(out_of_budget(Stop::Ambiguous));
+    let mut verdict = if is_empty { verdict.merge(not_observed(what)) } else { verdict };
+    if verdict.is_valid() {
+        verdict = blindness::verdict(&decoded.calls, initial);
+    }
+    if verdict.is_valid() && bounded.iter().any(|read| is_last(read)) {
+        verdict = out_of_budget(Stop::Ambiguous);
     }
     let losses = losses(context, &decoded.calls, &reads, last.into_values(), first);
     let is_excused = losses.excused > 0;
-    let mut result = losses.add_to(context, builder.end("sums", verdict));
+    let mut result = losses.add_to(builder.end("sums", verdict));
     if is_excused {
         let largest = decoded.calls.iter().map(|call| call.op.amount.unsigned_abs()).max();
         result.counts.insert("largest addition", largest.unwrap_or(0));
@@ -248,10 +249,6 @@ impl Read<'_> {
             most += all.max(0);
         }
         (least, most)
-    }
-
-    fn has_usual_amounts(&self) -> bool {
-        self.may.keys().all(|amount| amount.unsigned_abs() <= AMOUNT_MAX)
     }
 
     /// Returns whether a selection of the in-flight additions explains the result; `None` if there are too many.

@@ -10,7 +10,7 @@ use crate::gap::Gap;
 use crate::history::Operation;
 use crate::history::accesses::{Access, accesses, elements};
 use crate::isolation::levels::{STRONGEST, implies};
-use crate::verdict::{CheckResult, LOST, PERHAPS_LATE, Verdict};
+use crate::verdict::{CheckResult, LOST, PERHAPS_LATE};
 use crate::workloads::Spec;
 
 /// Share of the acknowledged writes, in percent, from which excuses leave too little for a verdict.
@@ -114,7 +114,7 @@ impl Losses {
     }
 
     /// Adds the numbers to a result. It is not valid if nearly everything is excused.
-    pub(super) fn add_to(self, context: Context<'_>, mut result: CheckResult) -> CheckResult {
+    pub(super) fn add_to(self, mut result: CheckResult) -> CheckResult {
         let Losses { acknowledged, lost, perhaps_late, lacking, excused, span_ns } = self;
         result.counts.extend([("acknowledged", acknowledged), (LOST, lost), ("excused", excused)]);
         result.counts.extend((perhaps_late > 0).then_some((PERHAPS_LATE, perhaps_late)));
@@ -128,15 +128,10 @@ impl Losses {
         if is_excused {
             let what =
                 "whether writes were kept: unanswered requests would excuse the loss of nearly all of them";
-            result.verdict = doubt(context, result.verdict, what.to_owned());
+            result.verdict = result.verdict.merge(not_observed(what));
         }
         result
     }
-}
-
-/// Adds a doubt to the verdict, if the final reads were meant to show every write.
-pub(super) fn doubt(context: Context<'_>, verdict: Verdict, what: String) -> Verdict {
-    if context.history.conventions().reads_back { verdict.merge(not_observed(what)) } else { verdict }
 }
 
 /// One register, list, set or log.
@@ -252,7 +247,7 @@ pub(super) fn count(context: Context<'_>, results: &mut [CheckResult]) {
     let unseen = missing.iter().filter(|one| !one.is_elsewhere).count();
     if losses.acknowledged > 0 && (broken.is_some() || unseen > 0) {
         losses.add_missing(context, &missing);
-        *result = losses.add_to(context, result.clone());
+        *result = losses.add_to(result.clone());
     }
     Gap::UNORDERED_WRITES.add_to(result, unordered);
     if is_weak && context.history.spec().has_levels() && !context.history.may_diverge() {

@@ -120,7 +120,12 @@ pub(super) fn linearizable_counter(context: Context<'_>) -> Result<CheckResult, 
         return Ok(sums);
     }
     let state = counter::first(context)?;
-    named(context, &StartsAt { spec: TotalCounter, state }, decoded, &CounterNames)
+    let evidence = counter::blindness::verdict(&decoded.calls, state);
+    let mut result = named(context, &StartsAt { spec: TotalCounter, state }, decoded, &CounterNames)?;
+    if result.verdict.is_valid() {
+        result.verdict = evidence;
+    }
+    Ok(result)
 }
 
 /// Detects that a counter may have started with another value than 0.

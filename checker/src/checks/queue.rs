@@ -60,8 +60,7 @@ pub(super) fn check(context: Context<'_>, again: bool) -> Result<CheckResult, Ve
     let unexplained = unexplained
         .or_else(|| elements.unlikely_excuse(context, losses.excused))
         .filter(|_| verdict.is_valid());
-    Ok(losses
-        .add_to(context, builder.end("count of elements", unexplained.map_or(verdict, Verdict::unknown))))
+    Ok(losses.add_to(builder.end("count of elements", unexplained.map_or(verdict, Verdict::unknown))))
 }
 
 impl Elements {

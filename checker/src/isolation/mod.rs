@@ -11,6 +11,7 @@
 //! - [`mod@levels`] tells which levels these anomalies rule out.
 //! - [`weak`] checks the weak levels by their own definition, without a known version order.
 //! - `snapshots` checks prefix consistency, and guesses the part of the version order that is unknown.
+//! - `write_orders` searches that part if no guess has snapshot isolation.
 //! - `key_order` holds the part of real time that linearizable keys demand.
 //! - [`mod@serial`] searches small histories for any serial order, and `strict` all for one that keeps real time.
 //!
@@ -33,6 +34,7 @@ pub(crate) mod snapshots;
 pub(crate) mod strict;
 pub mod txns;
 pub mod weak;
+pub(crate) mod write_orders;
 mod wrong;
 
 pub use wrong::VersionAnomaly;

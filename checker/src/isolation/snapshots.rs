@@ -35,6 +35,11 @@ fn split(graph: &Graph, mask: Mask, to_start: Mask, budget: &Budget) -> Result<G
     builder.build(budget)
 }
 
+/// The graph for snapshot isolation, with the edges of process order and real time that `orders` has.
+pub(super) fn starts_and_commits(graph: &Graph, orders: Mask, budget: &Budget) -> Result<Graph, Stop> {
+    split(graph, WW | WR | RW | orders, WW | WR | PR | RT, budget)
+}
+
 /// Returns a cycle that violates prefix consistency: each of its anti-dependencies follows a read dependency.
 ///
 /// # Errors
@@ -64,7 +69,7 @@ pub(crate) fn commit_order(
 ) -> Result<Vec<u32>, Stop> {
     let mut pace = budget.pace();
     let (txns, nodes) = (number(graph.txns()), number(graph.nodes()));
-    let steps = split(graph, WW | WR | RW | orders, WW | WR | PR | RT, budget)?;
+    let steps = starts_and_commits(graph, orders, budget)?;
     let mut is_unordered = vec![false; graph.txns()];
     unordered.iter().for_each(|txn| is_unordered[*txn as usize] = true);
     // Lower is sooner: a step that is safe, a start that overlaps others, a commit against an anti-dependency.

@@ -6,7 +6,9 @@ use crate::imported_histories::load;
 
 /// Each call is its outcome, its fields in EDN, and its answer. The calls follow one another.
 fn verdict(level: Option<&'static str>, calls: &[(&str, &str, &str)]) -> &'static str {
-    let call = |(process, (outcome, fields, answer)): (usize, &(&str, &str, &str))| {
+    let call = |(at, (outcome, fields, answer)): (usize, &(&str, &str, &str))| {
+        // After an `info`, the same client goes on.
+        let process = if at > 0 && calls[at - 1].0 == "info" { at - 1 + calls.len() } else { at };
         format!(
             "{{:type :invoke :process {process} {fields}}}\n{{:type :{outcome} :process {process} {fields} {answer}}}\n"
         )
@@ -102,7 +104,8 @@ fn final_read_of_a_set_and_those_of_its_elements_replace_each_other() {
     let found = |read| ("ok", read, ":result true");
     for (end, right) in [
         (&[found(first), ("info", FINAL, "")][..], "unknown"),
-        (&[found(first), found(second), ("info", FINAL, "")], "valid"),
+        (&[found(first), found(second), ("info", FINAL, "")], "unknown"),
+        (&[("info", FINAL, ""), found(first), found(second)], "valid"),
         (&[found(first), ("info", second, ""), ("ok", FINAL, ":value [1 2]")], "valid"),
     ] {
         assert_eq!(verdict(None, &[&load, end].concat()), right, "{end:?}");
@@ -193,7 +196,7 @@ fn mark_of_final_reads_has_several_spellings() {
     for (mark, right) in [(":final 1", "unknown"), (r#":is_final "True""#, "unknown"), (":final 0", "valid")]
     {
         let last = format!("{READ} {mark}");
-        let calls = [("ok", ":f :write :value 1", ""), ("ok", READ, ":value 1"), ("info", &last, "")];
+        let calls = [("ok", ":f :write :value 1", ""), ("info", &last, ""), ("ok", READ, ":value 1")];
         assert_eq!(verdict(None, &calls), right, "{mark}");
     }
 }

@@ -199,3 +199,48 @@ fn order_that_nothing_tells_comes_with_a_flag() {
         imported_mappings::judge(&text, setting, Valid);
     }
 }
+
+/// Calls of Jepsen, one after the other: process, function, argument, and the rest of the completion.
+fn events(all: &[(u8, &str, &str, &str)]) -> String {
+    let call = |(process, f, asked, completion): &(u8, &str, &str, &str)| {
+        let call = format!(":process {process} :f {f}");
+        format!("{{{call} :type :invoke :value {asked}}}\n{{{call} :type {completion}}}\n")
+    };
+    all.iter().map(call).collect()
+}
+
+#[test]
+fn file_of_jepsen_needs_the_same_evidence() {
+    let writes = ["[1 7]", "[2 7]", "[3 7]"].map(|pair| ("0", "write", pair, pair));
+    let reads = [("1", "read", "[1 nil]", "[1 7]"), ("1", "read", "[2 nil]", "[2 7]")];
+    judge(&calls(&[&writes[..], &reads[..1]].concat()), Unknown("most of them were not read back"));
+    judge(&calls(&[&writes[..], &reads].concat()), Valid);
+
+    let added = [(0, ":add", "1", ":ok :value 1"), (1, ":read :final? true", "nil", ":ok :value [1]")];
+    let with = |more: &[(u8, &str, &str, &str)]| events(&[&added, more].concat());
+    let failed = (2, ":read :final? true", "nil", ":fail :error :timeout");
+    judge(&with(&[]), Valid);
+    judge(&with(&[failed, added[1]]), Unknown("let that client repeat it"));
+    judge(&with(&[failed, (2, ":read :final? true", "nil", ":ok :value [1]")]), Valid);
+    let late = (0, ":add", "2", ":ok :value 2");
+    judge(
+        &with(&[late, (1, ":read", "nil", ":ok :value [1]")]),
+        Unknown("no final read follows the write #2"),
+    );
+    judge(&with(&[late, (1, ":read", "nil", ":ok :value [1 2]")]), Valid);
+}
+
+#[test]
+fn error_that_only_reads_get_may_hide_a_lost_list() {
+    let text = |error_of_write: &str| {
+        events(&[
+            (0, ":txn", "[[:append :x 1]]", ":ok :value [[:append :x 1]]"),
+            (0, ":txn", "[[:r :x nil]]", ":fail :error :lost"),
+            (0, ":txn", "[[:append :y 3]]", error_of_write),
+            (0, ":txn", "[[:append :y 2]]", ":ok :value [[:append :y 2]]"),
+            (0, ":txn", "[[:r :y nil]]", ":ok :value [[:r :y [2]]]"),
+        ])
+    };
+    judge(&text(":fail :error :busy"), Unknown("the last read #1 has failed"));
+    judge(&text(":fail :error :lost"), Valid);
+}

@@ -210,7 +210,7 @@ fn missing_initial_value_is_suggested() {
     let with_first = |text: &str, first: Value| load(text).expect("reads").with_initial(first);
     judge(start, Unknown("set it with --initial 0"));
     judge(&start.replace(":value 0", ":value \"a\""), Unknown("set it with --initial '\"a\"'"));
-    compare("0", &with_first(start, json!(0)), Valid);
+    compare("0", &with_first(&(start.to_owned() + &calls(&[("1", "read", "nil", "3")])), json!(0)), Valid);
     compare("1", &with_first(start, json!(1)), Broken(Kind::PhantomValue));
     // If the initial value is written again, it is treated like any other value.
     let again = start.to_owned() + &calls(&[("2", "write", "0", "0"), ("2", "read", "nil", "0")]);
@@ -243,8 +243,8 @@ fn sums_that_no_additions_explain_are_anomalies() {
     let open = "{:process 0 :type :invoke :f :add :value 2} {:process 1 :type :invoke :f :add :value 5}
         {:process 0 :type :info :f :add} {:process 1 :type :info :f :add}\n";
     for found in 0..8 {
-        let found_text = found.to_string();
-        let text = calls(&[("2", "add", "0", "0")]) + open + &calls(&[("3", "read", "nil", &found_text)]);
+        let found_text = (100 + found).to_string();
+        let text = calls(&[("2", "add", "100", "100")]) + open + &calls(&[("3", "read", "nil", &found_text)]);
         let want = if [0, 2, 5, 7].contains(&found) { Valid } else { Broken(Kind::WrongTotal) };
         judge(&text, want);
     }

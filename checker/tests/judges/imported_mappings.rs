@@ -113,6 +113,44 @@ fn refusal_proposes_a_mapping_that_works() {
 }
 
 #[test]
+fn proposal_follows_the_values_and_not_the_order_of_the_fields() {
+    for [argument, answer] in
+        [[r#""input":{"value":@}"#, r#""output":{"value":@}"#], [r#""a":@"#, r#""b":@"#]]
+    {
+        let call = |(at, (who, f, slot, value)): (u32, (u8, &str, u8, u8))| {
+            let data = if f == "write" { argument } else { answer }.replace('@', &value.to_string());
+            let times = format!(r#""x":{},"y":{}"#, 100 * at, 100 * at + 150);
+            format!("{{\"slot\":{slot},\"u\":{who},\"m\":\"{f}\",{data},{times}}}\n")
+        };
+        let all = [
+            (1, "read", 1, 7),
+            (2, "write", 1, 7),
+            (3, "write", 2, 8),
+            (1, "write", 3, 9),
+            (2, "read", 2, 8),
+        ];
+        let text: String = (1..).zip(all).map(call).collect();
+        let why = load(&text, "").expect_err("a refusal");
+        let proposed = why.lines().find(|line| line.starts_with("  --map ")).expect(&why);
+        judge(&text, &proposed.replace("--map ", ""), Valid);
+    }
+}
+
+#[test]
+fn files_of_one_layout_get_one_proposal() {
+    let folder = tempfile::tempdir().unwrap();
+    let lines =
+        [r#"{"u":1,"m":"read","b":7,"x":300,"y":400}"#, r#"{"u":2,"m":"write","a":7,"x":100,"y":200}"#];
+    let files = ["reader.jsonl", "writer.jsonl"].map(|name| folder.path().join(name));
+    files.iter().zip(lines).for_each(|(file, line)| std::fs::write(file, line).unwrap());
+    for file in &files {
+        let budget = checker::budget::Budget::endless();
+        let why = Mapping::default().read_among(file, &files, &budget).map(drop).unwrap_err().to_string();
+        assert!(why.contains("--map process=u --map function=m --map value=a --map result=b"), "{why}");
+    }
+}
+
+#[test]
 fn assumptions_and_unread_fields_are_named() {
     let text = "client,op,val,status,start,end,host\n1,SET,1,done,1,2,a\n2,GET,1,done,3,4,b\n";
     let history = load(text, "").expect("reads");

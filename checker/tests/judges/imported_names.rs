@@ -91,7 +91,7 @@ fn queue_that_ends_empty_must_have_given_out_everything() {
         judge(&(calls(&two) + found), Broken(LostElement));
         judge(&(calls(&one) + &calls(&two) + found), Valid);
     }
-    judge(&(calls(&one) + &refused), Valid);
+    judge(&(calls(&one) + &refused), Unknown("the last read #3 has failed"));
     // The element may have gone to a consumer that timed out, but only one.
     let timed_out = "{:process 5 :type :invoke :f :dequeue} {:process 5 :type :info :f :dequeue}\n";
     judge(&(timed_out.to_owned() + &calls(&two) + &drain), Valid);

@@ -185,10 +185,10 @@ fn large_additions_show_a_doubled_one() {
 }
 
 #[test]
-fn bounds_replace_the_exact_sums_only_where_these_are_dense() {
+fn total_that_many_unanswered_additions_explain_is_unknown() {
     for (most, open, verdict, bounded) in [
-        (1_000_000, 50, "valid", None),
-        (1_000_000, 300, "valid", Some(&1)),
+        (1_000_000, 50, "unknown", None),
+        (1_000_000, 300, "unknown", Some(&1)),
         (1 << 50, 60, "unknown", Some(&1)),
     ] {
         let result = &large_additions(0..=most, open, None).results[0];

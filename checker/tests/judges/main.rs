@@ -38,6 +38,7 @@ mod refusals;
 mod register_transactions;
 #[path = "../../../tests/skip.rs"]
 mod skip;
+mod snapshots;
 mod soundness;
 mod stores;
 #[path = "../support/mod.rs"]

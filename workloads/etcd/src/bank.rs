@@ -2,16 +2,21 @@
 //!
 //! Every account starts with the same balance, represented by an absent key. A transfer reads two accounts, and writes
 //! both if neither has changed. Transfers that would overdraw an account are not executed.
+//!
+//! Many unanswered transfers would explain any balances, so after some of them the load moves on to a new bank.
 
 use super::{Completion, Definition, Invocation, Phase, Space, Workload, list, operations, request};
+use crate::Generator;
 use crate::driver::{Client, DriverError, revision};
-use crate::seeded::Seeded;
-use generator::{Purpose, Shape, Source, Weights, rng};
+use generator::{OPEN_TRANSFERS_MAX, Purpose, Shape, Source, Weights, rng};
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::response_op::Response;
 use proto::mvccpb::KeyValue;
 use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// etcd's default limit for the operations of a transaction.
 const RANGES_MAX: usize = 128;
@@ -25,14 +30,24 @@ pub(crate) const DEFINITION: Definition = Definition {
     lasts: false,
     processes_min: 1,
     online: None,
-    operations: |setup| operations(Bank::new(setup.space), setup.seed),
+    operations: |setup| operations(Bank::new(setup.space, shape()), setup.seed),
 };
 
 /// The workload.
 #[derive(Clone, Debug)]
 pub struct Bank {
-    pub(crate) space: Space,
-    pub(crate) shape: Shape,
+    space: Space,
+    shape: Shape,
+    /// Number of unanswered transfers in all banks.
+    unanswered: Arc<AtomicUsize>,
+}
+
+/// Draws the operations, each with the number of its bank.
+pub struct Teller {
+    source: Source,
+    rng: ChaCha8Rng,
+    unanswered: Arc<AtomicUsize>,
+    bank: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +57,8 @@ pub enum BankOp {
         /// Whether to use one range.
         whole: bool,
     },
+    /// A final read of a later bank. It names the initial balance, since such a bank may have had no other read.
+    Closing,
     Transfer {
         from: usize,
         to: usize,
@@ -55,45 +72,64 @@ pub(crate) fn shape() -> Shape {
 
 impl Bank {
     /// Creates the workload with its keys in `space`.
-    pub fn new(space: Space) -> Bank {
-        Bank { space, shape: shape() }
+    pub(crate) fn new(space: Space, shape: Shape) -> Bank {
+        Bank { space, shape, unanswered: Arc::default() }
+    }
+}
+
+impl Generator for Teller {
+    type Op = (usize, BankOp);
+
+    fn next(&mut self) -> Self::Op {
+        self.bank = self.unanswered.load(Ordering::Relaxed) / OPEN_TRANSFERS_MAX;
+        let op = match self.source.transfer(&mut self.rng) {
+            Some((from, to, amount)) => BankOp::Transfer { from, to, amount },
+            None => BankOp::Read { whole: self.rng.random() },
+        };
+        (self.bank, op)
+    }
+
+    fn final_reads(&self) -> Vec<Self::Op> {
+        let of_first = [true, false].map(|whole| (0, BankOp::Read { whole }));
+        of_first.into_iter().chain((1..=self.bank).map(|bank| (bank, BankOp::Closing))).collect()
     }
 }
 
 impl Workload for Bank {
-    type Op = BankOp;
-    type Generator = Seeded<Self::Op>;
+    type Op = (usize, BankOp);
+    type Generator = Teller;
 
-    fn generator(&self, seed: u64) -> Self::Generator {
-        Seeded {
-            source: Source::new(self.shape.clone()),
-            rng: rng(seed, Purpose::Bank),
-            next: |source, rng| match source.transfer(rng) {
-                Some((from, to, amount)) => BankOp::Transfer { from, to, amount },
-                None => BankOp::Read { whole: rng.random() },
-            },
-            final_reads: |_| vec![BankOp::Read { whole: true }, BankOp::Read { whole: false }],
-        }
+    fn generator(&self, seed: u64) -> Teller {
+        let source = Source::new(self.shape.clone());
+        Teller { source, rng: rng(seed, Purpose::Bank), unanswered: Arc::clone(&self.unanswered), bank: 0 }
     }
 
-    fn invocation(&self, op: &BankOp) -> Invocation {
+    fn invocation(&self, (bank, op): &Self::Op) -> Invocation {
+        let key = (*bank > 0).then(|| format!("bank-{}", bank + 1));
         match op {
-            BankOp::Read { .. } => Invocation { f: "read", key: None, value: Value::Null },
+            BankOp::Read { .. } => Invocation { f: "read", key, value: Value::Null },
+            BankOp::Closing => {
+                Invocation { f: "read", key, value: json!({"initial": initial(&self.shape), "final": true}) }
+            }
             BankOp::Transfer { from, to, amount } => {
                 let value = json!({"from": account(*from), "to": account(*to), "amount": amount});
-                Invocation { f: "transfer", key: None, value }
+                Invocation { f: "transfer", key, value }
             }
         }
     }
 
-    async fn execute(&self, op: &BankOp, client: &mut Client) -> Completion {
-        match *op {
-            BankOp::Read { whole } => match self.read(whole, client).await {
+    async fn execute(&self, (bank, op): &Self::Op, client: &mut Client) -> Completion {
+        let later = Space::new(self.space.prefix(), &(bank + 1).to_string());
+        let accounts = Accounts { space: if *bank == 0 { &self.space } else { &later }, shape: &self.shape };
+        let BankOp::Transfer { from, to, amount } = *op else {
+            return match accounts.read(*op != BankOp::Read { whole: false }, client).await {
                 Ok((value, rev)) => Completion::Ok(value, Some(rev)),
                 Err(error) => error.of_read(),
-            },
-            BankOp::Transfer { from, to, amount } => self.transfer((from, to), amount, client).await,
-        }
+            };
+        };
+        let completion = accounts.transfer((from, to), amount, client).await;
+        self.unanswered.fetch_add(usize::from(matches!(completion, Completion::Info(_))), Ordering::Relaxed);
+        completion
     }
 }
 
@@ -107,12 +143,18 @@ fn balance(kvs: &[KeyValue], initial: i64) -> Result<(i64, i64), DriverError> {
     Ok((super::number(&kv.value)?, kv.mod_revision))
 }
 
-impl Bank {
-    /// The balance of a new account. It does not cover two of the largest transfers.
-    fn initial(&self) -> i64 {
-        self.shape.amount * 5 / 3
-    }
+/// The balance of a new account. It does not cover two of the largest transfers.
+fn initial(shape: &Shape) -> i64 {
+    shape.amount * 5 / 3
+}
 
+/// The keys of one bank.
+struct Accounts<'a> {
+    space: &'a Space,
+    shape: &'a Shape,
+}
+
+impl Accounts<'_> {
     /// Reads the balances of some accounts at a single revision.
     async fn balances(
         &self,
@@ -128,14 +170,14 @@ impl Bank {
         let mut balances = Vec::new();
         for response in &answer.responses {
             let Some(Response::ResponseRange(range)) = &response.response else { return Err(malformed()) };
-            balances.push(balance(&range.kvs, self.initial())?);
+            balances.push(balance(&range.kvs, initial(self.shape))?);
         }
         Ok((balances, revision(answer.header.as_ref())?))
     }
 
     async fn read(&self, whole: bool, client: &mut Client) -> Result<(Value, i64), DriverError> {
         let mut found: Map<String, Value> =
-            (0..self.shape.accounts()).map(|number| (account(number), json!(self.initial()))).collect();
+            (0..self.shape.accounts()).map(|number| (account(number), json!(initial(self.shape)))).collect();
         if !whole && found.len() <= RANGES_MAX {
             let accounts: Vec<usize> = (0..self.shape.accounts()).collect();
             let (balances, rev) = self.balances(&accounts, client).await?;
@@ -144,7 +186,8 @@ impl Bank {
             }
             return Ok((found.into(), rev));
         }
-        let answer = client.range(request::range(self.space.prefix(), self.space.end())).await?;
+        // The keys of later banks begin with a digit, and so come before all accounts.
+        let answer = client.range(request::range(&self.space.key("a"), self.space.end())).await?;
         for kv in &answer.kvs {
             let name = self.space.strip(&kv.key)?;
             found.insert(name, json!(super::number(&kv.value)?));
@@ -163,7 +206,7 @@ impl Bank {
         if source < amount {
             return Completion::failed("funds", "the account holds less");
         }
-        let unchanged = |number, revision| list::unchanged(&self.space, &account(number), revision);
+        let unchanged = |number, revision| list::unchanged(self.space, &account(number), revision);
         let put = |number, balance| request::put(&self.space.key(&account(number)), balance);
         let compare = vec![unchanged(from, source_mod), unchanged(to, target_mod)];
         match request::put_if(client, compare, vec![put(from, source - amount), put(to, target + amount)])

@@ -127,7 +127,7 @@ impl WorkloadName {
             WorkloadName::Register => operations(Register { space, shape: adjust(register::shape()) }, seed),
             WorkloadName::Append => operations(Append { space, shape: adjust(append::shape()) }, seed),
             WorkloadName::Txn => operations(Txn { space, shape: adjust(txn::shape()) }, seed),
-            WorkloadName::Bank => operations(Bank { space, shape: adjust(bank::shape()) }, seed),
+            WorkloadName::Bank => operations(Bank::new(space, adjust(bank::shape())), seed),
             WorkloadName::Api => api::operations_in(setup, scope),
             other => (other.definition().operations)(setup),
         }

@@ -18,6 +18,7 @@ pub use names::protocol_name;
 pub use operation::{Completion, Invocation};
 pub use rng::{Purpose, rng};
 pub use schedule::{Rate, due_ns};
+pub use shape::OPEN_TRANSFERS_MAX;
 pub use shape::Shape;
 pub use shape::Weights;
 pub use source::Act;

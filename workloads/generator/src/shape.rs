@@ -3,6 +3,10 @@
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
+/// A bank gets new accounts when so many of its transfers have no outcome. More of them might explain a lost or doubled transfer, and
+/// the checker could no longer try all their selections for each read.
+pub const OPEN_TRANSFERS_MAX: usize = 12;
+
 /// The order in which a generator draws its random numbers. Released seeds fix both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Draws {

@@ -26,6 +26,7 @@ mod finding;
 mod growth;
 mod images;
 mod kinds;
+mod known_bugs;
 mod memory;
 mod message_profile;
 mod novelty;
@@ -88,6 +89,7 @@ impl Search {
     /// If the flags or the store's files need a change. Other failures are in the outcome.
     pub fn run(mut self, outcome: &mut Outcome) -> Result<(), Failure> {
         let start = Instant::now();
+        self.keep_known_bugs_out_of_rounds();
         outcome.accepted = Accepted::of(&self.request)?;
         outcome.accepted.note_gap(&mut self.space);
         let memory = self.memory.as_deref();
@@ -105,6 +107,7 @@ impl Search {
             }
             Err(usage @ Failure::Usage(_)) => return Err(usage),
         };
+        self.test_known_bugs(outcome);
         // A probe may have shown that the store cannot get a family.
         outcome.named = Required::of(&self.space);
         outcome.learnt = profile.describe();

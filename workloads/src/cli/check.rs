@@ -250,7 +250,7 @@ fn judge_files(
         let begun = Instant::now();
         let budget = budget();
         let alive = Alive::new(format!("reading {}", file.display()));
-        let read = mapping.read(file, &budget);
+        let read = mapping.read_among(file, &files, &budget);
         drop(alive);
         let result = match read {
             Ok((form, history)) => {

@@ -97,7 +97,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
             builder.count(name, (latencies[at] / 1_000_000) as usize);
         }
     }
-    Ok(losses.add_to(context, builder.end("final reads", findings.verdict())))
+    Ok(losses.add_to(builder.end("final reads", findings.verdict())))
 }
 
 impl<'a> Set<'a> {

@@ -6,9 +6,11 @@ use super::findings::{Findings, Known};
 use super::{Transactions, Unordered};
 use crate::budget::Stop;
 use crate::history::OpId;
+use crate::isolation::graph::Graph;
 use crate::isolation::key_order::KeyOrder;
 use crate::isolation::lists::Versions;
-use crate::isolation::txns::{ListAccess, Lists, Txn, Txns};
+use crate::isolation::txns::{ListAccess, Lists, Txn, Txns, number};
+use crate::isolation::write_orders::Write;
 use crate::isolation::{VersionAnomaly, dependencies, list_sessions};
 use crate::verdict::CheckResult;
 
@@ -67,6 +69,16 @@ impl Transactions for Lists {
         findings.add_middle_levels(&explain, &graph, known)?;
         findings.add_key_order(&explain, &graph, || KeyOrder::of_lists(self, &versions))?;
         Ok((known != Known::All).then_some(Unordered { txns, graph }))
+    }
+
+    fn writes(&self, context: Context<'_>) -> Result<(Graph, Vec<Vec<Write>>), Stop> {
+        let versions = Versions::new(self, context.budget)?;
+        let unread = |key| {
+            let writers = versions.list(self, key).unseen.iter();
+            writers.map(|&writer| Write { key, writer, readers: Vec::new() }).collect()
+        };
+        let writes = (0..number(self.txns.keys.len())).map(unread).collect();
+        Ok((dependencies::of_lists(self, &versions, context.budget)?, writes))
     }
 
     fn with_unanswered_aborted(&self) -> Lists {

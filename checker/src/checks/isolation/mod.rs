@@ -10,6 +10,7 @@ mod lists;
 mod order;
 mod registers;
 mod revisions;
+mod snapshots;
 
 use super::context::Context;
 use crate::budget::Stop;
@@ -17,6 +18,7 @@ use crate::isolation::graph::{Graph, PR, RT};
 use crate::isolation::levels::{self, STRONGEST, STRONGEST_OF_SESSIONS, implies};
 use crate::isolation::snapshots::commit_order;
 use crate::isolation::txns::{Txn, Txns};
+use crate::isolation::write_orders::Write;
 use crate::options::Options;
 use crate::verdict::{AnomalyKind, CheckResult, Progress};
 use findings::{DIRTY, Findings};
@@ -36,6 +38,9 @@ trait Transactions: Sized {
 
     /// Returns the transactions with a known version order: unordered writes follow the `ranks` of their transactions.
     fn in_order(&self, context: Context<'_>, ranks: &[u32]) -> Result<Self, Stop>;
+
+    /// Returns the dependencies that hold at every level, and the writes of each key that they may leave unordered.
+    fn writes(&self, context: Context<'_>) -> Result<(Graph, Vec<Vec<Write>>), Stop>;
 
     /// Returns the transactions as if all with an unknown outcome had failed.
     fn with_unanswered_aborted(&self) -> Self;
@@ -58,9 +63,12 @@ fn check(context: Context<'_>, transactions: &impl Transactions) -> CheckResult 
     let examined = transactions.examine(context, &mut findings).and_then(|unordered| {
         if let Some(unordered) = unordered
             && findings.leave_open(asked)
-            && holds_in_a_guessed_order(context, transactions, &unordered, &findings, asked)?
         {
-            findings.complete.push(asked);
+            if holds_in_a_guessed_order(context, transactions, &unordered, &findings, asked)? {
+                findings.complete.push(asked);
+            } else {
+                snapshots::decide(context, transactions, &unordered.txns, &mut findings, asked)?;
+            }
         }
         let txns = transactions.txns();
         if findings.rule_out(DIRTY) && txns.all().any(|txn| !txns.span(txn).committed()) {
@@ -101,13 +109,23 @@ fn holds_in_a_guessed_order(
         tried.push(orders);
         let returned = |txn| transactions.txns().span(txn).returned;
         let ranks = commit_order(&unordered.graph, orders, &unordered.txns, returned, context.budget)?;
-        let mut findings = Findings::new(transactions.has_real_time());
-        transactions.in_order(context, &ranks)?.examine(context, &mut findings)?;
-        if findings.prove(level) {
+        if holds_in_order(context, transactions, &ranks, level)? {
             return Ok(true);
         }
     }
     Ok(false)
+}
+
+/// Whether the level holds if the unordered writes follow the `ranks` of their transactions.
+fn holds_in_order(
+    context: Context<'_>,
+    transactions: &impl Transactions,
+    ranks: &[u32],
+    level: &str,
+) -> Result<bool, Stop> {
+    let mut findings = Findings::new(transactions.has_real_time());
+    transactions.in_order(context, ranks)?.examine(context, &mut findings)?;
+    Ok(findings.prove(level))
 }
 
 /// Adds the results of checks that only the strongest level demands, to the result of the isolation check. At any

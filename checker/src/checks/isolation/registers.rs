@@ -17,6 +17,7 @@ use crate::isolation::levels::{names, rules_out};
 use crate::isolation::registers::{RegisterAccess, Registers, Versions};
 use crate::isolation::txns::Txns;
 use crate::isolation::weak::{RequiredOrder, Sessions};
+use crate::isolation::write_orders::Write;
 use crate::isolation::{VersionAnomaly, dependencies};
 use crate::verdict::CheckResult;
 
@@ -106,6 +107,21 @@ impl Transactions for Registers {
         }
         order::find(findings, &explain, self, &versions);
         Ok(Some(Unordered { txns, graph }))
+    }
+
+    fn writes(&self, context: Context<'_>) -> Result<(Graph, Vec<Vec<Write>>), Stop> {
+        let versions = Versions::new(self, context.budget)?;
+        let mut keys: Vec<Vec<Write>> = self.txns.keys.iter().map(|_| Vec::new()).collect();
+        for version in versions.versions.iter().filter(|version| version.last) {
+            if let Some(writer) = version.writer.filter(|writer| versions.happened[*writer as usize]) {
+                keys[version.key as usize].push(Write {
+                    key: version.key,
+                    writer,
+                    readers: version.readers.clone(),
+                });
+            }
+        }
+        Ok((dependencies::of_registers(self, &versions, context.budget)?, keys))
     }
 
     fn with_unanswered_aborted(&self) -> Registers {

@@ -4,11 +4,12 @@
 //! the last read, if that began after the last fault and cannot lag or shows the value. A write that a later one has replaced
 //! needs none.
 //!
-//! A run reads everything back through every node. Nothing makes a user's own program do that, so its file must show it.
+//! A run reads everything back through every node. Nothing makes another recorder do that, so its file must show it.
 
 mod objects;
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
@@ -24,6 +25,9 @@ use crate::workloads::Spec;
 use objects::{Deliveries, LastReads, Object};
 pub(super) use objects::{keys, values};
 
+/// A history of transactions with so few writes is an example of a level of isolation, and no test of what a store keeps.
+const EXAMPLE_WRITES_MAX: usize = 16;
+
 /// Reads whose meaning the checks cannot tell from the history alone.
 #[derive(Default)]
 pub(crate) struct OddReads {
@@ -31,8 +35,10 @@ pub(crate) struct OddReads {
     pub(crate) absences: BTreeSet<OpId>,
     /// Reads that stand for all keys, in order of invocation.
     pub(crate) scans: Vec<OpId>,
-    /// Whether a user's own program has chosen the reads. Those after its last write then count as its attempt to read everything back.
-    pub(crate) are_of_user: bool,
+    /// Whether the history must show that its writes were read back. The reads after its last write then count as that attempt.
+    pub(crate) are_due: bool,
+    /// Failed reads whose error may hide a lost object, wherever they stand.
+    pub(crate) suspects: BTreeSet<OpId>,
 }
 
 #[derive(Default)]
@@ -56,6 +62,7 @@ enum Doubt {
     LastReadIsScan(OpId),
     Unrepeated(OpId),
     NoFinalRead(String),
+    AfterFinalRead(OpId),
 }
 
 impl Doubt {
@@ -81,6 +88,11 @@ impl Doubt {
                 "the final read {read} has no answer, and its client may be the only one to ask its node; let that client repeat it until \
                  it succeeds"
             ),
+            Doubt::AfterFinalRead(write) => {
+                format!(
+                    "no final read follows the write {write}, and other reads may lag; stop writing before the final reads"
+                )
+            }
             Doubt::NoFinalRead(key) if key.is_empty() => {
                 "no final read follows them; read again after the last write".to_owned()
             }
@@ -103,7 +115,8 @@ pub(super) fn judge<'a>(
         let unread: usize = missing.values().sum();
         Gap::UNREAD_WRITES.add_to(result, unread);
         result.counts.insert(Gap::ALL_WRITES, writes as u64);
-        if needs_most && 2 * unread > writes {
+        let is_example = context.history.spec().has_levels() && writes <= EXAMPLE_WRITES_MAX;
+        if needs_most && !is_example && 2 * unread > writes {
             result.verdict = not_observed(
                 "whether writes were kept: most of them were not read back; read every key after the last write and the last fault",
             );
@@ -136,10 +149,10 @@ impl<'a> Receipts<'a> {
 
         let last_write =
             objects.values().filter_map(|object| object.writes.last()).map(|write| write.invoked).max();
-        let is_closing = |read: &&Operation| odd.are_of_user && Some(read.invoked) > last_write;
+        let is_closing = |read: &&Operation| odd.are_due && Some(read.invoked) > last_write;
         let closing_scan = odd.scans.last().map(|id| history.operation(*id)).filter(is_closing);
 
-        let mut receipts = Receipts { needs_most: odd.are_of_user, ..Receipts::default() };
+        let mut receipts = Receipts { needs_most: odd.are_due, ..Receipts::default() };
         for (key, object) in &objects {
             let changing = || object.writes.iter().copied().filter(|write| changes(spec, write));
             let overwrite = changing().rfind(|write| replaces(spec, write));
@@ -150,6 +163,12 @@ impl<'a> Receipts<'a> {
                 !spec.is_counter()
                     && values(history, write, key, false).last().is_some_and(|last| shown.contains(last))
             };
+            // A read that overlaps a write is its receipt if it shows the value.
+            let last_read = object.reads.answered_final.or(object.reads.ordinary);
+            let last_read = last_read.filter(|read| !is_queue && is_late(read));
+            let last_found: LazyCell<FxHashSet<i64>, _> = LazyCell::new(|| {
+                last_read.into_iter().flat_map(|read| values(history, read, key, true)).collect()
+            });
             let mut missing = 0;
             for &write in &object.writes {
                 let is_change = changes(spec, write);
@@ -164,9 +183,10 @@ impl<'a> Receipts<'a> {
                 receipts.note(write, drain.or(unanswered.map(Doubt::Unanswered)).or(scan.map(Doubt::Scan)));
 
                 let needs_receipt = is_change && !overwrite.is_some_and(|later| follows(later, write));
-                if needs_receipt && odd.are_of_user {
+                if needs_receipt && odd.are_due {
                     let failed =
-                        reads.failed.filter(is_closing).and_then(|read| reads.without_answer(read, write));
+                        reads.failed.filter(|read| is_closing(read) || odd.suspects.contains(&read.id));
+                    let failed = failed.and_then(|read| reads.without_answer(read, write));
                     let scan = closing_scan.and_then(|scan| reads.without_answer(scan, write));
                     let unrepeated = object.unrepeated.values().find(|read| follows(read, write));
                     receipts.note(write, failed.map(Doubt::LastReadFailed));
@@ -178,7 +198,11 @@ impl<'a> Receipts<'a> {
                     read.is_some_and(|read| !is_queue && follows(read, write))
                         && shown.as_ref().is_none_or(|shown| shows(write, shown))
                 };
-                missing += usize::from(needs_receipt && !has_receipt());
+                let is_seen = || {
+                    last_read.is_some_and(|read| read.returned() > Some(write.invoked))
+                        && shows(write, &last_found)
+                };
+                missing += usize::from(needs_receipt && !has_receipt() && !is_seen());
             }
             let is_read = |write| object.reads.answered_final.is_some_and(|read| follows(read, write));
             if needs_finals
@@ -186,6 +210,11 @@ impl<'a> Receipts<'a> {
                 && let Some(first) = changing().next()
             {
                 receipts.note(first, Some(Doubt::NoFinalRead(key.to_string())));
+            }
+            if odd.are_due && is_eventual {
+                let late = unshown_after_marks(history, key, object);
+                late.into_iter()
+                    .for_each(|write| receipts.note(write, Some(Doubt::AfterFinalRead(write.id))));
             }
             receipts.missing.extend((missing > 0).then(|| (key.clone(), missing)));
         }
@@ -199,6 +228,22 @@ impl<'a> Receipts<'a> {
             self.doubt = Some((write.id, doubt));
         }
     }
+}
+
+/// Returns the first write to an eventually consistent object that its marked reads do not follow, and that no last read shows.
+fn unshown_after_marks<'a>(history: &History, key: &str, object: &Object<'a>) -> Option<&'a Operation> {
+    let spec = history.spec();
+    let marked = object.reads.answered_final.filter(|read| history.is_final(read))?;
+    let last_reads = [marked].into_iter().chain(object.reads.ordinary).filter(|read| read.f == "read");
+    let shown: FxHashSet<i64> = last_reads.flat_map(|read| values(history, read, key, true)).collect();
+    let is_shown = |write| {
+        !spec.is_counter() && values(history, write, key, false).iter().all(|value| shown.contains(value))
+    };
+    object
+        .writes
+        .iter()
+        .copied()
+        .find(|write| changes(spec, write) && !follows(marked, write) && !is_shown(write))
 }
 
 impl LastReads<'_> {

@@ -1,13 +1,14 @@
 //! Sorts the acknowledged writes and the last reads of a history by their object.
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
 use crate::decode::{self, Refusal, found_empty};
 use crate::history::clients::client;
-use crate::history::{History, OpId, Operation, accesses, text};
+use crate::history::{History, Moment, OpId, Operation, accesses, text};
 use crate::workloads::Spec;
 
 const READS: [&str; 4] = ["read", "get", "contains", "range"];
@@ -55,6 +56,33 @@ impl<'a> Object<'a> {
     }
 }
 
+/// Tells which processes are one client. After an `info`, Jepsen raises the number of a process by the number of clients.
+struct Clients {
+    /// There are at least so many.
+    count: u64,
+    first_calls: FxHashMap<Option<u64>, Moment>,
+}
+
+impl Clients {
+    fn of(history: &History) -> Clients {
+        let calls = history.operations();
+        let first_info = calls.iter().filter(|call| call.is_info()).filter_map(Operation::ended).min();
+        let earlier = calls.iter().take_while(|call| first_info.is_none_or(|end| call.invoked < end));
+        Clients {
+            count: earlier.filter_map(|call| client(call.process)).max().map_or(1, |last| last + 1),
+            first_calls: calls.iter().rev().map(|call| (client(call.process), call.invoked)).collect(),
+        }
+    }
+
+    /// Whether the process of `later` has taken the place of that of `open`.
+    fn continues(&self, open: &Operation, later: &Operation) -> bool {
+        let [old, new] = [open, later].map(|call| client(call.process));
+        open.is_info()
+            && old.is_some_and(|old| new >= Some(old + self.count))
+            && open.ended().is_some_and(|end| end < self.first_calls[&new])
+    }
+}
+
 /// `finals` are final reads without a mark, and `absences` are failed reads that count as answered.
 pub(super) fn objects<'a>(
     history: &'a History,
@@ -63,6 +91,7 @@ pub(super) fn objects<'a>(
 ) -> FxHashMap<Cow<'a, str>, Object<'a>> {
     let spec = history.spec();
     let totals = spec.is_counter().then(|| decode::totals(history));
+    let clients = LazyCell::new(|| Clients::of(history));
     let mut objects = FxHashMap::<_, Object<'_>>::default();
     for operation in history.operations() {
         // One element says nothing about the rest of its queue.
@@ -87,10 +116,13 @@ pub(super) fn objects<'a>(
             let object = objects.entry(key).or_default();
             if is_read {
                 note(&mut object.reads);
-                if is_final && is_answered {
-                    object.unrepeated.remove(&client(operation.process));
-                } else if is_final {
-                    object.unrepeated.insert(client(operation.process), operation);
+                if is_final {
+                    let mut earlier = object.unrepeated.iter();
+                    let repeated = earlier.find(|(_, read)| clients.continues(read, operation));
+                    object.unrepeated.remove(&repeated.map_or(client(operation.process), |(of, _)| *of));
+                    object
+                        .unrepeated
+                        .extend((!is_answered).then_some((client(operation.process), operation)));
                 }
                 if matches!(spec, Spec::Log | Spec::Members) {
                     note(object.by_part.entry(part(history, operation)).or_default());

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::fs::{File, Metadata};
 use std::io::{self, BufRead, BufReader, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::super::file::{ReadError, ReadErrorKind};
 use super::super::{Header, History, Reader};
@@ -24,6 +24,8 @@ use crate::text_file::{decoded, unsupported};
 const BUFFER_BYTES: usize = 1 << 18;
 /// Number of bytes from which a mapping is proposed.
 const HEAD_BYTES: u64 = 1 << 15;
+/// Number of files from which the mapping for a folder is proposed.
+const SAMPLED_FILES_MAX: usize = 16;
 const STDIN: &str = "-";
 const GZIP: &[u8] = &[0x1f, 0x8b];
 const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
@@ -98,6 +100,19 @@ impl Mapping {
     /// # Errors
     /// [`ReadError`] as for [`read_within`]. If other names of fields might help, its text ends with a mapping to try.
     pub fn read(&self, path: &Path, budget: &Budget) -> Result<(Form, History), ReadError> {
+        self.read_among(path, &[], budget)
+    }
+
+    /// Reads one of several `files` like [`Mapping::read`]. Files of one layout get the same mapping to try.
+    ///
+    /// # Errors
+    /// [`ReadError`] as for [`Mapping::read`].
+    pub fn read_among(
+        &self,
+        path: &Path,
+        files: &[PathBuf],
+        budget: &Budget,
+    ) -> Result<(Form, History), ReadError> {
         let file = path.metadata();
         if file.as_ref().is_ok_and(Metadata::is_dir) && is_etcd_report(path) {
             let history = without_mapping(etcd::read(path, |file| open(file, budget))?, self);
@@ -105,14 +120,14 @@ impl Mapping {
         }
         if path == Path::new(STDIN) || file.as_ref().is_ok_and(|file| !file.is_file() && !file.is_dir()) {
             // A pipe can be read only once.
-            return read_once(open(path, budget)?, path, self);
+            return read_once(open(path, budget)?, path, self, &[]);
         }
         // Nearly all files have their events in order, so first try without keeping them in memory for sorting.
         match read_text(open(path, budget)?, path, Lines::AsTheyStand, self) {
             Ok(Some(read)) => Ok(read),
-            Ok(None) => read_once(open(path, budget)?, path, self),
+            Ok(None) => read_once(open(path, budget)?, path, self, files),
             Err(error) => Err(match open(path, budget).and_then(|mut input| head(&mut input, path)) {
-                Ok(head) => with_proposal(error, &head, self),
+                Ok(head) => with_proposal(error, &head, self, files),
                 Err(_) => error,
             }),
         }
@@ -147,7 +162,7 @@ impl Mapping {
         for (file, path) in paths.iter().enumerate() {
             let (form, text) = text(open(path, budget)?, path, self)?;
             if !matches!(form, Form::Edn | Form::Json) {
-                return read_once(concatenated(paths, budget)?, first, self);
+                return read_once(concatenated(paths, budget)?, first, self, &[]);
             }
             first_form.get_or_insert(form);
             let events = EventReader::new(text, path, notation(form), self);
@@ -186,14 +201,19 @@ fn concatenated<'a>(paths: &[&Path], budget: &'a Budget) -> Result<Box<dyn Read 
 /// # Errors
 /// [`ReadError`] with the line, if the input cannot be read or parsed.
 pub fn read_plain(input: impl Read, path: &Path) -> Result<(Form, History), ReadError> {
-    read_once(input, path, &Mapping::default())
+    read_once(input, path, &Mapping::default(), &[])
 }
 
-fn read_once(mut input: impl Read, path: &Path, mapping: &Mapping) -> Result<(Form, History), ReadError> {
+fn read_once(
+    mut input: impl Read,
+    path: &Path,
+    mapping: &Mapping,
+    files: &[PathBuf],
+) -> Result<(Form, History), ReadError> {
     let head = head(&mut input, path)?;
     match read_text(head.as_slice().chain(input), path, Lines::InAnyOrder, mapping) {
         Ok(read) => Ok(read.expect("lines in any order are put in order")),
-        Err(error) => Err(with_proposal(error, &head, mapping)),
+        Err(error) => Err(with_proposal(error, &head, mapping, files)),
     }
 }
 
@@ -203,21 +223,32 @@ fn head(input: &mut impl Read, path: &Path) -> Result<Vec<u8>, ReadError> {
     read.map(|_| head).map_err(|error| ReadError::new(path, 0, ReadErrorKind::Io(error)))
 }
 
-/// Adds a mapping to try to the refusal of a file that begins with `head`.
-fn with_proposal(mut error: ReadError, head: &[u8], mapping: &Mapping) -> ReadError {
+/// Adds a mapping to try to the refusal of a file that begins with `start`, and is one of `files`.
+fn with_proposal(mut error: ReadError, start: &[u8], mapping: &Mapping, files: &[PathBuf]) -> ReadError {
     let ReadErrorKind::Foreign(why) = &mut error.kind else { return error };
     // The cause names the setting that helps.
     if why.contains("--map ") || why.contains("`jq ") {
         return error;
     }
-    let any_names = Mapping { takes_any_names: true, ..mapping.clone() };
-    let columns = [mapping, &any_names].into_iter().find_map(|mapping| {
-        let (form, text) = text(head, &error.path, mapping).ok()?;
-        let columns = proposal::columns(text, notation(form), &any_names);
-        (matches!(form, Form::Edn | Form::Json) && !columns.is_empty()).then_some(columns)
-    });
+    let budget = Budget::endless();
+    // A pipe can be read only once.
+    let others = files
+        .iter()
+        .filter(|file| file.is_file())
+        .take(SAMPLED_FILES_MAX)
+        .filter_map(|file| columns_of(&head(&mut open(file, &budget).ok()?, file).ok()?, file, mapping));
+    let columns = columns_of(start, &error.path, mapping).map(|own| proposal::joined(own, others));
     why.extend(columns.and_then(|columns| proposal::text(&columns, mapping)));
     error
+}
+
+fn columns_of(head: &[u8], path: &Path, mapping: &Mapping) -> Option<Vec<proposal::Column>> {
+    let any_names = Mapping { takes_any_names: true, ..mapping.clone() };
+    [mapping, &any_names].into_iter().find_map(|mapping| {
+        let (form, text) = text(head, path, mapping).ok()?;
+        let columns = proposal::columns(text, notation(form), &any_names);
+        (matches!(form, Form::Edn | Form::Json) && !columns.is_empty()).then_some(columns)
+    })
 }
 
 /// Whether the events of a file are assumed to be in order.

@@ -16,8 +16,6 @@ pub(super) const UNKNOWN_STATUS: &str = "unknown status";
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hints {
     pub(super) author: Author,
-    /// Whether a process `nemesis` has events with an index and a time, as in a history of Jepsen that was converted to JSON.
-    pub(super) has_counted_nemesis: bool,
     /// The calls whose outcome was set by `--map`.
     pub(super) stated: BTreeSet<OpId>,
     /// `--map doubts=none` and `--map values=exact`.
@@ -53,7 +51,6 @@ impl Hints {
     pub(super) fn of(history: &History) -> &Hints {
         static NONE: Hints = Hints {
             author: Author::Run,
-            has_counted_nemesis: false,
             stated: BTreeSet::new(),
             has_no_doubts: false,
             has_exact_values: false,

@@ -1,6 +1,9 @@
 //! Proposes a mapping for a file that was refused. The user decides whether it is right; nothing here is applied.
 
+mod support;
+
 use crate::terminal::shell_word;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io::Read;
 
@@ -12,6 +15,7 @@ use super::function;
 use super::mapping::{FUNCTIONS, Mapping, ROLES, Role, meaning};
 use super::words::{is_status, is_type};
 use crate::sort::SharedSort;
+use support::{Calls, Flow, may_be_key};
 
 const EVENTS_MAX: usize = 200;
 const COLUMNS_MAX: usize = 40;
@@ -22,22 +26,28 @@ const WORDS_MAX: usize = 12;
 pub(super) struct Column {
     path: String,
     values: Vec<String>,
+    /// The number of each value's event.
+    events: Vec<usize>,
 }
 
 /// Returns the fields of the first events. Nested fields have paths.
 pub(super) fn columns(input: impl Read, notation: Notation, any_names: &Mapping) -> Vec<Column> {
-    fn add(columns: &mut Vec<Column>, path: String, value: &str, is_outer: bool) {
+    fn add(columns: &mut Vec<Column>, event: usize, path: String, value: &str, is_outer: bool) {
         if let Some(inner) = fields(value)
             && is_outer
         {
-            return inner
-                .for_each(|(name, value)| add(columns, format!("{path}.{}", plain(name)), value, false));
+            return inner.for_each(|(name, value)| {
+                add(columns, event, format!("{path}.{}", plain(name)), value, false)
+            });
         }
         match columns.iter().position(|column| column.path == path) {
             _ if value == NULL => {}
-            Some(at) => columns[at].values.push(value.to_owned()),
+            Some(at) => {
+                columns[at].values.push(value.to_owned());
+                columns[at].events.push(event);
+            }
             None if columns.len() < COLUMNS_MAX => {
-                columns.push(Column { path, values: vec![value.to_owned()] })
+                columns.push(Column { path, values: vec![value.to_owned()], events: vec![event] })
             }
             None => {}
         }
@@ -47,17 +57,48 @@ pub(super) fn columns(input: impl Read, notation: Notation, any_names: &Mapping)
     if Document::enter(&mut elements, any_names).is_err() {
         return columns;
     }
-    for _ in 0..EVENTS_MAX {
+    for event in 0..EVENTS_MAX {
         let Ok(Some(element)) = elements.next_text() else { break };
         for (name, value) in element.fields().into_iter().flatten() {
             let is_whole = matches!(name, "value" | "error") || is_time(value);
-            add(&mut columns, name.to_owned(), value, !is_whole);
+            add(&mut columns, event, name.to_owned(), value, !is_whole);
         }
     }
     columns
 }
 
+/// Joins the fields of those `files` that have the layout of the file with the fields `own`. So all of them get one proposal.
+pub(super) fn joined(own: Vec<Column>, files: impl Iterator<Item = Vec<Column>>) -> Vec<Column> {
+    let is_alike = |other: &Vec<Column>| {
+        let shared = other.iter().filter(|column| own.iter().any(|known| known.path == column.path)).count();
+        2 * shared > own.len().max(other.len())
+    };
+    let mut all: Vec<Column> = Vec::new();
+    for (number, columns) in files.filter(is_alike).enumerate() {
+        for mut column in columns {
+            column.events.iter_mut().for_each(|event| *event += number * EVENTS_MAX);
+            match all.iter_mut().find(|known| known.path == column.path) {
+                Some(known) => {
+                    known.values.append(&mut column.values);
+                    known.events.append(&mut column.events);
+                }
+                None => all.push(column),
+            }
+        }
+    }
+    if all.is_empty() { own } else { all }
+}
+
 impl Column {
+    fn entries(&self) -> impl Iterator<Item = (usize, &str)> {
+        self.events.iter().copied().zip(self.values.iter().map(String::as_str))
+    }
+
+    /// The role of the object around a nested field, such as `output` in `output.value`.
+    fn outer_role(&self) -> Option<Field> {
+        Some(field(self.path.split_once('.')?.0)?.0)
+    }
+
     fn distinct(&self) -> BTreeSet<&str> {
         self.values.iter().map(String::as_str).collect()
     }
@@ -101,6 +142,43 @@ impl<'a> Proposal<'a> {
         {
             self.roles.push((field, self.free.remove(at)));
         }
+    }
+
+    /// Gives the argument and the answer to the two fields between which most values pass, even against their names. Returns these values.
+    fn assign_by_values(&mut self, calls: &Calls, events: usize) -> Vec<Flow> {
+        const DATA: [Field; 2] = [Field::Value, Field::Answer];
+        let is_stated =
+            |role: Field| self.mapping.fields.iter().any(|(known, _)| *known == Role::Field(role));
+        let named = self.roles.iter().filter(|(role, _)| DATA.contains(role)).map(|(_, column)| *column);
+        // A field that every event has may as well be the client or the key, whose numbers also recur.
+        let is_data = |column: &&Column| {
+            column.values.len() < events || column.outer_role().is_some_and(|role| DATA.contains(&role))
+        };
+        let all: Vec<&Column> = named.chain(self.free.iter().copied().filter(is_data)).collect();
+        let fits = |role: Field, column: &Column| {
+            !is_stated(role) || self.of(role).is_some_and(|stated| stated.path == column.path)
+        };
+        let pairs = all.iter().flat_map(|argument| all.iter().map(move |answer| [*argument, *answer]));
+        // One field may hold both, if its name says so.
+        let is_possible = |[argument, answer]: &[&Column; 2]| {
+            let is_named = self.of(Field::Value).is_some_and(|named| named.path == argument.path);
+            fits(Field::Value, argument)
+                && fits(Field::Answer, answer)
+                && (argument.path != answer.path || is_named)
+        };
+        let scored = pairs.filter(is_possible).map(|pair| (calls.flows(pair[0], pair[1]), pair));
+        // Among equals, the first pair of two fields wins.
+        let best = scored.min_by_key(|(flows, [one, other])| (Reverse(flows.len()), one.path == other.path));
+        let Some((flows, [argument, answer])) = best.filter(|(flows, _)| !flows.is_empty()) else {
+            return Vec::new();
+        };
+        if argument.path != answer.path {
+            let replaced = self.roles.extract_if(.., |(role, _)| DATA.contains(role));
+            self.free.extend(replaced.map(|(_, column)| column));
+            self.assign(Field::Value, |column| column.path == argument.path);
+            self.assign(Field::Answer, |column| column.path == answer.path);
+        }
+        flows
     }
 
     fn assign_times(&mut self) {
@@ -164,8 +242,11 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
             field(name)
                 .is_some_and(|(known, _)| known == role || (known, role) == (Field::Success, Field::Status))
         };
-        let fits =
-            |column: &Column| role != Field::Type || !column.values.iter().any(|word| is_function(word));
+        let fits = |column: &Column| match role {
+            Field::Type => !column.values.iter().any(|word| is_function(word)),
+            Field::Value => column.outer_role() != Some(Field::Answer),
+            _ => true,
+        };
         proposal.assign(role, |column| by_name(&column.path) && fits(column));
         proposal.assign(role, |column| column.path.rsplit('.').next().is_some_and(by_name) && fits(column));
     }
@@ -180,10 +261,20 @@ pub(super) fn text(columns: &[Column], mapping: &Mapping) -> Option<String> {
     proposal.assign_times();
     let events = columns.iter().map(|column| column.values.len()).max()?;
     let is_full = |column: &Column| column.values.len() == events;
-    proposal.assign(Field::Client, |column| is_full(column) && column.distinct().len() > 1);
-    proposal.assign(Field::Key, |column| is_full(column) && column.holds(|value| value.starts_with('"')));
-    proposal.assign(Field::Value, |_| true);
-    proposal.assign(Field::Answer, |_| true);
+    let calls = Calls::of(proposal.of(Field::Function));
+    let flows = proposal.assign_by_values(&calls, events);
+    let varies = |column: &Column| is_full(column) && column.distinct().len() > 1;
+    proposal.assign(Field::Key, |column| !flows.is_empty() && varies(column) && may_be_key(column, &flows));
+    proposal.assign(Field::Client, varies);
+    proposal.assign(Field::Key, |column| {
+        is_full(column) && column.holds(|value| value.starts_with('"')) && may_be_key(column, &flows)
+    });
+    let is_outside = |column: &Column, role| column.outer_role() != Some(role);
+    proposal
+        .assign(Field::Value, |column| calls.may_be_argument(column) && is_outside(column, Field::Answer));
+    proposal.assign(Field::Answer, |column| {
+        flows.is_empty() && calls.may_be_answer(column) && is_outside(column, Field::Value)
+    });
     let named = ROLES.into_iter().filter_map(|(role, field)| Some((role, &proposal.of(field)?.path)));
     if named.clone().all(|(role, path)| role == path || path == "f") && mapping.is_empty() {
         return None;

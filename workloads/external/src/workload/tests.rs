@@ -94,7 +94,7 @@ fn last_writes_depend_on_nothing() {
             assert!(keys(&last).len() == 2 && keys(&last).is_disjoint(&keys(&requests)));
         }
         if name == WorkloadName::Bank {
-            assert_eq!(last.map(|write| write.value["from"].clone()), [0, 0]);
+            assert_eq!(last[0].value["from"], last[1].value["from"]);
         }
     }
 }

@@ -21,8 +21,7 @@ pub fn with_runs_for_known_bugs(mut main: Request) -> Vec<Request> {
     }
     let tests_revisions = main.server.txn_revisions.is_none();
     let tests_rewrites = main.server.txn_rewrites.is_none();
-    main.server.txn_revisions.get_or_insert(Transactions::ReadOnly);
-    main.server.txn_rewrites.get_or_insert(Rewrites::None);
+    avoid_known_bugs(&mut main);
     let further = |revisions, rewrites| {
         main.with(|run| {
             run.load.workload = Some("kv".to_owned());
@@ -35,6 +34,12 @@ pub fn with_runs_for_known_bugs(mut main: Request) -> Vec<Request> {
     let of_revisions = tests_revisions.then(|| further(Transactions::Any, Rewrites::None));
     let of_rewrites = tests_rewrites.then(|| further(Transactions::ReadOnly, Rewrites::Any));
     [Some(main), of_revisions, of_rewrites].into_iter().flatten().collect()
+}
+
+/// Leaves out the transactions with known bugs, unless the request names them.
+pub fn avoid_known_bugs(request: &mut Request) {
+    request.server.txn_revisions.get_or_insert(Transactions::ReadOnly);
+    request.server.txn_rewrites.get_or_insert(Rewrites::None);
 }
 
 #[cfg(test)]

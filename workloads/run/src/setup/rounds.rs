@@ -85,6 +85,8 @@ pub struct Space {
     pub impossible_faults: Vec<String>,
     /// The families that a search adds to the promise, such as `syscall` to `kill`.
     pub implied_families: Vec<String>,
+    /// The runs for [known bugs](super::known_bugs) that the rounds keep out of their load.
+    pub runs_for_known_bugs: Vec<Request>,
 }
 
 #[derive(Clone, Debug, Default)]

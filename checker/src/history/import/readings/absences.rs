@@ -1,13 +1,16 @@
 //! Readings of errors as the answer that a key was absent.
 
+use std::collections::BTreeSet;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::super::hints::{Author, Hints};
 use super::super::mapping::flag;
 use super::super::words::{is_absence, is_no_error, letters, may_be_absence};
 use super::reading::Reading;
+use crate::history::clients::only_reads;
 use crate::history::event::OpError;
-use crate::history::{History, Json, Moment, Operation, Outcome};
+use crate::history::{History, Json, Moment, OpId, Operation, Outcome};
 use crate::workloads::Spec;
 
 pub(super) fn all(history: &History) -> impl Iterator<Item = Reading> {
@@ -59,6 +62,26 @@ fn by_persistence(history: &History) -> Option<Reading> {
             && call.ended() < Some(last_served);
         text(error).filter(|text| is_suspect && !of_writes.contains(&cause(text))).map(str::to_owned)
     })
+}
+
+/// Returns the failed reads whose error may hide a lost object of any spec: no write got it, and the store has served a later call.
+pub(crate) fn suspect_reads(history: &History) -> BTreeSet<OpId> {
+    let Hints { stated, has_no_doubts, .. } = Hints::of(history);
+    let last_served = history.operations().iter().rfind(|call| call.is_ok()).map(|call| call.invoked);
+    let with_cause = |call: &Operation| match &call.outcome {
+        Outcome::Fail { error, .. } | Outcome::Info { error: Some(error), .. } => text(error).map(cause),
+        Outcome::Ok { .. } | Outcome::Info { error: None, .. } => None,
+    };
+    let failed = history.operations().iter().filter_map(|call| Some((call, with_cause(call)?)));
+    let (reads, writes): (Vec<_>, Vec<_>) = failed.partition(|(call, _)| only_reads(call));
+    let of_writes: FxHashSet<String> = writes.into_iter().map(|(_, cause)| cause).collect();
+    let is_suspect = |(read, cause): &(&Operation, String)| {
+        !has_no_doubts
+            && !stated.contains(&read.id)
+            && read.ended() < last_served
+            && !of_writes.contains(cause)
+    };
+    reads.into_iter().filter(is_suspect).map(|(read, _)| read.id).collect()
 }
 
 fn text(error: &OpError) -> Option<&str> {

@@ -19,7 +19,7 @@ mod scans;
 mod spelling;
 mod start;
 
-pub(crate) use self::absences::is_checked_as_absence;
+pub(crate) use self::absences::{is_checked_as_absence, suspect_reads};
 pub(crate) use self::reading::Reading;
 pub(crate) use self::scans::scans;
 pub(crate) use self::spelling::spellings;
@@ -52,9 +52,10 @@ pub(crate) fn is_of_tool(history: &History) -> bool {
     Hints::of(history).author == Author::Tool
 }
 
-/// Returns whether a user's own program has chosen the calls, and not one of Jepsen's tests.
-pub(crate) fn is_own_test(history: &History) -> bool {
-    is_of_user(history) && !Hints::of(history).has_counted_nemesis
+/// Returns whether only the file can show that its writes were read back. A run of Assay has phases, and its judge sees to that.
+pub(crate) fn must_show_receipts(history: &History) -> bool {
+    is_of_user(history)
+        || is_of_tool(history) && (history.origin().is_foreign() || history.phases().is_empty())
 }
 
 fn is_of_user(history: &History) -> bool {

@@ -231,6 +231,7 @@ impl StoreKind for EtcdApi {
             .collect();
         let Some(placement) = self.deployment.placement() else { return Ok("none") };
         space.choices.push(vec![Choice::Swarm]);
+        space.runs_for_known_bugs = self.runs(request)?.split_off(1);
         if placement.is(Kind::Netns) || placement.is(Kind::Local) {
             space.sizes = vec![3, 3, 5];
         }

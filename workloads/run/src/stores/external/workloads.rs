@@ -4,7 +4,6 @@ use crate::failure::Failure;
 use crate::request::Request;
 use checker::isolation::levels::{STRONGEST, implies};
 use checker::quorum_levels::QuorumLevel;
-use cluster::testbed::Need;
 use external::{Chosen, Model, Overrides, Subject, WorkloadName, ready_models};
 use std::collections::BTreeMap;
 
@@ -39,9 +38,14 @@ pub fn protocol_workloads(request: &Request, subject: &Subject) -> Result<Vec<Ve
             return Err(Failure::Usage(text));
         }
         if let Some(name) = chosen.built_in() {
-            if takes_repeats(request, subject, &chosen) {
+            if takes_repeats(request, &chosen) {
                 let repeats = Overrides::of_load("adds-per-element=2").expect("it is a valid setting");
                 chosen.mix = chosen.mix.with(name, &repeats);
+            }
+            // A bench measures the contention for a few accounts, which a bank with large amounts would replace.
+            if name == WorkloadName::Bank && request.series.is_of_bench && !chosen.mix.is_set("amount") {
+                let small = Overrides::of_load("amount=5").expect("it is a valid setting");
+                chosen.mix = chosen.mix.with(name, &small);
             }
             chosen.mix = chosen.mix.with(name, &request.overrides());
             if chosen.has_built_in_checks() {
@@ -76,11 +80,9 @@ pub fn protocol_workloads(request: &Request, subject: &Subject) -> Result<Vec<Ve
     Ok(all.into_values().collect())
 }
 
-/// Whether a set gets some elements twice by default. Models may rely on distinct elements, and Maelstrom repeats none. Behind an
-/// adapter, `set` is Jepsen's test of that name, which a table of rows may pass.
-fn takes_repeats(request: &Request, subject: &Subject, chosen: &Chosen) -> bool {
+/// Whether a set gets some elements twice by default. Models may rely on distinct elements, and Maelstrom repeats none.
+fn takes_repeats(request: &Request, chosen: &Chosen) -> bool {
     chosen.built_in() == Some(WorkloadName::GSet)
-        && (chosen.name() != "set" || subject.lack(Need::Messages).is_none())
         && !request.maelstrom.is_strict
         && chosen.model.is_none()
         && !chosen.mix.is_set("adds-per-element")

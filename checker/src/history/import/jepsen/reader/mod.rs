@@ -99,8 +99,6 @@ impl JepsenReader {
         self.at = Some(i);
         self.has_events = self.has_events || !line.is_description();
         if let Some(node) = self.beside(&line) {
-            self.hints.has_counted_nemesis |=
-                node == "nemesis" && line.index.is_some() && line.time.is_some();
             let f = line.f.unwrap_or_default().into_owned();
             let what = What::Observe { node, f, value: line.value.into() };
             self.builder.push(number, Event { i, t, what });
