@@ -17,7 +17,7 @@
 #
 # The job fails on an anomaly (exit 1) and on wrong usage (exit 2). A verdict that could not be reached (exit 3) is a
 # failure too, unless the job says `allow_failure: { exit_codes: 3 }`. Checks, objectives and faults are shown as tests, and the
-# whole folder of the run, report.html first of all, is kept as an artifact. A search keeps `assay-results/ledger` in the cache.
+# folder of the run, without the nodes' data, is kept as an artifact. A search keeps `assay-results/ledger` in the cache.
 .assay:
   # Any image with glibc will do, and `iproute2` and `iptables` in it give clusters in network namespaces.
   image: debian:bookworm-slim
@@ -70,8 +70,17 @@
     when: always
     expose_as: Assay report
     paths: [assay-run/]
-    # An upload would read all 4 GiB of each sparse disk image.
-    exclude: ["assay-run/**/*.disk.img"]
+    # The data of nodes, with its copies in backups and crash images, may hold secrets.
+    exclude:
+      - assay-run/**/*.disk.img
+      - assay-run/**/nodes/*.data/**/*
+      - assay-run/**/nodes/*.older/**/*
+      - assay-run/**/nodes/*.disk/**/*
+      - assay-run/**/nodes/*.backup
+      - assay-run/**/nodes/*.backup/**/*
+      - assay-run/**/nodes/compose.json
+      - assay-run/**/image/nodes/**/*
+      - assay-run/**/images/**/*
     reports:
       junit: assay-run/junit.xml
 

@@ -60,7 +60,7 @@ runs:
       run: '"$GITHUB_ACTION_PATH/program"'
     - id: cache
       if: steps.program.outputs.key != ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v5
       with:
         path: ${{ steps.program.outputs.target }}
         key: assay-${{ steps.program.outputs.key }}
@@ -71,7 +71,7 @@ runs:
       run: cargo build --release --locked --manifest-path "$GITHUB_ACTION_PATH/../../../Cargo.toml"
     # Before the run, since a job that fails would save nothing at its end.
     - if: steps.program.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v5
       with:
         path: ${{ steps.program.outputs.target }}
         key: assay-${{ steps.program.outputs.key }}
@@ -103,7 +103,7 @@ runs:
         } >>"$GITHUB_OUTPUT"
     # A cache never changes. So each search saves one under a new key, and restores the newest one with its name.
     - if: steps.names.outputs.ledger != ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v5
       with:
         path: assay-results/ledger
         key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
@@ -152,7 +152,7 @@ runs:
         exit "$status"
     # A search that fails has most to remember.
     - if: always() && steps.names.outputs.ledger != '' && hashFiles('assay-results/ledger/**') != ''
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v5
       with:
         path: assay-results/ledger
         key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
@@ -160,19 +160,33 @@ runs:
       if: always() && steps.names.outputs.artifact != ''
       # The upload fails if another use of this action in the workflow has taken the name.
       continue-on-error: true
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ steps.names.outputs.artifact }}
-        # An upload would read all 4 GiB of each sparse disk image.
+        # The data of nodes, with its copies in backups and crash images, may hold secrets. A pattern also excludes all below its folder.
         path: |
           ${{ steps.names.outputs.folder }}
           !${{ steps.names.outputs.folder }}/**/*.disk.img
+          !${{ steps.names.outputs.folder }}/**/nodes/*.data
+          !${{ steps.names.outputs.folder }}/**/nodes/*.older
+          !${{ steps.names.outputs.folder }}/**/nodes/*.disk
+          !${{ steps.names.outputs.folder }}/**/nodes/*.backup
+          !${{ steps.names.outputs.folder }}/**/nodes/compose.json
+          !${{ steps.names.outputs.folder }}/**/image/nodes
+          !${{ steps.names.outputs.folder }}/**/images
         if-no-files-found: ignore
     - if: always() && steps.upload.outcome == 'failure'
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ steps.names.outputs.artifact }}-${{ github.job }}-${{ steps.names.outputs.unique }}
         path: |
           ${{ steps.names.outputs.folder }}
           !${{ steps.names.outputs.folder }}/**/*.disk.img
+          !${{ steps.names.outputs.folder }}/**/nodes/*.data
+          !${{ steps.names.outputs.folder }}/**/nodes/*.older
+          !${{ steps.names.outputs.folder }}/**/nodes/*.disk
+          !${{ steps.names.outputs.folder }}/**/nodes/*.backup
+          !${{ steps.names.outputs.folder }}/**/nodes/compose.json
+          !${{ steps.names.outputs.folder }}/**/image/nodes
+          !${{ steps.names.outputs.folder }}/**/images
         if-no-files-found: ignore

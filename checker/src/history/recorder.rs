@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender, SyncSender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -21,6 +21,24 @@ pub(crate) const FLUSH_EVERY: Duration = Duration::from_millis(100);
 /// Name of the observation that records, during the load, which leader a member knows. Its value has `leader` (a name,
 /// null if the member knows no leader) and `term`, or `error` if the member did not respond.
 pub const ROLE: &str = "role";
+
+static MASK: OnceLock<fn(&mut [u8])> = OnceLock::new();
+
+/// Has every recorder of this process pass its lines through `mask`, which overwrites secrets. Only the first call counts.
+pub fn mask_with(mask: fn(&mut [u8])) {
+    MASK.get_or_init(|| mask);
+}
+
+/// `line` is a buffer.
+fn write_line(out: &mut impl Write, line: &mut Vec<u8>, value: &impl serde::Serialize) -> io::Result<()> {
+    line.clear();
+    serde_json::to_writer(&mut *line, value)?;
+    if let Some(mask) = MASK.get() {
+        mask(line);
+    }
+    line.push(b'\n');
+    out.write_all(line)
+}
 
 /// A destination for events that concern a whole run, such as faults.
 pub trait Record: Send + Sync {
@@ -42,6 +60,7 @@ pub struct Recorder {
 
 struct Inner {
     out: BufWriter<File>,
+    line: Vec<u8>,
     next: u64,
     /// Receives a copy of every event as it is written.
     tap: Option<SyncSender<Event>>,
@@ -78,10 +97,9 @@ impl Recorder {
     ) -> io::Result<Recorder> {
         let line = HeaderLine { header: header.clone(), level: level.map(str::to_owned) };
         let mut out = BufWriter::with_capacity(1 << 16, File::create_new(path)?);
-        serde_json::to_writer(&mut out, &line)?;
-        out.write_all(b"\n")?;
+        write_line(&mut out, &mut Vec::new(), &line)?;
         out.flush()?;
-        let inner = Arc::new(Mutex::new(Inner { out, next: 0, tap: None, failed: None }));
+        let inner = Arc::new(Mutex::new(Inner { out, line: Vec::new(), next: 0, tap: None, failed: None }));
         let flusher = spawn_flusher(Arc::clone(&inner))?;
         Ok(Recorder { inner, path: path.to_path_buf(), start, flusher: Some(flusher) })
     }
@@ -97,8 +115,8 @@ impl Recorder {
             return Err(error);
         }
         let event = Event { i: inner.next, t: self.now_ns(), what };
-        serde_json::to_writer(&mut inner.out, &event)?;
-        inner.out.write_all(b"\n")?;
+        let Inner { out, line, .. } = &mut *inner;
+        write_line(out, line, &event)?;
         inner.next += 1;
         if phase {
             inner.out.flush()?;

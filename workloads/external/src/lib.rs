@@ -13,6 +13,7 @@ pub mod adapter_check;
 mod conditions;
 mod error;
 mod executable;
+mod foreign;
 mod form;
 mod identity;
 mod load;
@@ -32,6 +33,7 @@ mod unused_keys;
 mod workload;
 
 pub use conditions::{Conditions, Latency};
+pub use drivers::Usage;
 pub use error::RunError;
 pub use form::{Channel, CrashImages};
 pub use identity::Identity;

@@ -1,11 +1,41 @@
-//! Creates and removes a run's keys in a cluster that is already up.
+//! Creates and removes a run's keys in a cluster that is already up, and asks for its room.
 
 use crate::{RunError, Store};
 use cluster::NodeIndex;
+use drivers::Usage;
 
 const FIRST: NodeIndex = NodeIndex(0);
 
 impl Store {
+    /// `None` if the store behind a node knows no limit, or has no way to tell it.
+    ///
+    /// # Errors
+    /// If the store does not answer, or the script `usage` prints something else.
+    pub async fn usage(&self, node: usize) -> Result<Option<Usage>, RunError> {
+        let Some(scripts) = self.scripts.as_ref().filter(|scripts| scripts.file.running.is_some()) else {
+            return Ok(None);
+        };
+        let Some(text) = scripts.file.endpoint_scripts.as_ref().and_then(|texts| texts.usage.as_ref()) else {
+            if !scripts.file.has_driver() {
+                return Ok(None);
+            }
+            return scripts
+                .driver_usage(NodeIndex(node))
+                .await
+                .map_err(|why| RunError::Setting(why.to_string()));
+        };
+        let output = scripts.look(NodeIndex(node), "usage", text).await.map_err(RunError::Setting)?;
+        let line = output.trim_end().lines().last().unwrap_or_default();
+        match line.split_whitespace().map(str::parse).collect::<Vec<_>>()[..] {
+            [Ok(used_bytes), Ok(capacity_bytes)] => {
+                Ok((capacity_bytes > 0).then_some(Usage { used_bytes, capacity_bytes }))
+            }
+            _ => Err(RunError::Setting(format!(
+                "`usage` has printed `{line}`; make it print two numbers of bytes"
+            ))),
+        }
+    }
+
     /// The start of the names of the run's keys, if the cluster is not the run's own.
     pub fn namespace(&self) -> Option<&str> {
         Some(&self.subject.endpoints()?.namespace)

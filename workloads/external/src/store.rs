@@ -198,7 +198,8 @@ impl Store {
             let reads = self.new_workload(at).first_reads();
             let Connections { network, ids, .. } = &*self.connections;
             let model = self.workloads[at].model.as_ref();
-            if !first_reads::find_nothing(network, &ids[0], reads, model, limit).await {
+            if let Some(found) = first_reads::find_data(network, &ids[0], reads, model, limit).await {
+                network.complaints.add("the store", ComplaintKind::HasData, None, &found);
                 return false;
             }
         }
@@ -254,7 +255,7 @@ impl Store {
         self.job_of(0, chosen.create(self.seed, &self.connections.ids), settings)
     }
 
-    fn new_workload(&self, at: usize) -> Box<dyn Sender> {
+    pub(crate) fn new_workload(&self, at: usize) -> Box<dyn Sender> {
         self.workloads[at].create(self.seed, &self.connections.ids)
     }
 
@@ -305,6 +306,13 @@ impl Store {
     /// Ends all processes, and removes the hosts. After a run that `is_complete`, complains about nodes that fell silent.
     pub async fn end(&self, is_complete: bool) -> Remarks {
         self.finish(is_complete, false).await
+    }
+
+    /// Lets this flag cut a backup or a restore short, which may take as long as the start of a store.
+    pub fn abandon_backups_after(&self, interrupt: &harness::Flag) {
+        if let Some(scripts) = &self.scripts {
+            scripts.interrupt.get_or_init(|| interrupt.clone());
+        }
     }
 
     /// The command of the store's own client for a node.

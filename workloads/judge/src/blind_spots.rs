@@ -1,7 +1,7 @@
 //! Says in a result what could make its verdict mislead. None of this changes the verdict.
 
 use super::findings::Findings;
-use super::{Case, Checked, Conclusion, FaultResult, early_timeout};
+use super::{Case, Checked, FaultResult, early_timeout};
 use crate::words::cut;
 use checker::history::{Operation, Outcome};
 use checker::{AnomalyKind, History};
@@ -141,13 +141,6 @@ pub(super) fn of_faults(Case { observed, faults, workloads, .. }: &Case<'_>, fin
     {
         let remedy = "`--faults kill-all` tells whether the data survives that";
         findings.untested.push(format!("`kill` never hits all nodes at once; {remedy}"));
-    }
-    let has = |family: &str| faults.iter().any(|fault| fault.f == family && fault.is_proved());
-    let is_lost = workloads.iter().any(|workload| workload.verdict == Conclusion::Anomaly);
-    if terms.store.has_adapters && is_lost && has("stop") {
-        findings.notes.push(
-            "`stop` signals all processes of a node; if a wrapper has to shut the server down, write a fault of your own".to_owned(),
-        );
     }
 }
 

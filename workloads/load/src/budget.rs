@@ -15,6 +15,8 @@ const KEY_BYTES: u64 = 256;
 const LEASE_BYTES: u64 = 64;
 /// The pages of etcd's file may be half empty.
 const PAGE_WASTE: u64 = 2;
+/// Estimate in bytes for the metadata of a value in a store behind an adapter.
+const ENTRY_BYTES: u64 = 32;
 
 /// The default admits no write.
 #[derive(Debug, Default)]
@@ -43,7 +45,18 @@ impl WriteBudget {
     /// # Errors
     /// The reason, if the request must not be sent. The first refusal is final, since a load with gaps would measure nothing.
     pub fn admit(&self, path: &str, message: &[u8]) -> Result<(), &str> {
-        let cost = PAGE_WASTE * cost_bytes(path, message);
+        self.charge(PAGE_WASTE * cost_bytes(path, message))
+    }
+
+    /// The same for a write through an adapter, whose request has this size.
+    ///
+    /// # Errors
+    /// See [`WriteBudget::admit`].
+    pub fn admit_write(&self, request_bytes: usize) -> Result<(), &str> {
+        self.charge(ENTRY_BYTES + request_bytes as u64)
+    }
+
+    fn charge(&self, cost: u64) -> Result<(), &str> {
         let add = |charged: u64| Some(charged + cost).filter(|sum| *sum <= self.ceiling.load(Relaxed));
         if cost == 0 || self.refusal().is_none() && self.charged.try_update(Relaxed, Relaxed, add).is_ok() {
             return Ok(());

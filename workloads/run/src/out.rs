@@ -24,7 +24,10 @@ const SAME_SECOND_MAX: u32 = 1000;
 /// # Errors
 /// If `out` is not empty or belongs to another run, or the folder cannot be created.
 pub fn make(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {
-    create(out, name).inspect(|folder| secrets::seal_at_exit(folder))
+    let folder = create(out, name)?;
+    secrets::seal_at_exit(&folder);
+    cluster::linux::process::janitor::watch(&folder);
+    Ok(folder)
 }
 
 fn create(out: Option<&Path>, name: &str) -> Result<PathBuf, Failure> {

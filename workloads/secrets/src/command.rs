@@ -1,6 +1,6 @@
 //! Takes the secrets out of a command line. It reads words, not parsed flags, since the parser's errors quote them too.
 
-use crate::known::KNOWN;
+use crate::known::{KNOWN, is_setting};
 use crate::learn::add_option;
 use crate::recognise::{in_addresses, in_options, in_urls, is_secret_by_name, is_secret_by_shape};
 use crate::reference::{HANDED_OVER, Part, held, parts, refer};
@@ -13,9 +13,11 @@ const PASSWORD: &str = "ASSAY_PASSWORD";
 const SECRET: &str = "ASSAY_SECRET";
 /// The flag of the words for a program, which may also follow `--`.
 const ARGUMENT: &str = "arg";
+/// The flag whose value is the text of a scenario.
+const STEPS: &str = "scenario-text";
 /// Flags whose values are any text. Those of the others are paths, numbers, names and addresses.
 const FREE: [&str; 10] =
-    ["env", "vary", "vs", ARGUMENT, "model", "generator", "scenario-text", "url", "header", "body"];
+    ["env", "vary", "vs", ARGUMENT, "model", "generator", STEPS, "url", "header", "body"];
 
 /// A secret within a value, and the name for its variable.
 type Found = (Range<usize>, String);
@@ -49,6 +51,15 @@ pub(crate) fn free_texts<'a>(words: &'a [String], flags: &[&str]) -> Vec<&'a str
     all.filter(|(_, (flag, _))| FREE.contains(flag) || flags.contains(flag))
         .map(|(word, (_, at))| &word[at..])
         .collect()
+}
+
+pub(crate) fn scenario_texts(words: &[String]) -> impl Iterator<Item = &str> {
+    words.iter().zip(values(words)).filter(|(_, (flag, _))| *flag == STEPS).map(|(word, (_, at))| &word[at..])
+}
+
+/// The text of a scenario with references in the place of its secrets. The shell of a `run` step expands them.
+pub fn conceal_text(text: &str) -> String {
+    conceal(&[format!("--{STEPS}"), text.to_owned()]).swap_remove(1)
 }
 
 /// Learns the secrets of a command, and returns its words with references to variables in their place.
@@ -163,7 +174,7 @@ fn items(list: &str, mut at: usize) -> impl Iterator<Item = (usize, &str)> {
 fn in_variable(name: &str, value: &str, at: usize) -> Vec<Found> {
     let within = [in_options(value), in_addresses(value)].concat();
     let within = within.into_iter().map(|part| (at + part.start..at + part.end, format!("{name}_SECRET")));
-    let is_secret = is_secret_by_name(name, value) || is_secret_by_shape(value);
+    let is_secret = (is_secret_by_name(name, value) || is_secret_by_shape(value)) && !is_setting(name, value);
     is_secret.then(|| (at..at + value.len(), name.to_owned())).into_iter().chain(within).collect()
 }
 

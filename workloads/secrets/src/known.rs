@@ -22,6 +22,8 @@ pub(crate) struct Known {
     names: BTreeSet<String>,
     /// The words of commands that hold no secret, such as paths. They must stay readable.
     public: BTreeSet<String>,
+    /// The names and values of variables that the user has listed as choices.
+    settings: BTreeSet<(String, String)>,
     /// Masked wherever they stand, also if they are encoded.
     strong: Forms,
     /// Masked only in the place of a password. Anywhere else, asterisks for `1` or `root` would damage the text and give them away.
@@ -30,7 +32,8 @@ pub(crate) struct Known {
 
 impl Known {
     pub(crate) fn add(&mut self, secret: &str) {
-        if !secret.is_empty() && self.values.insert(secret.to_owned()) {
+        let is_setting = self.settings.iter().any(|(_, value)| value == secret);
+        if !secret.is_empty() && !is_setting && self.values.insert(secret.to_owned()) {
             self.index(secret);
         }
     }
@@ -39,11 +42,27 @@ impl Known {
         self.names.insert(name.to_owned());
     }
 
+    pub(crate) fn add_setting(&mut self, name: &str, value: &str) {
+        self.settings.insert((name.to_owned(), value.to_owned()));
+        if self.values.remove(value) {
+            self.weak.clear();
+            self.reindex();
+        }
+    }
+
     pub(crate) fn add_public(&mut self, word: &str) {
         if self.public.insert(word.to_owned()) && !self.strong.find(word.as_bytes()).is_empty() {
-            self.strong = Forms::default();
-            self.values.clone().iter().for_each(|secret| self.index(secret));
+            self.reindex();
         }
+    }
+
+    fn reindex(&mut self) {
+        self.strong = Forms::default();
+        self.values.clone().iter().for_each(|secret| self.index(secret));
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.values.len()
     }
 
     fn index(&mut self, secret: &str) {
@@ -116,6 +135,11 @@ pub(crate) fn is_weak(secret: &str) -> bool {
         || is_number && secret.len() < STRONG_NUMBER_CHARS_MIN
 }
 
+/// Whether [`learn_setting`](crate::learn_setting) has declared this value of a variable.
+pub fn is_setting(name: &str, value: &str) -> bool {
+    KNOWN.read().settings.contains(&(name.to_owned(), value.to_owned()))
+}
+
 /// A text with asterisks in the place of the secrets.
 pub fn masked(text: &str) -> String {
     let mut bytes = text.as_bytes().to_vec();
@@ -164,6 +188,15 @@ mod tests {
             mask(&known, &format!("{long}Zq81xL\n{long}password")),
             format!("{long}******\n{long}password")
         );
+    }
+
+    #[test]
+    fn setting_is_no_secret_whenever_it_is_declared() {
+        let mut known = Known::default();
+        ["LZ4Compressor", "Zq81xLm4"].into_iter().for_each(|secret| known.add(secret));
+        known.add_setting("COMPRESSION", "LZ4Compressor");
+        known.add("LZ4Compressor");
+        assert_eq!(mask(&known, "LZ4Compressor Zq81xLm4"), "LZ4Compressor ********");
     }
 
     #[test]

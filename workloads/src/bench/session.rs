@@ -13,7 +13,7 @@ use run::failure::Failure;
 use run::out;
 use run::runner::{Api, Started, Stop};
 use run::stores::bench;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,6 +42,8 @@ pub(crate) struct Session<'a> {
     status: Arc<Mutex<StatusLine>>,
     /// The workers of `--on`.
     team: Option<Arc<tokio::sync::Mutex<Team>>>,
+    /// The programs whose keys have been read. From then on, a store behind one may hold the data of earlier measurements.
+    read_programs: Mutex<BTreeSet<String>>,
 }
 
 impl<'a> Session<'a> {
@@ -82,6 +84,7 @@ impl<'a> Session<'a> {
             metrics,
             status: Arc::default(),
             team,
+            read_programs: Mutex::default(),
         })
     }
 
@@ -118,10 +121,27 @@ impl<'a> Session<'a> {
         let show = Box::new(self.show(turn));
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };
         match started.running.api() {
-            Api::Protocol(store) => self.through_adapters(&mut generator, started.running.nodes(), store)?,
+            Api::Protocol(store) => {
+                self.read_first(setup, started, store)?;
+                generator.bench.plan.budget = self.runtime.wait_for(started.running.write_budget());
+                self.through_adapters(&mut generator, started.running.nodes(), store)?;
+            }
             Api::Etcd(cluster) => self.through_grpc(&mut generator, setup, cluster)?,
         }
         Ok(generator)
+    }
+
+    /// Refuses to overwrite the data of a store that Assay has not started.
+    fn read_first(&self, setup: &Setup, started: &Started, store: &external::Store) -> Result<(), Failure> {
+        let is_first = setup.config().remove("program").is_none_or(|program| {
+            self.read_programs.lock().expect("an insertion does not panic").insert(program)
+        });
+        let keys = if is_first { self.workload.key_count } else { 0 };
+        let reads = started.flag().run_until_cancelled(store.read_before_bench(keys, started.spec.deadline));
+        match self.runtime.wait_for(reads).flatten() {
+            Some(obstacle) if is_first => Err(Failure::Unknown(obstacle)),
+            Some(_) | None => Ok(()),
+        }
     }
 
     fn through_adapters(

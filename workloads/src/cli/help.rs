@@ -90,7 +90,7 @@ const BENCH: Groups = &[
     ("Faults", "faults fault-time check level latency loss duplication"),
     ("Other machines", "on hosts ssh-config context image storage-class allow-open-ports"),
     ("Output", "out format verbose tui metrics"),
-    ("A running store with etcd's API", "user cacert cert key insecure-skip-tls-verify keep-keys quota"),
+    ("A running store", "user cacert cert key insecure-skip-tls-verify keep-keys quota"),
     ("Only for etcd and Assay's server", "client connections target-leader txn-ops watch compact-every"),
 ];
 

@@ -160,6 +160,10 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     let run =
         |parsed: Result<_, Failure>| parsed.and_then(|(request, given)| run::run(request, &given, &program));
+    let is_child = matches!(cli.command, Some(Command::Requested { .. } | Command::Supervise { .. }));
+    if !is_child && !supervisor::is_supervised() {
+        cluster::linux::process::janitor::enable();
+    }
     let outcome = match cli.command {
         None => run(cli.run.into_request()),
         Some(Command::Run { args, words }) => run(args.with_arguments(&words).into_request()),
@@ -202,6 +206,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };
     secrets::seal_pending();
+    cluster::linux::process::janitor::dismiss();
     remote::compose::end_sharing();
     match outcome {
         Ok(code) => ExitCode::from(code),

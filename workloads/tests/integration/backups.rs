@@ -41,7 +41,7 @@ fn writes_after_a_backup_are_not_lost() {
     let checks = results["workloads"][0]["checks"].as_array().unwrap();
     let counts = &checks.iter().find(|check| check["name"] == "backups").expect(&run.text)["counts"];
     assert!(counts["restores"] == 1 && counts["writes undone"].as_u64() > Some(0), "{counts}");
-    assert!(!folder.join("out/nodes/backup.tmp").exists());
+    assert!(!folder.join("out/nodes/store.backup").exists());
     assert_eq!(folder.run("check out").status, run.status);
 }
 

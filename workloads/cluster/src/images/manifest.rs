@@ -14,6 +14,9 @@ const VERSION: u32 = 1;
 pub(super) struct Manifest {
     v: u32,
     pub(super) nodes: Vec<Origin>,
+    /// The number of files, folders and links below `nodes`. Only the image of a finding has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    entries: Option<usize>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -34,6 +37,29 @@ pub fn first_address(image: &Path) -> Option<IpAddr> {
     Some(manifest.nodes.first()?.address)
 }
 
+/// The files, folders and links below a folder. Links are not followed, and a tar archive has no sockets.
+pub(super) fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut all = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        if kind.is_dir() {
+            all.extend(entries(&entry.path())?);
+        }
+        if kind.is_dir() || kind.is_file() || kind.is_symlink() {
+            all.push(entry.path());
+        }
+    }
+    Ok(all)
+}
+
+/// Notes how much an image holds, before it may travel.
+pub fn count_entries(image: &Path) -> io::Result<()> {
+    let mut manifest: Manifest = serde_json::from_slice(&fs::read(image.join(NAME))?)?;
+    manifest.entries = Some(entries(&image.join("nodes"))?.len());
+    manifest.write(image)
+}
+
 impl Manifest {
     pub(super) fn of(testbed: &Testbed) -> Manifest {
         let origin = |node: &Node| Origin {
@@ -41,7 +67,7 @@ impl Manifest {
             address: testbed.hosts().address(node.index),
             data: node.data.clone(),
         };
-        Manifest { v: VERSION, nodes: testbed.nodes().iter().map(origin).collect() }
+        Manifest { v: VERSION, nodes: testbed.nodes().iter().map(origin).collect(), entries: None }
     }
 
     pub(super) fn write(&self, image: &Path) -> io::Result<()> {
@@ -66,6 +92,16 @@ impl Manifest {
                 cluster.members()
             )));
         }
+        // A store that starts on a part of its data would seem to have lost writes.
+        if let Some(expected) = found.entries
+            && let present = entries(&image.join("nodes")).map_or(0, |all| all.len())
+            && present < expected
+        {
+            return Err(io::Error::other(format!(
+                "it is incomplete, with {present} of its {expected} files and folders; CI artifacts have no data of nodes, so repeat \
+                 the search with its seed, or pass the finding on with `assay share`"
+            )));
+        }
         Ok(found)
     }
 
@@ -81,7 +117,19 @@ mod tests {
 
     fn cluster(host: u8, data: &str) -> Manifest {
         let node = Origin { name: "n1".into(), address: [10, 0, 0, host].into(), data: data.into() };
-        Manifest { v: VERSION, nodes: vec![node] }
+        Manifest { v: VERSION, nodes: vec![node], entries: None }
+    }
+
+    #[test]
+    fn image_that_has_lost_a_folder_is_refused() {
+        let image = tempfile::tempdir().unwrap();
+        let hidden = image.path().join("nodes/n1/.wal");
+        cluster(1, "/old").write(image.path()).and_then(|()| fs::create_dir_all(&hidden)).unwrap();
+        count_entries(image.path()).unwrap();
+        assert!(Manifest::read(image.path(), &cluster(1, "/new")).is_ok());
+        fs::remove_dir(hidden).unwrap();
+        let error = Manifest::read(image.path(), &cluster(1, "/new")).unwrap_err().to_string();
+        assert!(error.contains("1 of its 2 files and folders"), "{error}");
     }
 
     #[test]

@@ -9,5 +9,5 @@ mod restore;
 
 pub use camera::{Camera, Shot};
 pub use exposure::{Album, LOSSES};
-pub use manifest::first_address;
+pub use manifest::{count_entries, first_address};
 pub use restore::{copy, restore};

@@ -1,11 +1,11 @@
 //! Gives the nodes the data of an image.
 
-use super::manifest::{Manifest, data_in};
+use super::manifest::{Manifest, data_in, entries};
 use crate::ClusterError;
 use crate::linux::disk::{blocking, damage, files};
 use crate::testbed::Testbed;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::os::unix::fs::{MetadataExt, lchown, symlink};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
@@ -20,10 +20,14 @@ pub async fn restore(testbed: &Testbed, image: &Path) -> Result<(), ClusterError
     let manifest = Manifest::read(image, &Manifest::of(testbed))
         .map_err(ClusterError::io(format!("reading the image {}", image.display())))?;
     testbed.note_restore();
+    let places = testbed.nodes().iter().zip(&manifest.nodes);
+    let places: Vec<_> = places.map(|(node, origin)| (origin.data.clone(), node.data.clone())).collect();
     for (node, origin) in testbed.nodes().iter().zip(manifest.nodes) {
         let saved = data_in(image, node);
         let data = node.data.clone();
-        blocking("restoring the data of", node.index, move || put_back(&saved, &origin.data, &data)).await?;
+        let places = places.clone();
+        let put = move || put_back(&saved, &origin.data, &data).and_then(|()| redirect_links(&places, &data));
+        blocking("restoring the data of", node.index, put).await?;
         testbed.sync_disk(node.index).await?;
     }
     Ok(())
@@ -69,9 +73,40 @@ fn redirect_settings(origin: &Path, data: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// The same for links. `places` has the old and the new data folder of each node.
+fn redirect_links(places: &[(PathBuf, PathBuf)], data: &Path) -> io::Result<()> {
+    for link in entries(data)?.into_iter().filter(|path| path.is_symlink()) {
+        let target = fs::read_link(&link)?;
+        let moved = |(old, new): &(PathBuf, PathBuf)| {
+            // The server may have resolved the links on the way to its folder.
+            let resolved = || target.strip_prefix(old.canonicalize().ok()?).ok();
+            Some(new.join(target.strip_prefix(old).ok().or_else(resolved)?))
+        };
+        if let Some(target) = places.iter().find_map(moved) {
+            let owner = fs::symlink_metadata(&link)?;
+            fs::remove_file(&link)?;
+            symlink(target, &link)?;
+            lchown(&link, Some(owner.uid()), Some(owner.gid()))?;
+        }
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn links_into_the_old_folder_lead_into_the_new_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path();
+        fs::create_dir(data.join("inner")).unwrap();
+        let links = [("inner/wal", "/old/n1.data/wal-1"), ("near", "wal-1"), ("other", "/old/n1.data-2")];
+        links.iter().for_each(|(link, target)| symlink(target, data.join(link)).unwrap());
+        redirect_links(&[("/old/n1.data".into(), data.to_owned())], data).unwrap();
+        let targets = links.map(|(link, _)| fs::read_link(data.join(link)).unwrap());
+        assert_eq!(targets, [data.join("wal-1"), "wal-1".into(), "/old/n1.data-2".into()]);
+    }
 
     #[test]
     fn later_files_vanish_and_settings_name_the_new_folder() {

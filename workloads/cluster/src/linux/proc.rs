@@ -83,12 +83,16 @@ impl Listener {
     }
 }
 
-/// The listening TCP sockets in the network of a process; `None` if its tables cannot be read.
-pub fn tcp_listeners(pid: u32) -> Option<Vec<Listener>> {
+/// All TCP sockets in the network of a process; `None` if its tables cannot be read.
+pub(crate) fn tcp_sockets(pid: u32) -> Option<Vec<procfs_core::net::TcpNetEntry>> {
     let read = |table| TcpNetEntries::from_file(format!("/proc/{pid}/net/{table}"), &SYSTEM).ok();
     // A kernel may lack IPv6.
-    let all = read("tcp")?.0.into_iter().chain(read("tcp6").into_iter().flat_map(|table| table.0));
-    let listening = all.filter(|socket| socket.state == TcpState::Listen);
+    Some(read("tcp")?.0.into_iter().chain(read("tcp6").into_iter().flat_map(|table| table.0)).collect())
+}
+
+/// The listening TCP sockets in the network of a process; `None` if its tables cannot be read.
+pub fn tcp_listeners(pid: u32) -> Option<Vec<Listener>> {
+    let listening = tcp_sockets(pid)?.into_iter().filter(|socket| socket.state == TcpState::Listen);
     Some(listening.map(|socket| Listener::new(socket.local_address, socket.inode)).collect())
 }
 

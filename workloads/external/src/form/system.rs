@@ -144,7 +144,7 @@ impl Form for System {
         let backups = ScriptedBackups {
             scripts: Arc::clone(&scripts),
             has_containers: containers.is_some(),
-            file: folder.join("backup.tmp"),
+            file: folder.join("store.backup"),
             admission: Arc::clone(&ground.connections.admission),
         };
         let database = Arc::new(Scripted::new(Arc::clone(&scripts), containers.clone(), sdk_files, backups));

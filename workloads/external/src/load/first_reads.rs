@@ -4,7 +4,6 @@
 use super::completion::judge;
 use crate::model::Model;
 use crate::protocol::calls::{HARNESS, Response};
-use crate::protocol::complaint::ComplaintKind;
 use crate::transport::network::Network;
 use crate::workload::Request;
 use checker::history::event::{Event, Header, What};
@@ -16,14 +15,14 @@ use std::time::Duration;
 /// Maximum number of reads.
 const READS_MAX: usize = 5;
 
-/// Returns whether the store is empty, as far as some reads of the first node show. Complains if it is not.
-pub(crate) async fn find_nothing(
+/// Describes the data of a store that is not empty, as far as some reads of the first node show.
+pub(crate) async fn find_data(
     network: &Network,
     node: &str,
     mut reads: Vec<Request>,
     model: Option<&Model>,
     limit: Duration,
-) -> bool {
+) -> Option<String> {
     // These requests are not recorded.
     reads.retain(|read| read.read_only || model.is_none());
     let responses =
@@ -32,12 +31,10 @@ pub(crate) async fn find_nothing(
     if let Some(model) = model
         && reads.iter().any(|read| read.is_verbatim)
     {
-        let Some(sentence) = refusal(model, reads, responses) else { return true };
-        let text = format!(
+        let sentence = refusal(model, reads, responses)?;
+        return Some(format!(
             "the model refuses its first answers; begin with an empty store, or correct the model or the adapter: {sentence}"
-        );
-        network.complaints.add("the store", ComplaintKind::HasData, None, &text);
-        return false;
+        ));
     }
     for (request, response) in reads.into_iter().zip(responses) {
         // Missing and malformed answers are found out by the load. An empty set may be null here, as Go writes it.
@@ -46,15 +43,13 @@ pub(crate) async fn find_nothing(
         // Only a counter has a number without a key.
         let is_empty_counter = request.key.is_none() && found == 0;
         if holds_data(&found) && !is_empty_counter {
-            let text = format!(
+            return Some(format!(
                 "{} found {found}; begin with an empty one, in which a key has no value until it is written",
                 Value::from(request.body)
-            );
-            network.complaints.add("the store", ComplaintKind::HasData, None, &text);
-            return false;
+            ));
         }
     }
-    true
+    None
 }
 
 /// Only the model knows the answers of an empty store.

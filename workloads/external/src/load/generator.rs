@@ -96,6 +96,11 @@ impl Generator {
         kind
     }
 
+    /// Whether a client's request in flight may change the store.
+    pub fn is_write(&self, client: usize) -> bool {
+        self.in_flight.get(&client).is_some_and(|(request, _)| !request.read_only)
+    }
+
     /// The index of a model's type. Its name becomes part of file names, tags and objectives, so it keeps only harmless characters.
     fn kind_of(&mut self, kind: &str) -> usize {
         let harmless = |letter: char| if letter.is_alphanumeric() || letter == '-' { letter } else { '_' };

@@ -1,6 +1,6 @@
 //! Sends the requests of a workload, from the first reads to the final ones, and records their answers.
 
-mod completion;
+pub(crate) mod completion;
 mod converge;
 mod deliveries;
 pub(crate) mod drain;

@@ -118,6 +118,13 @@ impl Requests {
         if let Some(error) = failure_of(request) {
             return Completion::Fail(error);
         }
+        if let Some(gate) = self.shared.connections.write_gate.get()
+            && !request.read_only
+            && !gate.0(serde_json::to_vec(&request.body).map_or(0, |body| body.len()))
+        {
+            let text = "the store has no room for it".to_owned();
+            return Completion::Fail(OpError { kind: "not-sent".to_owned(), text });
+        }
         let network = self.network();
         let node = &self.shared.connections.ids[client.node];
         let (mut request, mut all) = (request.clone(), Vec::new());

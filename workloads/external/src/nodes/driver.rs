@@ -2,7 +2,7 @@
 
 use super::scripts::Scripts;
 use cluster::NodeIndex;
-use drivers::{Driver, Error, Order, Session, Settings};
+use drivers::{Driver, Error, Order, Session, Settings, Usage};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -55,6 +55,13 @@ impl Scripts {
         let leads = session.leads().await?;
         self.leader_sessions.0.lock().insert(node, session);
         Ok(leads)
+    }
+
+    pub(crate) async fn driver_usage(&self, node: NodeIndex) -> Result<Option<Usage>, Error> {
+        let mut session = self.session(&self.usage_sessions, node)?;
+        let usage = session.usage().await?;
+        self.usage_sessions.0.lock().insert(node, session);
+        Ok(usage)
     }
 
     /// A session that has failed is not put back, since its node may have a new address.

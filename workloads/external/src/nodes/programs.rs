@@ -8,6 +8,7 @@ use cluster::testbed::{Database, Disk, Hosts, Launch, Limits, Port, Traffic, Vie
 use cluster::{ClusterError, Hindrance, Link, Node, NodeIndex, Probe};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -39,7 +40,9 @@ impl Database for Programs {
     }
 
     async fn prepare(&self, node: &Node) -> Result<(), String> {
-        fs::create_dir_all(&node.data).map_err(|error| format!("{}: {error}", node.data.display()))
+        let made = fs::create_dir_all(&node.data);
+        made.and_then(|()| fs::set_permissions(&node.data, fs::Permissions::from_mode(0o700)))
+            .map_err(|error| format!("{}: {error}", node.data.display()))
     }
 
     async fn view(&self) -> Option<View> {

@@ -29,6 +29,8 @@ pub(crate) struct Scripts {
     pub(crate) roster: Arc<Roster>,
     /// Set when the adapters of the first nodes have started.
     pub(crate) spare_adapters: OnceLock<BTreeMap<NodeIndex, AdapterStart>>,
+    /// Set when the run is interrupted.
+    pub(crate) interrupt: OnceLock<harness::Flag>,
     /// Number of nodes of the store itself, spare ones included. The nodes of its groups follow.
     pub(crate) members: usize,
     nodes: Vec<Node>,
@@ -41,6 +43,7 @@ pub(crate) struct Scripts {
     pub(crate) workloads: Vec<String>,
     pub(crate) has_leader: bool,
     pub(super) leader_sessions: Sessions,
+    pub(super) usage_sessions: Sessions,
     state: Mutex<State>,
 }
 
@@ -80,10 +83,12 @@ impl Scripts {
             workloads: Vec::new(),
             has_leader: file.has_leader(),
             leader_sessions: Sessions::default(),
+            usage_sessions: Sessions::default(),
             file,
             hosts,
             roster: Arc::clone(&layout.roster),
             spare_adapters: OnceLock::new(),
+            interrupt: OnceLock::new(),
             members: layout.members,
             nodes,
             placement,
@@ -328,14 +333,19 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
             script.variables.insert("OWNER".to_owned(), owner.to_owned());
             return self.hosts.run(node.index, &script).await.map(drop);
         }
-        fs::create_dir_all(&node.data).map_err(|error| error.to_string())?;
-        // The copy of the user's configuration may hold secrets.
-        if self.file.server.as_ref().is_some_and(|server| !server.config.text.is_empty()) {
-            fs::set_permissions(&node.data, fs::Permissions::from_mode(0o700))
-                .map_err(|error| error.to_string())?;
-        }
-        let Some(user) = self.owner(node.index) else { return Ok(()) };
-        chown(&node.data, Some(user.uid), Some(user.gid)).map_err(|error| error.to_string())
+        self.make_private_folder(node.index, &node.data).map_err(|error| error.to_string())
+    }
+
+    /// A folder on this machine that only a node's server can enter. Its configuration and its data may hold secrets.
+    pub(crate) fn make_private_folder(&self, node: NodeIndex, folder: &Path) -> std::io::Result<()> {
+        fs::create_dir_all(folder)?;
+        fs::set_permissions(folder, fs::Permissions::from_mode(0o700))?;
+        let Some(user) = self.owner(node) else { return Ok(()) };
+        Ok(chown(folder, Some(user.uid), Some(user.gid))?)
+    }
+
+    pub(crate) fn is_remote(&self) -> bool {
+        self.placement.site().is_some()
     }
 
     /// A sentence for each requirement that a node's host lacks. On this machine they are checked before the start.

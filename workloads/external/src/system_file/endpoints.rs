@@ -10,6 +10,8 @@ pub(crate) struct EndpointScripts {
     /// A driver needs neither.
     pub(crate) setup: Option<String>,
     pub(crate) cleanup: Option<String>,
+    /// Prints the bytes that the store uses, and those that it can take.
+    pub(crate) usage: Option<String>,
     /// The variables that the adapter reads. The others are settings of servers.
     #[serde(default)]
     pub(crate) variables: Vec<String>,

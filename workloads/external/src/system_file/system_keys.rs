@@ -155,6 +155,9 @@ pub(crate) fn vary<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<BTreeMap<String, Vec<String>>, D::Error> {
     let variables = BTreeMap::<Variable, Choices>::deserialize(deserializer)?;
+    for (Variable(name), Choices(values)) in &variables {
+        values.iter().for_each(|value| secrets::learn_setting(name, value));
+    }
     Ok(variables.into_iter().map(|(Variable(name), Choices(values))| (name, values)).collect())
 }
 

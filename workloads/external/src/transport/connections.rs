@@ -32,6 +32,8 @@ pub(crate) struct Connections {
     pub(crate) ids: Vec<String>,
     /// Each request of the load holds it for reading, so that a restore can keep the clients out.
     pub(crate) admission: Arc<tokio::sync::RwLock<()>>,
+    /// Set for a store that Assay has not started.
+    pub(crate) write_gate: std::sync::OnceLock<WriteGate>,
     /// Sent to each process after `init`, with its type.
     setup: Option<Body>,
     /// Time limit for the answer to each of these.
@@ -43,6 +45,15 @@ pub(crate) struct Connections {
     pipes: Mutex<Vec<Weak<Pipes>>>,
     /// Set if the processes are the nodes themselves.
     sdk_files: Option<Arc<SdkFiles>>,
+}
+
+/// Tells from the size of a request in bytes whether the write may be sent.
+pub(crate) struct WriteGate(pub(crate) Box<dyn Fn(usize) -> bool + Send + Sync>);
+
+impl std::fmt::Debug for WriteGate {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("WriteGate")
+    }
 }
 
 /// The network refuses requests for a process as soon as this is dropped.
@@ -69,6 +80,7 @@ impl Connections {
         let greetings = Mutex::new(vec![None; ids.len()]);
         let pipes = Mutex::new(ids.iter().map(|_| Weak::new()).collect());
         Connections {
+            write_gate: std::sync::OnceLock::new(),
             network,
             ids,
             admission: Arc::default(),

@@ -141,7 +141,9 @@ impl Journal {
                 }
             }
         }
-        file.flush()
+        file.flush()?;
+        secrets::seal(&folder.join(FILE));
+        Ok(())
     }
 }
 

@@ -192,6 +192,11 @@ pub(crate) trait Sender: Send {
         self.final_reads()
     }
 
+    /// A read of any key, if the workload takes ever new ones.
+    fn read_of(&self, _key: u64) -> Option<Request> {
+        None
+    }
+
     /// The reads that every node gets after the faults are healed. They cover everything that was written.
     fn final_reads(&self) -> Vec<Request> {
         Vec::new()

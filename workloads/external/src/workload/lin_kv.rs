@@ -146,6 +146,10 @@ impl Sender for LinKv {
         }
     }
 
+    fn read_of(&self, key: u64) -> Option<Request> {
+        Some(read(key))
+    }
+
     fn final_reads(&self) -> Vec<Request> {
         self.source.keys.all().map(read).collect()
     }

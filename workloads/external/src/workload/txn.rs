@@ -105,6 +105,10 @@ impl Sender for Txn {
         Some([self.request(&reads), self.request(&writes)])
     }
 
+    fn read_of(&self, key: u64) -> Option<Request> {
+        Some(self.request(&[Step::read(key)]))
+    }
+
     fn final_reads(&self) -> Vec<Request> {
         self.source.final_transactions().iter().map(|steps| self.request(steps)).collect()
     }

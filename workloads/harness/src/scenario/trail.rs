@@ -59,8 +59,10 @@ pub(super) fn of_missed_fault(place: &str, is_required: bool, why: &str) -> Stri
 }
 
 impl Executed {
-    pub fn write(all: &[Executed], folder: &Path) -> io::Result<()> {
-        fs::write(folder.join(EXECUTED), serde_json::to_vec(all)?)
+    /// Returns the file.
+    pub fn write(all: &[Executed], folder: &Path) -> io::Result<std::path::PathBuf> {
+        let path = folder.join(EXECUTED);
+        fs::write(&path, serde_json::to_vec(all)?).map(|()| path)
     }
 
     /// `None` for the folder of a release without this file.

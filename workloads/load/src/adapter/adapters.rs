@@ -176,8 +176,9 @@ impl Adapters {
             }
         };
         let tracer = plan.trace.clone().map(|trace| Tracer::new(trace, nodes));
-        let transports = vec![Lines::new(&*self.nodes, generator, ongoing, tracer)];
-        run_workers(plan, Part::WHOLE, Instant::now, transports, ops, (end, stop), each);
+        let mut lines = Lines::new(&*self.nodes, generator, ongoing, tracer);
+        lines.budget.clone_from(&plan.budget);
+        run_workers(plan, Part::WHOLE, Instant::now, vec![lines], ops, (end, stop), each);
     }
 
     /// Waits until the store takes a write, since it may still elect a leader.
@@ -207,6 +208,9 @@ impl Adapters {
             });
             if sum.ok() == keys {
                 return Ok(());
+            }
+            if let Some(refusal) = plan.refusal() {
+                return Err(refusal);
             }
             let is_hopeless = sum.all().errors.contains_key(&Failure::of_adapter(NOT_SUPPORTED));
             if is_hopeless || Instant::now() >= until || stop.load(Ordering::Relaxed) {

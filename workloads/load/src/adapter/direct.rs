@@ -4,6 +4,7 @@ use super::alarm::Alarm;
 use super::message::push_number;
 use super::nodes::Requests;
 use super::slot::{Ended, Slot, Step};
+use crate::budget::WriteBudget;
 use crate::drive::Plan;
 use crate::http2::{Answer, Failure};
 use crate::mix::{Action, Workload};
@@ -22,6 +23,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::task::coop::unconstrained;
+
+/// Size of a key with its namespace.
+const KEY_BYTES: usize = 32;
 
 /// The state that all workers and loads of a bench share.
 pub(super) struct BuiltIn {
@@ -44,6 +48,9 @@ struct Clients<'a> {
     shared: &'a BuiltIn,
     workload: Arc<Workload>,
     deadline: Duration,
+    budget: Option<Arc<WriteBudget>>,
+    /// The size of each named request without its arguments. It may have a large literal body.
+    named_bytes: Vec<usize>,
     source: Source,
     /// Takes the place of the source.
     own: Option<&'a mut dyn Requests>,
@@ -78,6 +85,12 @@ impl<'a> Direct<'a> {
             shared,
             workload: Arc::clone(&plan.workload),
             deadline: plan.deadline,
+            budget: plan.budget.clone(),
+            named_bytes: shared
+                .requests
+                .iter()
+                .map(|request| serde_json::to_vec(&request.fields).map_or(0, |text| text.len()))
+                .collect(),
             source: source.into_text(),
             own,
             tracer: plan.trace.clone().map(|trace| Tracer::new(trace, nodes)),
@@ -152,8 +165,7 @@ impl Clients<'_> {
             self.source.token(op, key, due_ns, now)
         };
         self.pools[node].in_flight += 1;
-        self.send(slot, Token { node: node as u16, ..token });
-        true
+        self.send(slot, Token { node: node as u16, ..token })
     }
 
     fn first_step(&mut self, action: Action, numbers: &mut Vec<i64>) -> Step {
@@ -187,7 +199,8 @@ impl Clients<'_> {
         }
     }
 
-    fn send(&mut self, mut slot: Box<Slot>, mut token: Token) {
+    /// Returns false if the budget refuses the call, which is then no longer in flight.
+    fn send(&mut self, mut slot: Box<Slot>, mut token: Token) -> bool {
         let mut tag = None;
         if let Some(tracer) = self.tracer.as_mut().filter(|tracer| tracer.covers(slot.key))
             && matches!(slot.step, Step::Get | Step::Put)
@@ -206,8 +219,39 @@ impl Clients<'_> {
             slot.value
                 .extend_from_slice(self.source.draw_value().get(slot.value.len()..).unwrap_or_default());
         }
+        if !self.admits(&slot) {
+            complete(&mut self.tracer, &token, &Err(Failure::NotSent));
+            if let Some(own) = &mut self.own {
+                own.complete(slot.client, None);
+            }
+            self.release(slot);
+            return false;
+        }
         self.tokens[slot.client] = Some(token);
         self.calls.push(Box::pin(slot.call()));
+        true
+    }
+
+    /// Charges a call that may enlarge the store.
+    fn admits(&self, slot: &Slot) -> bool {
+        let Some(budget) = &self.budget else { return true };
+        let bytes = match &slot.step {
+            Step::Put | Step::Cas => slot.value.len(),
+            Step::Named(index) if !self.shared.driver.only_reads(*index) => {
+                self.named_bytes[*index] + slot.value.len()
+            }
+            Step::Request(body) if self.own.as_ref().is_some_and(|own| own.is_write(slot.client)) => {
+                body.to_string().len()
+            }
+            Step::Get | Step::Delete | Step::Scan(_) | Step::Named(_) | Step::Request(_) => return true,
+        };
+        budget.admit_write(KEY_BYTES + bytes).is_ok()
+    }
+
+    fn release(&mut self, slot: Box<Slot>) {
+        let pool = &mut self.pools[slot.node];
+        pool.in_flight -= 1;
+        pool.idle.push(slot);
     }
 
     /// Advances the calls. Returns whether one has ended.
@@ -233,7 +277,10 @@ impl Clients<'_> {
         match (outcome, next, result) {
             (Ok(_), Some(step), _) => {
                 slot.step = step;
-                return self.send(slot, Token { call_ns: now, calls: token.calls + 1, trace: 0, ..token });
+                if !self.send(slot, Token { call_ns: now, calls: token.calls + 1, trace: 0, ..token }) {
+                    ledger.end(&token, now, &Err(Failure::NotSent));
+                }
+                return;
             }
             (Ok(_), None, _) => _ = self.shared.served[slot.node].fetch_add(1, Ordering::Relaxed),
             (Err(_), _, Err(error)) => {
@@ -248,9 +295,7 @@ impl Clients<'_> {
             (Err(_), _, Ok(_)) => {}
         }
         ledger.end(&token, now, &outcome);
-        let pool = &mut self.pools[slot.node];
-        pool.in_flight -= 1;
-        pool.idle.push(slot);
+        self.release(slot);
     }
 
     /// The outcome of a call, and the next step of its operation.

@@ -6,6 +6,7 @@ use super::limit::Waits;
 use super::lin_kv::{LinKv, Request};
 use super::message::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED, Reply, push_number};
 use super::nodes::{Nodes, Pipes, Requests};
+use crate::budget::WriteBudget;
 use crate::flaw::InsideTimes;
 use crate::http2::{Answer, Failure};
 use crate::source::Token;
@@ -63,6 +64,7 @@ pub(super) struct Lines<'a> {
     /// The traced calls that ended without an answer, by `msg_id`.
     overdue: BTreeMap<u64, (Call, Open)>,
     next_look_ns: u64,
+    pub budget: Option<Arc<WriteBudget>>,
 }
 
 impl Transport for Lines<'_> {
@@ -110,8 +112,8 @@ impl Transport for Lines<'_> {
             Generator::LinKv(lin_kv) => lin_kv.draw(due_ns, now),
             Generator::Own(_) => (Token::first(0, 0, due_ns, now), Request::Read),
         };
-        self.send(Call { token, node, client, id: 0 }, request);
-        true
+        let refused = self.send(Call { token, node, client, id: 0 }, request);
+        refused.inspect(|call| self.forget(call, Failure::NotSent)).is_none()
     }
 
     fn skip(&mut self) -> u8 {
@@ -163,7 +165,16 @@ impl<'a> Lines<'a> {
         tracer: Option<Tracer>,
     ) -> Lines<'a> {
         let links = nodes.names().into_iter().map(|name| Link { name, ..Link::default() }).collect();
-        Lines { nodes, links, generator, ongoing, tracer, overdue: BTreeMap::new(), next_look_ns: 0 }
+        Lines {
+            nodes,
+            links,
+            generator,
+            ongoing,
+            tracer,
+            overdue: BTreeMap::new(),
+            next_look_ns: 0,
+            budget: None,
+        }
     }
 
     /// Opens the pipes of new processes, and samples the unread requests.
@@ -189,8 +200,9 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// Buffers a call. `request` is that of `lin-kv`; other generators draw their own.
-    fn send(&mut self, mut call: Call, request: Request<'_>) {
+    /// Buffers a call. `request` is that of `lin-kv`; other generators draw their own. Returns a call that the budget has refused,
+    /// which the caller must end.
+    fn send(&mut self, mut call: Call, request: Request<'_>) -> Option<Call> {
         let Link { name, output: out, in_flight, .. } = &mut self.links[call.node];
         let start = out.len();
         call.token.node = call.node as u16;
@@ -199,7 +211,8 @@ impl<'a> Lines<'a> {
         for part in ["\",\"dest\":\"", name, "\",\"body\":{"] {
             out.extend_from_slice(part.as_bytes());
         }
-        match &mut self.generator {
+        let fields = out.len();
+        let is_write = match &mut self.generator {
             Generator::LinKv(lin_kv) => {
                 let (key, mut tag) = (call.token.key, None);
                 if let Some(tracer) = self.tracer.as_mut().filter(|tracer| tracer.covers(key)) {
@@ -208,16 +221,27 @@ impl<'a> Lines<'a> {
                     call.token.trace = tracer.invoke(call.node, name, key.to_string().as_bytes(), act);
                 }
                 lin_kv.write(request, key, tag, out);
+                request != Request::Read
             }
-            Generator::Own(requests) => call.token.op = requests.next(call.client, out),
+            Generator::Own(requests) => {
+                call.token.op = requests.next(call.client, out);
+                self.budget.is_some() && requests.is_write(call.client)
+            }
+        };
+        *in_flight += 1;
+        if is_write
+            && self.budget.as_ref().is_some_and(|budget| budget.admit_write(out.len() - fields).is_err())
+        {
+            out.truncate(start);
+            return Some(call);
         }
         out.extend_from_slice(b",\"msg_id\":");
         let id = self.ongoing.calls.begin(call);
         push_number(out, id);
         out.extend_from_slice(b"}}\n");
-        *in_flight += 1;
         self.ongoing.waits.count(call.node, out.len() - start);
         self.ongoing.inside.on_sent(call.node, id, out.len() - start);
+        None
     }
 
     fn receive(&mut self, ledger: &mut Ledger, node: usize) {
@@ -297,7 +321,10 @@ impl<'a> Lines<'a> {
         }
         match next.take_if(|_| outcome.is_ok()) {
             Some((token, request)) => {
-                self.send(Call { token: Token { call_ns: now, trace: 0, ..token }, ..*call }, request);
+                let token = Token { call_ns: now, trace: 0, ..token };
+                if let Some(refused) = self.send(Call { token, ..*call }, request) {
+                    self.fail(ledger, &refused, now, Failure::NotSent);
+                }
             }
             None => {
                 self.ongoing.calls.release(call.client);

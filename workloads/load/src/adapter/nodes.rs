@@ -47,6 +47,11 @@ pub trait Requests: Send {
     /// Appends the fields of a client's next request, without braces and `msg_id`. Returns its index in the names.
     fn next(&mut self, client: usize, fields: &mut Vec<u8>) -> u8;
 
+    /// Whether the request that a client has just drawn may change the store.
+    fn is_write(&self, _client: usize) -> bool {
+        true
+    }
+
     /// Returns the kind of a request that is due but not sent.
     fn skip(&mut self, client: usize) -> u8 {
         let kind = self.next(client, &mut Vec::new());

@@ -107,10 +107,20 @@ pub struct Access {
     /// User for all requests; the password is read from ASSAY_PASSWORD if it is not given here
     #[arg(long, value_name = "NAME[:PASSWORD]", requires = "endpoints")]
     pub user: Option<String>,
-    /// Size in bytes that a running store with etcd's API can take. Assay stops writing at 75 % of it [default: the quota that
-    /// the store tells]
+    /// Size in bytes that a running store can take. Assay stops writing at 75 % of it [default: the quota that the store tells;
+    /// else a load through adapters writes 2 MB]
     #[arg(long, value_name = "BYTES")]
     pub quota: Option<u64>,
+}
+
+impl super::Request {
+    /// `--quota`, if the store may be one that Assay does not start.
+    pub fn quota(&self) -> Option<u64> {
+        let may_run_already = !self.running.endpoints.is_empty()
+            || self.store.program.is_some()
+            || self.pods.statefulset.is_some();
+        if may_run_already { self.running.access.quota } else { None }
+    }
 }
 
 impl Access {

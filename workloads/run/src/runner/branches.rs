@@ -265,6 +265,7 @@ impl Trunk<'_> {
             fs::rename(scratch.join(file), out.join(file))?;
         }
         fs::rename(&image.folder, out.join(IMAGE))?;
+        cluster::images::count_entries(&out.join(IMAGE))?;
         let mut plan = PlanFile::new(args.clone());
         if let Some(at) = args.iter().position(|word| word == "--scenario-text") {
             plan.header.args[at + 1] = text;

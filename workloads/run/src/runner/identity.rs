@@ -95,6 +95,7 @@ pub fn may_be_secret(name: &str, value: &str) -> bool {
         .all(|word| word.parse::<IpAddr>().is_ok() || word.parse::<SocketAddr>().is_ok());
     (!is_plain && !are_addresses || SECRET_NAMES.iter().any(|part| name.to_lowercase().contains(part)))
         && !secrets::recognise::is_path(value)
+        && !secrets::is_setting(name, value)
 }
 
 #[cfg(test)]

@@ -193,6 +193,7 @@ fn write_files(spec: &RunSpec, results: &Results, stop: &Stop) -> io::Result<()>
         && (results.verdict == Conclusion::Valid
             || stop.is_stopped() && results.verdict == Conclusion::Unknown)
     {
+        secrets::skip_at_exit(&spec.out);
         return report::write(&spec.out, results);
     }
     if results.verdict == Conclusion::Valid {

@@ -5,8 +5,8 @@ use checker::render::visible;
 use harness::scenario::{Played, Scenario};
 use judge::FaultResult;
 use judge::{Observations, with_misses};
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 /// The name of the scenario in the folder of a run or a finding.
 pub const SCENARIO: &str = "scenario.toml";
@@ -25,15 +25,15 @@ impl Steps {
         write_trail(played, out)?;
         let calls = played.disk_calls.examples();
         if !calls.is_empty() {
-            fs::write(out.join(DISK_CALLS), lines(calls.into_iter().map(|(call, _)| call)))?;
+            secrets::write(out.join(DISK_CALLS), lines(calls.into_iter().map(|(call, _)| call)))?;
         }
-        self.text.iter().try_for_each(|text| fs::write(out.join(SCENARIO), text))
+        self.text.iter().try_for_each(|text| secrets::write(out.join(SCENARIO), secrets::conceal_text(text)))
     }
 }
 
 fn write_trail(played: &Played, out: &Path) -> io::Result<()> {
-    harness::scenario::Executed::write(&played.executed, out)?;
-    fs::write(out.join(STEPS_TEXT), lines(played.trail.iter().map(String::as_str)))
+    secrets::seal(&harness::scenario::Executed::write(&played.executed, out)?);
+    secrets::write(out.join(STEPS_TEXT), lines(played.trail.iter().map(String::as_str)))
 }
 
 fn lines<'a>(all: impl Iterator<Item = &'a str>) -> String {

@@ -110,6 +110,11 @@ pub trait RunningStore: Driver {
 
     fn api(&self) -> Api<'_>;
 
+    /// The budget for a benchmark's writes through adapters, unless the store is the run's own.
+    async fn write_budget(&self) -> Option<Arc<load::WriteBudget>> {
+        None
+    }
+
     /// Number of nodes whose revisions and hashes the checker may expect.
     fn observed_nodes(&self) -> usize;
 

@@ -5,9 +5,10 @@ pub mod bench;
 pub mod etcd;
 pub mod external;
 pub mod open;
+mod room;
 
 pub use self::etcd::{Deployment, Member, remove_keys};
-pub(crate) use self::etcd::{EtcdStore, QuotaGuard};
+pub(crate) use self::etcd::{EtcdStore, guard_quota};
 pub use access::greet;
 pub use open::{
     fresh_seed, join_rootless_daemon, kind, open, open_here, open_on, open_running, own_prefix, program_of,

@@ -95,7 +95,6 @@ impl BenchArgs {
                 "vs",
                 "measure each running store alone, and give the folders to `assay compare`",
             ),
-            (is_running && self.store.has_system_file(), "quota", "it needs etcd's API; leave it out"),
             (
                 self.store.program.is_some() && !systems.is_empty(),
                 "latency",
@@ -197,8 +196,15 @@ impl BenchArgs {
             (!systems.iter().any(|text| text == "etcd"), "etcd-bin", "it belongs to --store etcd; add that"),
             (
                 !has_running && self.run.running.endpoints.is_empty(),
-                "user keep-keys quota",
+                "user keep-keys",
                 "it belongs to --endpoints",
+            ),
+            (
+                !has_running
+                    && self.run.running.endpoints.is_empty()
+                    && !self.any_store(|flags| flags.program.is_some())?,
+                "quota",
+                "it belongs to --endpoints or --program",
             ),
             (
                 !has_tls && !self.has_drivers(),

@@ -145,7 +145,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--storage-class s --context c --image i --cluster kubernetes", "alvhk"),
     ("--allow-open-ports", ""),
     ("--allow-open-ports --hosts a", "alvhk"),
-    ("--quota 9", "e"),
+    ("--quota 9", "epo"),
     ("--in-flight 9", "aepsocvhk"),
     ("--client raw", "aelvh"),
     ("--target-leader", "aelvhk"),

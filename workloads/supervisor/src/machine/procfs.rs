@@ -136,12 +136,14 @@ impl Machine {
     fn process_stat(&self, tid: Pid) -> Option<String> {
         let real = Tracee(tid).proc_file("stat");
         let (name, rest) = real.trim_end().rsplit_once(") ")?;
-        let field = |(number, value)| match number {
+        let field = |(number, value): (u32, _)| match number {
             3 if value == "Z" => value,
             3 if self.threads.get(&tid).is_some_and(|thread| thread.is_paused) => "T",
             3 => "S",
             // Parent, group, session, threads, and the addresses of code and stack.
             4..=6 | 20 | 26..=28 => value,
+            // Of the flags, only that of a fork without a program of its own: `PF_FORKNOEXEC`.
+            9 if str::parse::<u32>(value).is_ok_and(|flags| flags & 0x40 != 0) => "64",
             _ => "0",
         };
         Some(format!("{name}) {}\n", Vec::from_iter((3..).zip(rest.split(' ')).map(field)).join(" ")))

@@ -8,7 +8,7 @@ use checker::sort::SharedSort;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::Path;
 
 /// Version of the format.
@@ -95,8 +95,8 @@ impl PlanFile {
         // The file is replaced atomically, so that readers see either the old or the new content.
         let path = folder.join(PlanFile::NAME);
         let fresh = path.with_extension("jsonl.new");
-        let mut file = fs::File::create(&fresh)?;
-        file.write_all(&text)?;
+        secrets::mask_json(&mut text);
+        fs::write(&fresh, text)?;
         fs::rename(fresh, path)
     }
 

@@ -9,6 +9,7 @@
 use super::Why;
 use super::run_folders::Folders;
 use crate::linux::disk::Throttle;
+use crate::linux::process::janitor;
 use crate::linux::tool::tool_path;
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
@@ -47,7 +48,7 @@ pub fn outer_pid() -> Option<u32> {
 
 /// Lets another run of this program make namespaces of its own, instead of taking those of this process for them.
 pub fn set_apart(command: &mut Command) {
-    command.env_remove(PART).env_remove(Throttle::VARIABLE);
+    command.env_remove(PART).env_remove(Throttle::VARIABLE).env_remove(janitor::VARIABLE);
     if matches!(AVAILABLE.get(), Some(Ok(()))) {
         command.env(PART, TRIED);
     }
@@ -160,6 +161,7 @@ fn visible() -> Result<(), Why> {
 pub fn enter() -> Result<(), Why> {
     match part() {
         Part::Inside => {
+            janitor::adopt();
             // The signal mask was inherited from the process outside, which reads its signals from a file descriptor.
             supervised_signals().thread_unblock().map_err(refused("signals"))
         }
@@ -172,9 +174,11 @@ pub fn enter() -> Result<(), Why> {
         Part::Outside => {
             visible()?;
             Throttle::prefix();
+            let janitor = janitor::post_outside();
             separate()?;
             let signals = hold_signals().map_err(refused("signals"))?;
-            let child = again(&format!("init:{}", std::process::id())).map_err(refused("starting over"))?;
+            let child =
+                again(&format!("init:{}", std::process::id()), janitor).map_err(refused("starting over"))?;
             supervise(&child, &signals)
         }
     }
@@ -224,7 +228,7 @@ fn init(parent: &str) -> String {
         mount(Some("tmpfs"), run, Some("tmpfs"), flags, none)?;
         folders.create(run)?;
         let signals = hold_signals()?;
-        let child = again(&format!("inside:{}", current_namespace()?))?;
+        let child = again(&format!("inside:{}", current_namespace()?), None)?;
         Ok((child, signals))
     };
     match prepare() {
@@ -234,7 +238,7 @@ fn init(parent: &str) -> String {
 }
 
 /// Starts this program again with another role.
-fn again(part: &str) -> io::Result<Child> {
+fn again(part: &str, janitor: Option<String>) -> io::Result<Child> {
     let mut arguments = env::args_os();
     let mut command = Command::new("/proc/self/exe");
     if let Some(name) = arguments.next() {
@@ -244,6 +248,7 @@ fn again(part: &str) -> io::Result<Child> {
         .args(arguments)
         .env(PART, part)
         .envs(part.strip_prefix("init:").map(|pid| (OUTER, pid)))
+        .envs(janitor.map(|pipe| (janitor::VARIABLE, pipe)))
         .env(Throttle::VARIABLE, Throttle::prefix())
         .env("PATH", tool_path())
         .spawn()

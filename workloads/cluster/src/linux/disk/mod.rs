@@ -74,7 +74,10 @@ impl Disk {
         let disk = Disk::at(folder, node);
         let making = || ClusterError::io(format!("making {}", disk.image.display()));
         fs::create_dir_all(&disk.mount).map_err(making())?;
-        File::create(&disk.image).and_then(|image| image.set_len(SIZE_BYTES)).map_err(making())?;
+        let image = File::create(&disk.image).map_err(making())?;
+        let private = std::os::unix::fs::PermissionsExt::from_mode(0o600);
+        image.set_permissions(private).and_then(|()| image.set_len(SIZE_BYTES)).map_err(making())?;
+        drop(image);
         // A new sparse file holds only zeros, so tables and journal need no writing.
         let options = ["-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1"];
         run(Command::new("mkfs.ext4").args(options).arg(&disk.image), "").await?;

@@ -3,8 +3,10 @@
 mod arrivals;
 mod cleanup;
 mod descriptors;
+pub mod janitor;
 mod log;
 mod orphans;
+mod peers;
 mod stack;
 mod state;
 mod tree;
@@ -17,6 +19,7 @@ pub use descriptors::{owns_listener, tcp_listeners, udp_listeners, written_files
 pub use log::last_lines;
 pub use log::{Output, log_tail};
 pub use orphans::{has_ended, orphans};
+pub use peers::outside_peer;
 pub(crate) use stack::is_fatal;
 pub(crate) use stack::is_panic;
 pub use stack::last_words;

@@ -21,6 +21,10 @@ use tokio::time::sleep;
 pub(crate) const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time between two looks at a process.
 const POLL: Duration = Duration::from_millis(2);
+/// Time that a server has for ending its forks after SIGTERM. PostgreSQL would wait until their clients disconnect.
+const FORK_GRACE: Duration = Duration::from_secs(1);
+/// The flag of a process that has executed no program since its fork: `PF_FORKNOEXEC` in Linux, include/linux/sched.h.
+const FORKED: u32 = 0x40;
 
 /// A running process with its descendants. All are killed when it is dropped.
 #[derive(Debug)]
@@ -72,12 +76,17 @@ impl Tree {
         !matches!(waitid(Id::Pid(self.pid), flags), Ok(WaitStatus::StillAlive) | Err(Errno::EINTR))
     }
 
-    /// Sends SIGKILL or SIGTERM to all processes, and waits until all have ended.
+    /// Sends SIGKILL to all processes or SIGTERM to the first, and waits until all have ended.
     pub(crate) async fn end(&mut self, signal: Signal, limit: Duration) -> io::Result<ExitStatus> {
         let is_visible = check_proc();
-        let all = if signal == Signal::SIGKILL { self.kill_all() } else { self.signal_all(signal) };
+        let all = if signal == Signal::SIGKILL { self.kill_all() } else { self.members() };
+        let mut signalled = if signal == Signal::SIGKILL { all.clone() } else { BTreeSet::new() };
         let begun = Instant::now();
         loop {
+            for pid in self.next_to_terminate(&all, &signalled, begun.elapsed()) {
+                send(pid, signal);
+                signalled.insert(pid);
+            }
             // A shell ends at once on SIGTERM, while the server below it still shuts down.
             let is_gone = |pid: &Pid| state(*pid).is_none_or(|state| state == 'Z');
             if all.iter().all(is_gone)
@@ -92,6 +101,27 @@ impl Tree {
             }
             sleep(POLL).await;
         }
+    }
+
+    /// As under docker, the first process gets the signal, since a wrapper may have to shut the server down in order. A process that
+    /// loses its parent gets it next.
+    fn next_to_terminate(
+        &self,
+        all: &BTreeSet<Pid>,
+        signalled: &BTreeSet<Pid>,
+        waited: Duration,
+    ) -> Vec<Pid> {
+        let lives = |pid: Pid| all.contains(&pid) && state(pid).is_some_and(|state| state != 'Z');
+        let is_due = |pid: &Pid| {
+            *pid == self.pid
+                || proc::stat(*pid).is_some_and(|stat| {
+                    let parent = Pid::from_raw(stat.ppid);
+                    let is_late_fork =
+                        stat.flags & FORKED != 0 && signalled.contains(&parent) && waited >= FORK_GRACE;
+                    is_late_fork || !lives(self.pid) && !lives(parent)
+                })
+        };
+        all.difference(signalled).copied().filter(is_due).collect()
     }
 
     /// Stops or continues all processes, and waits for the effect.
@@ -251,6 +281,19 @@ mod tests {
         command.args(["-c", script]);
         let spawn = async |command| tokio::process::Command::from(command).process_group(0).spawn();
         Tree::spawn(command, spawn).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn sigterm_reaches_the_server_only_if_its_wrapper_ends() {
+        // The status of a child that SIGKILL has ended, and of a shell that SIGTERM has.
+        let wrapper = "trap 'sleep 0.1; kill -KILL $!; wait $!; exit $?' TERM; sleep 600 & wait";
+        for (script, code) in [(wrapper, Some(137)), ("sleep 600; true", None)] {
+            let mut tree = shell(script).await;
+            while !tree.pids().iter().any(|pid| proc::text(pid, "comm") == "sleep\n") {
+                sleep(POLL).await;
+            }
+            assert_eq!(tree.end(Signal::SIGTERM, SIGNAL_TIMEOUT).await.unwrap().code(), code, "{script}");
+        }
     }
 
     #[tokio::test]

@@ -76,7 +76,9 @@ pub(super) async fn save_log(container: &str, since: Duration, path: &Path) -> R
     let failed = || ClusterError::io(format!("writing {}", path.display()));
     let log = File::options().create(true).append(true).open(path).map_err(failed())?;
     let errors = log.try_clone().map_err(failed())?;
-    logs(since).arg(container).stdout(log).stderr(errors).status().await.map(drop).map_err(failed())
+    logs(since).arg(container).stdout(log).stderr(errors).status().await.map_err(failed())?;
+    secrets::seal(path);
+    Ok(())
 }
 
 #[cfg(test)]

@@ -62,7 +62,11 @@ impl StatefulSet {
         };
         let pods: Vec<Arc<Pod>> = self.pods.iter().map(pod).collect();
         followers.spawn(erased(watch(pods.clone(), Arc::clone(&here))));
-        let all = try_join_all(pods.iter().map(|pod| first_agent(pod, roles, &here))).await?;
+        let mut all = Vec::new();
+        // A container with a wrong image stays in its pod, so one pod tries the image first.
+        for group in <[_; 2]>::from(pods.split_at(pods.len().min(1))) {
+            all.extend(try_join_all(group.iter().map(|pod| first_agent(pod, roles, &here))).await?);
+        }
         let hosts = all.iter().map(|follower| Arc::clone(&follower.host)).collect();
         let network = Network::open(hosts, vec![self.ports.clone(); pods.len()]).await?;
         for follower in all {

@@ -76,9 +76,6 @@ const BEHIND_PROTOCOL: &[Rule] = &[
     Rule::impossible("--allow-compaction")
         .when(|request| !request.running.endpoints.is_empty())
         .because("only etcd's API has compaction; leave it out"),
-    Rule::impossible("--quota")
-        .when(|request| !request.running.endpoints.is_empty())
-        .because("only a store with etcd's API tells its size; leave it out"),
     Rule::impossible("--etcd-bin").because("another flag names the store; leave out one of them"),
     Rule::impossible("--txn-revisions --txn-rewrites --value-padding --auth")
         .because("it is for stores with etcd's API; leave it out"),
@@ -134,11 +131,12 @@ const STORE: &[Rule] = &[
     Rule::impossible("--namespace --container --ports --dry-run")
         .when(|request| request.pods.statefulset.is_none())
         .because("it is for a --statefulset; leave it out"),
-    Rule::harmless(
-        "--user --cacert --cert --key --insecure-skip-tls-verify --keep-keys --allow-compaction --quota",
-    )
-    .when(|request| request.running.endpoints.is_empty())
-    .because("it is only for --endpoints"),
+    Rule::harmless("--user --cacert --cert --key --insecure-skip-tls-verify --keep-keys --allow-compaction")
+        .when(|request| request.running.endpoints.is_empty())
+        .because("it is only for --endpoints"),
+    Rule::harmless("--quota")
+        .when(|request| request.quota().is_none())
+        .because("it is only for --endpoints, --program and --statefulset"),
     Rule::harmless("--cacert --cert --key --insecure-skip-tls-verify")
         .when(|request| {
             !request.running.endpoints.is_empty()

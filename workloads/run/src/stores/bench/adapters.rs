@@ -108,6 +108,10 @@ impl load::Requests for SharedRequests {
         kind(self.lock().next(client, fields))
     }
 
+    fn is_write(&self, client: usize) -> bool {
+        self.lock().is_write(client)
+    }
+
     fn skip(&mut self, client: usize) -> u8 {
         kind(self.lock().skip(client))
     }

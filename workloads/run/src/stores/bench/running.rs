@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::stores;
-use crate::stores::{Member, QuotaGuard};
+use crate::stores::{Member, guard_quota};
 use etcd::driver::{Access, Token};
 use load::{Endpoint, WriteBudget};
 use std::sync::Arc;
@@ -54,7 +54,7 @@ pub fn write_budget(
     quota: Option<u64>,
     parts: usize,
 ) -> Result<Arc<WriteBudget>, Failure> {
-    Ok(QuotaGuard::start(members(endpoints)?, quota, parts)?.budget)
+    Ok(guard_quota(members(endpoints)?, quota, parts)?.budget)
 }
 
 pub async fn remove_keys(endpoints: &[Endpoint], prefix: &str) -> Result<(), Failure> {

@@ -18,7 +18,7 @@ mod users;
 pub use guest::remove_keys;
 pub use kind::EtcdApi;
 pub use member::Member;
-pub(crate) use quota::Guard as QuotaGuard;
+pub(crate) use quota::guard as guard_quota;
 pub(crate) use store::EtcdStore;
 pub use system::{system_before_upgrade, system_of};
 pub use target::Deployment;

@@ -1,6 +1,6 @@
 //! A store with etcd's API before its start: its phases, its fault plans, and its known bugs.
 
-use super::quota::Guard;
+use super::quota;
 use super::running::RunningEtcd;
 use super::settle::refusal;
 use super::users::Users;
@@ -10,6 +10,7 @@ use crate::runner::Stop;
 use crate::runner::collected::SharedCollected;
 use crate::runner::spec::{Recorded, RunSpec};
 use crate::runner::store::{PreparedStore, RunningStore, Workload, weight};
+use crate::stores::room::{Guard, stop_run};
 use async_trait::async_trait;
 use cluster::faults::{self, Plan, Planned};
 use cluster::{Cluster, Spec, System, Tuning};
@@ -18,8 +19,8 @@ use etcd::scenario::{WorkloadName, phases};
 use external::Mix;
 use harness::Flag;
 use judge::NodeResult;
+use judge::StoreTerms;
 use judge::words::counted;
-use judge::{Incident, StoreTerms};
 use report::Progress;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -153,7 +154,7 @@ impl EtcdStore {
             Deployment::Running { .. } | Deployment::Start { .. } => return Some(members),
         };
         let watched = members.clone();
-        let started = tokio::task::spawn_blocking(move || Guard::start(watched, quota, 1)).await;
+        let started = tokio::task::spawn_blocking(move || quota::guard(watched, quota, 1)).await;
         let budget = match started.unwrap_or_else(|error| Err(error.into())) {
             Ok(Guard { budget, refusal: None }) => budget,
             Ok(Guard { refusal: Some(reason), .. }) => {
@@ -169,11 +170,7 @@ impl EtcdStore {
         let stop = stop.clone();
         let gate = Arc::new(move |method: &str, message: &[u8]| {
             budget.admit(method, message).map_err(|reason| {
-                let incidents = &mut collected.lock().observed.incidents;
-                if !stop.is_cancelled() {
-                    incidents.push(Incident::StoreFull(reason.to_owned()));
-                    stop.cancel();
-                }
+                stop_run(reason, &collected, &stop);
                 reason.to_owned()
             })
         });

@@ -222,7 +222,8 @@ impl StoreKind for Subject {
             notes.push(format!("`fault-time` of {} has no effect: {why}", self.name()));
         }
         let fault_interval = request.maelstrom.nemesis_interval;
-        Ok(Arc::new(ProtocolStore { subject: self.clone(), workloads, fault_interval }))
+        let quota = request.quota();
+        Ok(Arc::new(ProtocolStore { subject: self.clone(), workloads, fault_interval, quota }))
     }
 
     fn add_choices(&self, request: &Request, space: &mut Space) -> Result<&'static str, Failure> {

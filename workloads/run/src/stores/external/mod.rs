@@ -1,6 +1,7 @@
 //! The stores of users: programs that speak Maelstrom's protocol, and servers behind adapters that do.
 
-pub mod kind;
+pub mod guest;
+mod kind;
 pub(crate) mod prepared;
 pub(crate) mod statefulset;
 pub mod workloads;

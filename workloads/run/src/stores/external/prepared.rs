@@ -1,5 +1,6 @@
 //! Programs that speak Maelstrom's protocol, and stores behind adapters that do, as the [`PreparedStore`] of a run.
 
+use super::guest::Guest;
 use crate::runner::collected::SharedCollected;
 use crate::runner::kept::Kept;
 use crate::runner::spec::{Recorded, RunSpec};
@@ -35,6 +36,7 @@ pub(crate) struct ProtocolStore {
     pub workloads: Vec<Chosen>,
     /// Mean time between the starts and ends of faults, if it is not the usual one.
     pub fault_interval: Option<Duration>,
+    pub quota: Option<u64>,
 }
 
 #[async_trait]
@@ -125,10 +127,34 @@ impl PreparedStore for ProtocolStore {
             doing = format!("creating {namespace} for the run's keys");
             progress.phase(&doing, Vec::new());
         }
-        let start = progress.follow_start(&doing, store.start());
-        let is_up = stop.run_until_cancelled(start).await.transpose().map_err(refuse);
+        let store = Arc::new(store);
+        store.abandon_backups_after(stop);
+        let guest = Guest::new(&store, self.quota, collected, stop);
+        let start = async {
+            // Even the creation of a namespace could evict a key.
+            if subject.channel().has_adapters
+                && let Some(reason) = guest.guard().await.and_then(|guard| guard.refusal.as_ref())
+            {
+                return Err(external::RunError::Setting(format!(
+                    "the store has no room for a load: {reason}"
+                )));
+            }
+            store.start().await
+        };
+        let is_up =
+            stop.run_until_cancelled(progress.follow_start(&doing, start)).await.transpose().map_err(refuse);
         let may_have_data = spec.recorded == Recorded::Nothing || spec.rate.per_s() == 0;
-        let is_up = is_up == Ok(Some(true)) && (may_have_data || store.is_empty(spec.deadline).await);
+        let mut is_up = is_up == Ok(Some(true)) && (may_have_data || store.is_empty(spec.deadline).await);
+        // A benchmark knows its keys better.
+        if is_up && spec.recorded == Recorded::All {
+            let requests = spec.rate.per_s().saturating_mul(spec.time_limit.as_secs());
+            let found = stop.run_until_cancelled(store.read_before_run(requests, spec.deadline)).await;
+            if let Some(obstacle) = found.flatten() {
+                collected.lock().no_store(obstacle);
+                is_up = false;
+            }
+            guest.guard().await;
+        }
         if !stop.is_cancelled() {
             let notes = store.notes().await;
             collected.lock().notes.extend(notes);
@@ -142,7 +168,8 @@ impl PreparedStore for ProtocolStore {
         let spec = Arc::clone(spec);
         let stop = stop.clone();
         let running = Box::new(RunningProtocol {
-            store: Arc::new(store),
+            store,
+            guest,
             names_faults: subject.system_file().is_some_and(|(file, _)| file.default_faults().is_some()),
             workloads: self.workloads.clone(),
             names,
@@ -193,6 +220,7 @@ fn position(workloads: &[Chosen], name: &str) -> usize {
 
 struct RunningProtocol {
     store: Arc<external::Store>,
+    guest: Guest,
     /// Whether the system file lists its faults. It promises to survive them only one at a time.
     names_faults: bool,
     workloads: Vec<Chosen>,
@@ -263,6 +291,10 @@ impl RunningStore for RunningProtocol {
 
     fn api(&self) -> Api<'_> {
         Api::Protocol(&self.store)
+    }
+
+    async fn write_budget(&self) -> Option<Arc<load::WriteBudget>> {
+        Some(Arc::clone(&self.guest.guard().await?.budget))
     }
 
     fn observed_nodes(&self) -> usize {

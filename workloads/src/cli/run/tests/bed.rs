@@ -308,6 +308,7 @@ impl Outcome {
     }
 
     fn add_protocol(&mut self, request: &Request, subject: &Subject, spec: &RunSpec) -> Result<(), Failure> {
+        self.add(request.quota());
         let chosen = protocol_workloads(request, subject)?.concat().swap_remove(0);
         let Some(workload) = chosen.built_in() else {
             self.add(chosen);
