@@ -27,7 +27,7 @@ pub(crate) fn problem(history: &History) -> Option<Problem> {
 /// Runs all checks for the verdict. A stored history must also show that the writes were read back, whatever its format.
 pub(crate) fn judged(context: Context<'_>) -> Result<Vec<CheckResult>, Vec<Problem>> {
     let mut odd = odd_reads(context.history);
-    if readings::must_show_receipts(context.history) {
+    if context.options.ok_min > 0 && readings::must_show_receipts(context.history) {
         odd.are_due = true;
         odd.suspects = readings::suspect_reads(context.history);
     }

@@ -100,11 +100,10 @@ pub(super) fn check(context: Context<'_>, decoded: &Decoded<Addition>) -> Result
     let is_empty = !last.is_empty() && last.values().all(|read| read.found == first && read.done != 0);
     let what = "whether additions were kept: the counter ends at its initial value, and only unanswered additions explain that";
     let mut verdict = if is_empty { verdict.merge(not_observed(what)) } else { verdict };
-    if verdict.is_valid() {
-        verdict = blindness::verdict(&decoded.calls, initial);
-    }
     if verdict.is_valid() && bounded.iter().any(|read| is_last(read)) {
         verdict = out_of_budget(Stop::Ambiguous);
+    } else if verdict.is_valid() {
+        verdict = blindness::verdict(&decoded.calls, initial);
     }
     let losses = losses(context, &decoded.calls, &reads, last.into_values(), first);
     let is_excused = losses.excused > 0;

@@ -124,7 +124,7 @@ fn anomalies_of_logs_and_members_are_named() {
     judge(&offsets("1", "1"), Broken(DuplicateOffset));
     judge(&offsets("2", "1"), Broken(OffsetWentBack));
     // The client repeats the element instead of telling its offset.
-    judge(&calls(&[("0", "append", "7", "7"), ("1", "read", "0", "7")]), Valid);
+    judge(&calls(&[("0", "append", "7", "7"), ("0", "append", "8", "8"), ("1", "read", "0", "7")]), Valid);
     judge(&log("1", "9"), Broken(PhantomElement));
     judge(&(log("0", "7") + &calls(&[("1", "read", "1", "7")])), Broken(DuplicateElement));
     judge(&(log("1", "nil") + &calls(&[("1", "read", "1", "8")])), Broken(StaleElement));

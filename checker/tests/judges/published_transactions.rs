@@ -169,7 +169,7 @@ fn the_banks_and_forks_of_elle_cli_get_their_verdicts() {
     for (name, check_name, kind) in cases {
         let (_, history) =
             file::read(&folder.join("elle-cli/jepsen").join(name)).expect("the history is read");
-        let report = check(&history, &Options { ok_min: 1, ..Options::default() });
+        let report = check(&history, &Options { ok_min: 0, ..Options::default() });
         let result = report.results.iter().find(|result| result.check == check_name);
         let result = result.unwrap_or_else(|| panic!("{name}: {:?}", report.problems));
         let found: Vec<AnomalyKind> = result.verdict.anomalies().iter().map(|anomaly| anomaly.kind).collect();

@@ -20,11 +20,11 @@ use report::{figures, parse_time};
 use run::failure::Failure;
 use run::request::Request;
 use run::runner::Stop;
+use run::setup::assumed::has_data;
 use run::setup::rounds::{Choice, Space, calm};
 use run::trial;
 use run::trial::{Order, Pool, Trial, Width};
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -338,15 +338,6 @@ fn is_served(results: &Results, is_guess: bool) -> bool {
         // A node has crashed under load. The rounds will make that a finding.
         Conclusion::Unknown => !is_guess && has_doubt(results, DoubtKind::NoStore) && results.total().ok > 0,
     }
-}
-
-/// Whether a node of a program has left anything in its data folder.
-fn has_data(run: &Path) -> bool {
-    let entries =
-        |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    entries(&run.join("nodes")).any(|path| {
-        path.extension().is_some_and(|ending| ending == "data") && entries(&path).next().is_some()
-    })
 }
 
 #[cfg(test)]
