@@ -38,6 +38,7 @@ pub use error::RunError;
 pub use form::{Channel, CrashImages};
 pub use identity::Identity;
 pub use load::generator::Generator;
+pub use load::lookups::Lookup;
 pub use model::MODEL_LIBRARY;
 pub use model::Model;
 pub use model::ready_models;

@@ -14,6 +14,14 @@ pub(crate) fn histogram() -> Histogram<u64> {
     Histogram::new_with_bounds(1, LATENCY_NS_MAX, DIGITS).expect("constant bounds that hdrhistogram takes")
 }
 
+/// The answer to a read.
+#[derive(Clone, Copy, Debug)]
+pub struct Lookup {
+    pub is_hit: bool,
+    /// Whether the store had acknowledged a write of the key when the read began.
+    pub must_exist: bool,
+}
+
 /// Results of the operations of one kind.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Tally {
@@ -236,10 +244,20 @@ impl Interval {
         all
     }
 
-    pub(super) fn count_read(&mut self, op: u8, is_hit: bool) {
+    /// Counts a hit or a miss, and fails the miss of a key that must exist.
+    pub(super) fn count_read(
+        &mut self,
+        op: u8,
+        Lookup { is_hit, must_exist }: Lookup,
+    ) -> Result<(), Failure> {
         self.ensure_tallies(usize::from(op) + 1);
         let tally = &mut self.tallies[usize::from(op)];
         *if is_hit { &mut tally.hits } else { &mut tally.misses } += 1;
+        if is_hit || !must_exist {
+            return Ok(());
+        }
+        self.error.get_or_insert_with(|| "a read missed a key that the bench had written".to_owned());
+        Err(Failure::Missing)
     }
 
     /// Records the outcome of an operation that was sent. A success that was due before `first_due_ns` and ends after it is counted

@@ -64,7 +64,7 @@ pub use end::End;
 pub use endpoint::{Endpoint, Security, check_reachable};
 pub use files::{Journal, read_results, rewrite_results};
 pub use flaw::{Flaw, FlawKind};
-pub use interval::Interval;
+pub use interval::{Interval, Lookup};
 pub use keys::Distribution;
 pub use mix::{Action, Kind, Mix, Workload};
 pub use null_server::{Behaviour, NullServer};

@@ -1,7 +1,7 @@
 //! Generates operations, and encodes them as requests.
 
 use super::http2::{Answer, Failure, Method};
-use super::interval::Interval;
+use super::interval::{Interval, Lookup};
 use super::keys::Keys;
 use super::mix::{Action, Workload};
 use super::part::Part;
@@ -206,15 +206,8 @@ impl Source {
                 return Ok(answer);
             }
         }
-        let is_hit = answer.mod_revision != 0;
-        interval.count_read(token.op, is_hit);
-        if is_hit || !token.must_exist {
-            return Ok(answer);
-        }
-        interval
-            .error
-            .get_or_insert_with(|| format!("a read missed key {}, which the bench had written", token.key));
-        Err(Failure::Missing)
+        let lookup = Lookup { is_hit: answer.mod_revision != 0, must_exist: token.must_exist };
+        interval.count_read(token.op, lookup).map(|()| answer)
     }
 
     /// Restricts all values to characters that JSON strings hold without escapes.

@@ -5,6 +5,7 @@ use super::setup::Setup;
 use crate::bench::request::BenchArgs;
 use crate::bench::{BenchMetrics, Dashboard};
 use crate::workers::{Site, Team};
+use checker::quorum_levels::QuorumLevel;
 use cluster::Cluster;
 use cluster::task::WaitFor;
 use load::{BenchResults, Endpoint, Load, Machine, Row, Slo, Workload};
@@ -116,7 +117,7 @@ impl<'a> Session<'a> {
         let mut bench = self.args.bench(as_guest.unwrap_or_else(|| self.workload.clone()), self.load.clone());
         bench.plan.interval =
             self.args.objective().as_ref().and_then(Slo::interval).unwrap_or(bench.plan.interval);
-        bench.plan.reads_may_lag = started.level().is_some_and(|level| level != "linearizable");
+        bench.plan.reads_may_lag = started.level().and_then(QuorumLevel::named).is_some();
         let stop = Arc::clone(&self.is_stopped);
         let show = Box::new(self.show(turn));
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };

@@ -115,6 +115,6 @@ impl Driver for Http {
     }
 
     fn maps_workload(&self, request: &str) -> bool {
-        self.0.route(request).is_some()
+        self.0.route(request).is_some_and(|route| !route.is_mixed_in_bench)
     }
 }

@@ -35,8 +35,9 @@ struct Table {
 #[derive(Debug)]
 pub(super) struct Route {
     pub name: String,
-    /// Otherwise a bench mixes it.
+    /// Whether it has the name of a workload's request, and can stand for that.
     pub is_of_workload: bool,
+    pub is_mixed_in_bench: bool,
     /// The names of the slots. Those of a bench come first.
     pub placeholders: Vec<String>,
     /// The request line and the headers, but for `Host` and `Content-Length`.
@@ -51,7 +52,7 @@ pub(super) struct Route {
     pub outcomes: Outcomes,
 }
 
-/// A file in which one request needs a workload gives the workloads all their names. Any other file may use these for a bench.
+/// A bench leaves out the requests of workloads, unless their names are a coincidence: no request of the file needs a workload.
 pub(super) fn compile(settings: &Settings) -> Result<Vec<Route>, Error> {
     let compile = |request: &NamedRequest| {
         Route::new(request, request.parse()?, settings).map_err(|why| request.wrong(why))
@@ -60,11 +61,13 @@ pub(super) fn compile(settings: &Settings) -> Result<Vec<Route>, Error> {
     let needs_workload = |(route, request): (&Route, &NamedRequest)| {
         route.result.is_some() || route.slots().any(|slot| slot >= request.placeholders().len())
     };
-    let has_workload = routes.iter().zip(&settings.requests).any(needs_workload);
+    let has = |name: &str| routes.iter().any(|route| route.name == name);
+    let has_workload =
+        has("read") && has("write") || routes.iter().zip(&settings.requests).any(needs_workload);
     for (route, request) in routes.iter_mut().zip(&settings.requests) {
-        let has_name = workload::fields(&route.name).is_some() && request.draw.is_empty();
-        route.is_of_workload =
-            has_name && (has_workload || [workload::SETUP, workload::CLEANUP].contains(&&*route.name));
+        route.is_of_workload = workload::fields(&route.name).is_some() && request.draw.is_empty();
+        let is_once = [workload::SETUP, workload::CLEANUP].contains(&&*route.name);
+        route.is_mixed_in_bench = !(route.is_of_workload && (has_workload || is_once));
         if route.result.is_some() && !route.is_of_workload {
             return Err(request.wrong(
                 "`result` belongs to the requests of workloads, such as `read`, and these have no `draw`",
@@ -143,6 +146,7 @@ impl Route {
         Ok(Route {
             name: request.name.clone(),
             is_of_workload: false,
+            is_mixed_in_bench: true,
             head,
             has_host,
             body,

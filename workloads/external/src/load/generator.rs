@@ -2,6 +2,7 @@
 
 use super::completion::judge;
 use super::late::Overdue;
+use super::lookups::{Lookup, Lookups};
 use super::requests::STREAM;
 use crate::protocol::calls::Response;
 use crate::protocol::message::parse;
@@ -9,6 +10,7 @@ use crate::workload::{Request, Sender, failure_of};
 use crate::{Chosen, Mix, WorkloadName};
 use checker::history::event::What;
 use checker::history::recorder::Recorder;
+use checker::quorum_levels::QuorumLevel;
 use harness::Completion;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -29,6 +31,9 @@ pub struct Generator {
     overdue: BTreeMap<u64, Overdue>,
     recorder: Option<Arc<Recorder>>,
     failure: Option<String>,
+    /// Only for `lin-kv`.
+    lookups: Option<Lookups>,
+    lookup: Option<Lookup>,
 }
 
 impl fmt::Debug for Generator {
@@ -51,6 +56,8 @@ impl Generator {
             names.push(chosen.create(seed, nodes).next(&mut rng.clone()).f);
         }
         let workload = chosen.create(seed, nodes);
+        let may_lag = !chosen.has_built_in_checks()
+            || chosen.levels.iter().any(|level| QuorumLevel::named(level).is_some());
         Generator {
             workload,
             rng,
@@ -60,6 +67,8 @@ impl Generator {
             overdue: BTreeMap::new(),
             recorder: None,
             failure: None,
+            lookups: (chosen.built_in() == Some(WorkloadName::LinKv)).then(|| Lookups::new(may_lag)),
+            lookup: None,
         }
     }
 
@@ -92,6 +101,9 @@ impl Generator {
             let Request { f, key, value, .. } = request.clone();
             What::Invoke { p: client as u64, node: None, f: f.to_owned(), key, value: value.into() }
         });
+        if let Some(lookups) = &mut self.lookups {
+            lookups.begin(client, &request);
+        }
         self.in_flight.insert(client, (request, invocation));
         kind
     }
@@ -124,9 +136,15 @@ impl Generator {
         if self.is_model || self.names.len() > 1 || self.recorder.is_some() {
             self.workload.learn(&request, &completion);
         }
+        self.lookup = self.lookups.as_mut().and_then(|lookups| lookups.end(client, &request, &completion));
         let is_ok = matches!(completion, Completion::Ok(..));
         self.append(|| completion.into_event(client as u64, request.f, request.key));
         is_ok
+    }
+
+    /// The answer to the request that was completed last, if that has read a key.
+    pub fn lookup(&self) -> Option<Lookup> {
+        self.lookup
     }
 
     /// Ends a client's request, which went to `node` with this `msg_id`, without an answer.

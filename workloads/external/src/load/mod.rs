@@ -7,6 +7,7 @@ pub(crate) mod drain;
 pub(crate) mod first_reads;
 pub(crate) mod generator;
 mod late;
+pub(crate) mod lookups;
 mod old_keys;
 pub(crate) mod requests;
 mod shared;

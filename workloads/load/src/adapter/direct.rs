@@ -273,6 +273,8 @@ impl Clients<'_> {
         complete(&mut self.tracer, &token, &outcome);
         if self.own.is_none() {
             outcome = outcome.and_then(|answer| self.source.on_answer(&token, answer, &mut ledger.interval));
+        } else if let Some(lookup) = self.own.as_ref().and_then(|own| own.lookup()) {
+            outcome = ledger.interval.count_read(token.op, lookup).and(outcome);
         }
         match (outcome, next, result) {
             (Ok(_), Some(step), _) => {

@@ -310,7 +310,10 @@ impl<'a> Lines<'a> {
             Generator::LinKv(lin_kv) => {
                 outcome.and_then(|answer| lin_kv.count(&call.token, answer, &mut ledger.interval))
             }
-            Generator::Own(_) => outcome,
+            Generator::Own(requests) => match requests.lookup() {
+                Some(lookup) => ledger.interval.count_read(call.token.op, lookup).and(outcome),
+                None => outcome,
+            },
         };
         if let (Err(failure), None) = (outcome, &ledger.interval.error) {
             let text = match failure {

@@ -1,5 +1,6 @@
 //! What a load needs from the code that starts the nodes.
 
+use crate::interval::Lookup;
 use std::os::fd::BorrowedFd;
 
 /// Among the monitored servers, an adapter has the name of its node with this suffix.
@@ -61,6 +62,11 @@ pub trait Requests: Send {
 
     /// Takes the body of the answer, or `None` if there is none. Returns false if the answer does not fit the request.
     fn complete(&mut self, client: usize, body: Option<&[u8]>) -> bool;
+
+    /// The answer to the request that was completed last, if that has read a key.
+    fn lookup(&self) -> Option<Lookup> {
+        None
+    }
 
     /// Ends a client's request, which went to `node` with this `msg_id`, without an answer.
     fn give_up(&mut self, client: usize, _node: &str, _id: u64) {

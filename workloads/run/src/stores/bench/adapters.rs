@@ -120,6 +120,11 @@ impl load::Requests for SharedRequests {
         self.lock().complete(client, body)
     }
 
+    fn lookup(&self) -> Option<load::Lookup> {
+        let external::Lookup { is_hit, must_exist } = self.lock().lookup()?;
+        Some(load::Lookup { is_hit, must_exist })
+    }
+
     fn give_up(&mut self, client: usize, node: &str, id: u64) {
         self.lock().give_up(client, node, id);
     }
