@@ -86,9 +86,10 @@ fn is_token(text: &str) -> bool {
 impl Route {
     fn new(request: &NamedRequest, table: Table, settings: &Settings) -> Result<Route, Error> {
         let mut names = request.placeholders();
-        let of_workload =
-            workload::fields(&request.name).filter(|_| request.draw.is_empty()).unwrap_or_default();
-        names.extend(of_workload.iter().filter(|field| !NamedRequest::COMMON.contains(field)));
+        if request.draw.is_empty() {
+            let of_workload = workload::fields(&request.name).unwrap_or_default();
+            names.extend(of_workload.iter().filter(|field| !NamedRequest::COMMON.contains(field)));
+        }
         let parse = |text: &str| Template::parse(text, &names, settings);
         let header = |name: &str| {
             table.headers.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value)
