@@ -22,15 +22,6 @@ impl Session {
         Session { driver, node, limit, client: None }
     }
 
-    /// Connects ahead of the first request.
-    ///
-    /// # Errors
-    /// `Unavailable` or `Setting`.
-    pub async fn connect(&mut self) -> Result<(), Error> {
-        self.client = Some(self.take_client(Instant::now() + self.limit, false).await?);
-        Ok(())
-    }
-
     /// # Errors
     /// See [`Client::request`].
     pub async fn request(&mut self, request: Request<'_>) -> Result<Value, Error> {

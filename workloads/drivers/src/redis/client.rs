@@ -11,6 +11,7 @@ use crate::request::Request;
 use async_trait::async_trait;
 use core::fmt::NumBuffer;
 use serde_json::Value;
+use std::sync::Arc;
 
 pub(super) struct RedisClient {
     shards: Shards,
@@ -37,6 +38,17 @@ impl RedisClient {
     pub(super) fn new(shards: Shards) -> RedisClient {
         let text = format!("{}:record:", shards.topology.settings.namespace);
         RedisClient { shards, key: RecordKey { prefix_bytes: text.len(), text }, words: Vec::new() }
+    }
+
+    /// Learns whether a named command only reads. One of which the server tells nothing counts as a write.
+    async fn ask_flags(&mut self, index: usize) -> Result<bool, Error> {
+        let topology = Arc::clone(&self.shards.topology);
+        let command = &topology.commands[index];
+        let connection = self.shards.connection(0).await?;
+        connection.push(&["COMMAND", "INFO", &command.name]);
+        let info = Reply::take(&mut connection.exchange(1).await?)?;
+        let flags = info.at(0).and_then(|command| command.at(2)?.list()).unwrap_or_default();
+        Ok(*command.only_reads.get_or_init(|| flags.contains(&Reply::Text(b"readonly"))))
     }
 
     /// Redis keeps its keys in no order. But those of a bench are consecutive numbers, so each shard gets a pipeline of reads.
@@ -87,10 +99,15 @@ impl Client for RedisClient {
             }
             Operation::Scan { key, count } => return self.scan(key, count).await,
             Operation::Named { index, arguments } => {
+                let only_reads = match self.shards.topology.commands[index].only_reads.get() {
+                    Some(only_reads) => *only_reads,
+                    None => Box::pin(self.ask_flags(index)).await?,
+                };
+                let access = if only_reads { Access::Read } else { Access::Write };
                 let command = &self.shards.topology.commands[index];
                 command.fill(arguments, &mut self.words);
                 let key_at = command.key_at;
-                self.shards.call(&self.words, key_at, Access::Write).await?
+                self.shards.call(&self.words, key_at, access).await?
             }
         };
         Ok(size(&reply))

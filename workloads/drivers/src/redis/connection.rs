@@ -40,15 +40,23 @@ impl Connection {
         let mut connection = Connection { stream, role: Role::Primary, version: String::new() };
         let refusal = connection.log_in(login).await.map_err(Error::before_request)?;
         let greeted = connection.greet().await;
-        // Sentinels often have no login although their servers do.
-        match (refusal, greeted) {
-            (_, Ok(())) if connection.role == Role::Sentinel => Ok(connection),
-            (None, Ok(())) => Ok(connection),
-            (Some(error), _) | (None, Err(error)) if error.kind == ErrorKind::Setting => Err(Error::setting(
-                format!("{address} refused the login: {error}; check --user, or LOGIN and PASSWORD"),
-            )),
-            (Some(error), _) | (None, Err(error)) => Err(error.before_request()),
-        }
+        let error = match (refusal, greeted) {
+            (None, Ok(())) => return Ok(connection),
+            // Sentinels often have no login although their servers do.
+            (Some(_), Ok(())) if connection.role == Role::Sentinel => return Ok(connection),
+            (Some(error), _) | (None, Err(error)) => error,
+        };
+        let remedy = "check --user, or LOGIN and PASSWORD";
+        Err(if error.text.starts_with("NOAUTH") {
+            Error::setting(format!("{address} needs a password; {remedy}"))
+        } else if error.text.starts_with("WRONGPASS") || error.text.starts_with("ERR invalid password") {
+            Error::setting(format!(
+                "{address} refused the login: {}; {remedy}",
+                error.text.trim_end_matches('.')
+            ))
+        } else {
+            error.before_request()
+        })
     }
 
     /// Returns the server's refusal, if there is one.
@@ -61,8 +69,7 @@ impl Connection {
         let Err(error) = checked(Reply::take(&mut self.exchange(1).await?)?) else { return Ok(None) };
         let needs_none =
             error.text.contains("without any password") || error.text.contains("no password is set");
-        let is_wrong = error.text.starts_with("ERR invalid password");
-        Ok((!needs_none).then(|| if is_wrong { Error::setting(error.text) } else { error }))
+        Ok((!needs_none).then_some(error))
     }
 
     /// `HELLO` needs no rights, but came only with Redis 6.

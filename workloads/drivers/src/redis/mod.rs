@@ -128,7 +128,11 @@ impl Driver for Redis {
 
     /// After a failover, the clients of a silent primary must look for the new one.
     fn time_limit(&self) -> Duration {
-        Duration::from_secs(if self.0.settings.nodes.len() > 1 { 2 } else { 10 })
+        Duration::from_secs(if self.0.settings.nodes.len() > 1 { 2 } else { 5 })
+    }
+
+    fn only_reads(&self, index: usize) -> bool {
+        self.0.commands[index].only_reads.get() == Some(&true)
     }
 }
 

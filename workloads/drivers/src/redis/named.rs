@@ -5,6 +5,7 @@ use crate::named::{Argument, NamedRequest};
 use crate::settings::Settings;
 use crate::template::{Part, Template};
 use serde::Deserialize;
+use std::sync::OnceLock;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -13,6 +14,9 @@ struct Table {
 }
 
 pub(super) struct NamedCommand {
+    pub(super) name: String,
+    /// Set when the server has told the command's flags.
+    pub(super) only_reads: OnceLock<bool>,
     words: Vec<Template>,
     /// The index of the word that chooses the shard of a cluster.
     pub(super) key_at: usize,
@@ -35,7 +39,8 @@ impl NamedCommand {
                 request.wrong("a placeholder would become code of the script; pass it in KEYS or ARGV")
             );
         }
-        Ok(NamedCommand { key_at: (words.len() - 1).min(if is_script { 3 } else { 1 }), words })
+        let key_at = (words.len() - 1).min(if is_script { 3 } else { 1 });
+        Ok(NamedCommand { name, only_reads: OnceLock::new(), words, key_at })
     }
 
     /// Replaces `words`, and reuses their memory.

@@ -74,7 +74,7 @@ impl Shards {
         access: Access,
     ) -> Result<Reply<'_>, Error> {
         let shard = self.shard_of(words[key_at].as_ref())?;
-        let replicas = self.topology.wait;
+        let replicas = if access == Access::PartialRead { 0 } else { self.topology.wait };
         let waits_for_log = self.topology.waits_for_log && access == Access::Write;
         let barrier = if replicas > 0 { Some(self.barrier(shard)?) } else { None };
         let connection = self.connection(shard).await?;
@@ -134,5 +134,7 @@ impl Shards {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Access {
     Read,
+    /// Of one shard's part of a value. It needs no confirmation, since one shard without a replica would fail all such reads.
+    PartialRead,
     Write,
 }

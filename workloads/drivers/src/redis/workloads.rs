@@ -1,7 +1,7 @@
 //! The requests of the workloads as commands and scripts. Values are stored as JSON.
 
 use super::resp::Reply;
-use super::shards::Shards;
+use super::shards::{Access, Shards};
 use crate::error::{Error, ErrorKind};
 use crate::request::{Request, stored};
 use serde_json::{Value, json};
@@ -82,8 +82,9 @@ pub(super) async fn answer(shards: &mut Shards, request: Request<'_>) -> Result<
         }
         "read" => {
             let mut elements = Vec::new();
+            let access = if shards.is_cluster() { Access::PartialRead } else { Access::Read };
             for key in set_keys(shards) {
-                elements.extend(values(&shards.read(&["SMEMBERS", &key]).await?)?);
+                elements.extend(values(&shards.call(&["SMEMBERS", &key], 1, access).await?)?);
             }
             json!({ "value": Value::Array(elements) })
         }

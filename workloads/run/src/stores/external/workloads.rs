@@ -132,14 +132,15 @@ fn levels_of(
     Ok(if workload.takes_level() || replaces_promise { Vec::from_iter(level) } else { Vec::new() })
 }
 
-/// Names a workload that a ready store does not list. The user's own adapter may answer more than its file lists.
+/// Names a workload that a ready store does not list. The user's own adapter may answer more than its file lists, and so does a driver.
 pub(crate) fn why_unserved(request: &Request, subject: &Subject, chosen: &Chosen) -> Option<String> {
     let (file, _) = subject.system_file()?;
     let names = file.tables().names();
     let workload = chosen.name();
-    let is_served = chosen
-        .built_in()
-        .map_or(names.contains(&workload) || Model::ready(workload).is_none(), |name| file.serves(name));
+    let is_served =
+        chosen.built_in().map_or(names.contains(&workload) || Model::ready(workload).is_none(), |name| {
+            file.has_driver() || file.serves(name)
+        });
     if request.store.ready_store().is_none() || is_served || request.replay.is_some() {
         return None;
     }

@@ -133,8 +133,8 @@ fn spelled_out_defaults_are_accepted() {
 fn workload_that_a_ready_store_lacks_is_named() {
     let mut bed = Bed::new();
     let mut resolve = |flags: &str| bed.resolve(&format!("run --cluster ssh --hosts a,b,c {flags}"));
-    let notes = resolve("--store redis -w bank").unwrap().notes.concat();
-    assert!(notes.contains("--workload: redis has no workload `bank`; choose from g-set, lin-kv"));
+    let notes = resolve("--store consul -w bank").unwrap().notes.concat();
+    assert!(notes.contains("--workload: consul has no workload `bank`; choose from lin-kv"));
     assert!(resolve("--store rabbitmq -w objects").is_err());
     assert!(!resolve("--store rabbitmq -w queue").unwrap().notes.concat().contains("no workload"));
 }
