@@ -114,7 +114,8 @@ impl Client for RedisClient {
     }
 
     async fn leads(&mut self) -> Result<bool, Error> {
-        Ok(self.shards.connection(0).await?.ask(&["ROLE"]).await?.at(0)?.text()? == "master")
+        let topology = std::sync::Arc::clone(&self.shards.topology);
+        super::leader::leads(&topology, self.shards.connection(0).await?).await
     }
 
     async fn usage(&mut self) -> Result<Option<Usage>, Error> {

@@ -3,6 +3,7 @@
 mod client;
 mod connection;
 mod errors;
+mod leader;
 mod named;
 mod resp;
 mod shards;
