@@ -110,6 +110,27 @@ os.fsync = lambda log: (os.rename(shutil.copy('log', 'new'), 'copy'), real(open(
 }
 
 #[test]
+fn write_that_syncs_itself_is_torn() {
+    let Some(folder) = Folder::new() else { return };
+    let syncs_each_write = "import builtins
+open = lambda path, mode='r': builtins.open(path, mode, opener=lambda path, flags: os.open(path, flags | os.O_DSYNC, 0o644))";
+    let run = format!("{} --out out", POWER_LOSS.replace("power-loss", "torn-write"));
+    let output = folder.command(&run).env("FIRST", syncs_each_write).output().unwrap();
+    let results: Value = serde_json::from_str(&folder.read("out/results.json")).unwrap();
+    let proof = &results["faults"][0]["proof"];
+    assert!(proof["n1"]["sectors_kept"] == 1 && proof["missed"].is_null(), "{proof} {output:?}");
+}
+
+#[test]
+fn text_log_in_the_data_folder_proves_no_power_loss() {
+    let Some(folder) = Folder::new() else { return };
+    let keeps_data_outside = "text = open(os.environ['ASSAY_DATA_DIR'] + '/requests.jsonl', 'a', buffering=1)
+time.sleep = lambda _: print('{}', file=text)
+os.environ['ASSAY_DATA_DIR'] = '.'";
+    folder.expect(POWER_LOSS, keeps_data_outside, 3, "synced no file in its data folder");
+}
+
+#[test]
 fn failing_run_shrinks_to_a_scenario_that_the_mended_store_passes() {
     let Some(folder) = Folder::new() else { return };
     folder.expect(&format!("{POWER_LOSS} --out found"), "", 1, "s, fault begins");
