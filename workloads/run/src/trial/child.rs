@@ -3,7 +3,7 @@
 use super::cpu::Processes;
 use super::interruption::Interruption;
 use super::private_folders;
-use super::shared_files::Writers;
+use super::shared_files;
 use crate::failure::{Failure, USAGE};
 use crate::folder::RunFolder;
 use crate::request::Request;
@@ -125,10 +125,10 @@ impl Child {
     }
 
     /// A server opens most files early, so the intervals grow.
-    pub(super) fn observe_files(&mut self, writers: &mut Writers) {
-        if self.age() >= self.next_look {
+    pub(super) fn observe_files(&mut self, is_urgent: bool) {
+        if is_urgent || self.age() >= self.next_look {
             self.next_look = self.age().mul_f64(1.5);
-            writers.observe(self.process.id(), &self.out);
+            shared_files::observe(self.process.id(), &self.out);
         }
     }
 

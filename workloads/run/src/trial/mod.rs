@@ -19,7 +19,6 @@ pub use interruption::{GRACE, Interruption};
 use machine::Machine;
 pub use machine::Width;
 pub(crate) use offline::run_offline;
-use shared_files::Writers;
 pub use shared_files::shared_file;
 use std::path::{Path, PathBuf};
 use std::task::Poll;
@@ -32,6 +31,8 @@ use judge::{Conclusion, Results};
 pub const OVERHEAD: Duration = Duration::from_secs(240);
 /// A run whose start has used up its time limit still gets so much time for its faults.
 const SERVING_MIN: Duration = Duration::from_secs(15);
+/// An older run has shown its files already.
+const YOUNG: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
 
 /// A run to execute.
@@ -70,7 +71,6 @@ pub struct Pool<T> {
     waiting: Option<Order<T>>,
     /// Orders whose runs may have failed because of their neighbours.
     repeats: Vec<Order<T>>,
-    writers: Writers,
     /// Whether the latest run to start was such an order.
     is_reserved: bool,
     machine: Machine,
@@ -88,7 +88,6 @@ impl<T> Pool<T> {
             running: Vec::new(),
             waiting: None,
             repeats: Vec::new(),
-            writers: Writers::default(),
             is_reserved: false,
             machine: Machine::new(width),
             stop: stop.clone(),
@@ -211,10 +210,12 @@ impl<T> Pool<T> {
         if !has_one_ended && risen.is_empty() && !self.machine.is_reading_due() {
             return;
         }
-        if self.machine.may_share_files() && self.running.len() > 1 {
+        if self.machine.may_share_files() {
+            let are_several = self.running.len() > 1;
             for (child, _) in &mut self.running {
-                child.had_neighbours = true;
-                child.observe_files(&mut self.writers);
+                child.had_neighbours |= are_several;
+                // A run that has just started may have spoiled the one that has ended.
+                child.observe_files(has_one_ended && child.age() < YOUNG);
             }
         }
         let processes = Processes::read();

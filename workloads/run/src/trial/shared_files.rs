@@ -3,12 +3,14 @@
 
 use cluster::linux::proc;
 use cluster::linux::process::written_files;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-/// It also holds for the later pools of this process, which run the same store.
+/// Both hold for all pools of this process, which run the same store.
+static WRITERS: Mutex<Writers> = Mutex::new(Writers(BTreeMap::new()));
 static SHARED: OnceLock<PathBuf> = OnceLock::new();
 
 /// The first file that two runs have written to.
@@ -16,19 +18,17 @@ pub fn shared_file() -> Option<&'static Path> {
     SHARED.get().map(PathBuf::as_path)
 }
 
+/// Looks at the run with this process and folder.
+pub(super) fn observe(pid: u32, out: &Path) {
+    if let Some(file) = WRITERS.lock().add(&proc::family(pid, |_| {}), out) {
+        SHARED.get_or_init(|| file);
+    }
+}
+
 /// The files outside their own folders that runs have had open for writing, each with the first such run.
-#[derive(Default)]
-pub(super) struct Writers(BTreeMap<PathBuf, PathBuf>);
+struct Writers(BTreeMap<PathBuf, PathBuf>);
 
 impl Writers {
-    /// Looks at the run with this process and folder.
-    pub(super) fn observe(&mut self, pid: u32, out: &Path) {
-        let shared = self.add(&proc::family(pid, |_| {}), out);
-        if let Some(file) = shared {
-            SHARED.get_or_init(|| file);
-        }
-    }
-
     /// Returns a file that another run has written to as well.
     fn add(&mut self, pids: &[u32], out: &Path) -> Option<PathBuf> {
         let own = out.canonicalize().ok()?;
@@ -61,7 +61,7 @@ mod tests {
     fn file_is_shared_once_a_second_run_writes_to_it() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path().canonicalize().unwrap();
-        let mut writers = Writers::default();
+        let mut writers = Writers(BTreeMap::new());
         let mut observe = |run: &str, file: &str| {
             std::fs::create_dir_all(folder.join(run)).unwrap();
             let mut node = Command::new("sh");
