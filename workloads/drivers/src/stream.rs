@@ -64,8 +64,13 @@ impl Stream {
     /// As [`Stream::connect`]. Also if input is left, since it would pass for encrypted data.
     pub async fn start_tls(self, encryption: &Encryption) -> Result<Stream, Error> {
         let has_input = !self.input().is_empty();
-        let (Socket::Plain(socket), false) = (self.socket, has_input) else {
-            return Err(Error::unavailable("the server sent data before the TLS handshake").at(self.address));
+        let socket = match self.socket {
+            Socket::Plain(socket) if !has_input => socket,
+            Socket::Plain(_) | Socket::Encrypted(_) => {
+                return Err(
+                    Error::unavailable("the server sent data before the TLS handshake").at(self.address)
+                );
+            }
         };
         let name = encryption.server_name(&self.address.host)?;
         match TlsConnector::from(encryption.config.clone()).connect(name, socket).await {

@@ -40,6 +40,9 @@ const PROCESSES_EACH: u64 = 1_000_000;
 /// The first of the keys that neither a workload nor a benchmark reaches.
 const LAST_KEYS: u64 = 20 * KEYS_EACH;
 
+/// A built-in driver, with the settings that it was opened with.
+type OpenDriver = (Arc<dyn drivers::Driver>, drivers::Settings);
+
 /// A store with the clients' way to it. [`Store::start`] starts it, and [`Store::end`] must follow in any case.
 pub struct Store {
     pub(crate) subject: Subject,
@@ -228,7 +231,7 @@ impl Store {
     ///
     /// # Errors
     /// If a setting is wrong.
-    pub fn driver(&self) -> Result<Option<(Arc<dyn drivers::Driver>, drivers::Settings)>, drivers::Error> {
+    pub fn driver(&self) -> Result<Option<OpenDriver>, drivers::Error> {
         let scripts = self.scripts.as_ref().filter(|scripts| scripts.file.has_driver());
         scripts.map(|scripts| scripts.open_driver(NodeIndex(0))).transpose()
     }
