@@ -52,6 +52,17 @@ impl Commands {
         Ok(packet)
     }
 
+    /// Prepares the statement on its first use.
+    async fn id_of(&mut self, statement: &Statement) -> Result<u32, Error> {
+        if let Some(Some(id)) = self.prepared.get(statement.number) {
+            return Ok(*id);
+        }
+        self.prepare(statement).await.map_err(|error| match error.kind {
+            ErrorKind::Unknown => error.before_request(),
+            _ => error,
+        })
+    }
+
     async fn prepare(&mut self, statement: &Statement) -> Result<u32, Error> {
         self.packets.begin_command(COM_STMT_PREPARE).extend_from_slice(statement.text.as_bytes());
         self.packets.send().await?;
@@ -193,13 +204,7 @@ impl Connection for Commands {
         arguments: &[Argument<'_>],
         rows: &mut Rows,
     ) -> Result<(), Error> {
-        let id = match self.prepared.get(statement.number) {
-            Some(Some(id)) => *id,
-            _ => self.prepare(statement).await.map_err(|error| match error.kind {
-                ErrorKind::Unknown => error.before_request(),
-                _ => error,
-            })?,
-        };
+        let id = self.id_of(statement).await?;
         let output = self.packets.begin_command(COM_STMT_EXECUTE);
         output.extend_from_slice(&id.to_le_bytes());
         // No cursor, and one iteration.
@@ -208,6 +213,12 @@ impl Connection for Commands {
             write_parameters(output, statement, arguments);
         }
         self.round_trip(RowFormat::Binary, rows).await
+    }
+
+    /// If Galera aborts a transaction during a `COM_STMT_PREPARE`, MariaDB 10.11 reports no error, and commits the later statements.
+    /// Only new connections would meet that bug, so it would spoil runs at random.
+    async fn expect(&mut self, statement: &Statement) -> Result<(), Error> {
+        self.id_of(statement).await.map(drop)
     }
 
     async fn begin(&mut self, isolation: Option<Isolation>) -> Result<(), Error> {

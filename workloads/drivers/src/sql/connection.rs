@@ -37,6 +37,11 @@ pub(crate) trait Connection: Send {
         self.execute(statement, arguments, rows).await
     }
 
+    /// Announces a statement of the next transaction.
+    async fn expect(&mut self, _statement: &Statement) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Begins a transaction, perhaps only with the next statement. `None` leaves the level to the server.
     async fn begin(&mut self, isolation: Option<Isolation>) -> Result<(), Error>;
 

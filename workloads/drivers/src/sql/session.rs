@@ -59,7 +59,7 @@ impl Session {
         statements: &[Statement],
         arguments: &[Argument<'_>],
     ) -> Result<usize, Error> {
-        self.begin(isolation).await?;
+        self.begin(isolation, statements.iter()).await?;
         self.rows.reset(true);
         for statement in statements {
             if let Err(error) = self.connection.enqueue(statement, arguments, &mut self.rows).await {
@@ -70,7 +70,15 @@ impl Session {
         Ok(self.rows.answer_bytes())
     }
 
-    pub(super) async fn begin(&mut self, isolation: Option<Isolation>) -> Result<(), Error> {
+    /// Takes all statements that the transaction may run.
+    pub(super) async fn begin<'a>(
+        &mut self,
+        isolation: Option<Isolation>,
+        statements: impl Iterator<Item = &'a Statement> + Send,
+    ) -> Result<(), Error> {
+        for statement in statements {
+            self.connection.expect(statement).await?;
+        }
         self.connection.begin(isolation).await.map_err(Error::before_request)
     }
 

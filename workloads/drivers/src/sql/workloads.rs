@@ -34,10 +34,15 @@ pub(super) struct Workloads<'a> {
 
 impl Workloads<'_> {
     pub(super) async fn answer(mut self, request: Request<'_>) -> Result<Value, Error> {
-        if !matches!(request.kind(), "txn" | "transfer" | "select" | "select_insert") {
-            return self.single_statement(request).await;
-        }
-        self.session.begin(Some(self.store.isolation.unwrap_or(Isolation::SERIALIZABLE))).await?;
+        let schema = &self.store.schema;
+        let statements = match request.kind() {
+            "txn" => vec![&schema.get, &schema.append, &schema.put],
+            "transfer" => vec![&schema.balances, &schema.set_balance],
+            "select" | "select_insert" => vec![&schema.numbers, &schema.insert_number],
+            _ => return self.single_statement(request).await,
+        };
+        let isolation = self.store.isolation.unwrap_or(Isolation::SERIALIZABLE);
+        self.session.begin(Some(isolation), statements.into_iter()).await?;
         let outcome = match request.kind() {
             "txn" => self.steps(request).await,
             "transfer" => self.transfer(request).await,
