@@ -35,6 +35,11 @@ pub trait Driver: Send + Sync {
         Duration::from_secs(10)
     }
 
+    /// Most clients of a node in a run. By default, those of three nodes stay below PostgreSQL's limit of 100 connections.
+    fn clients_max(&self) -> usize {
+        24
+    }
+
     /// Whether the named request with this index cannot enlarge the store, so that it needs no room.
     fn only_reads(&self, _index: usize) -> bool {
         false

@@ -17,8 +17,6 @@ use tokio::sync::Semaphore;
 
 /// Holds the [`Order`] as JSON. Unlike a command line, it is hidden from other users.
 pub const ORDER_VARIABLE: &str = "ASSAY_DRIVER";
-/// Most connections of a node's clients. Those of three nodes stay below PostgreSQL's default limit of 100.
-const SESSIONS_MAX: usize = 24;
 
 #[derive(Deserialize, Serialize)]
 pub struct Order {
@@ -43,7 +41,7 @@ pub fn serve() -> io::Result<()> {
         };
         let mut lines = BufReader::new(input).lines();
         let idle = Arc::new(Mutex::new(Vec::new()));
-        let permits = Arc::new(Semaphore::new(SESSIONS_MAX));
+        let permits = Arc::new(Semaphore::new(driver.clients_max()));
         while let Some(line) = lines.next_line().await? {
             let message: Value = serde_json::from_str(&line)?;
             if message["body"]["type"] == "init" {

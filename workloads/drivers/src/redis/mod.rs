@@ -132,6 +132,11 @@ impl Driver for Redis {
         Duration::from_secs(if self.0.settings.nodes.len() > 1 { 2 } else { 5 })
     }
 
+    /// The requests for a silent shard must not hold up those for the others. Redis takes 10,000 connections by default.
+    fn clients_max(&self) -> usize {
+        128
+    }
+
     fn only_reads(&self, index: usize) -> bool {
         self.0.commands[index].only_reads.get() == Some(&true)
     }
