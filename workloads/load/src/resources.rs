@@ -26,9 +26,6 @@ pub struct Usage {
     pub t_s: f64,
     /// CPU time in s; 0 if the process is not visible.
     pub cpu_s: f64,
-    /// Time in s that its threads were ready, and waited for a CPU.
-    #[serde(default)]
-    pub cpu_wait_s: f64,
     /// Time in s for which its threads could run, and waited for a core.
     #[serde(default)]
     pub starved_s: f64,
@@ -193,7 +190,6 @@ fn find_restarted(server: &mut MonitoredServer) {
 struct Reading {
     cpu_s: Option<f64>,
     starved_s: Option<f64>,
-    cpu_wait_s: Option<f64>,
     memory_mib: Option<f64>,
     written_mib: Option<f64>,
     fsyncs: Option<f64>,
@@ -218,7 +214,6 @@ impl Series {
             // The sums drop if a descendant leaves the tree. That must not look like a restart.
             let keep = |value: Option<f64>, known: Option<f64>| Some(value?.max(known.unwrap_or(0.0)));
             reading.cpu_s = keep(reading.cpu_s, self.known.cpu_s);
-            reading.cpu_wait_s = keep(reading.cpu_wait_s, self.known.cpu_wait_s);
             reading.starved_s = keep(reading.starved_s, self.known.starved_s);
             reading.written_mib = keep(reading.written_mib, self.known.written_mib);
         }
@@ -237,7 +232,6 @@ impl Series {
         };
         let known = &mut self.known;
         fill(&mut known.cpu_s, reading.cpu_s, |usage| &mut usage.cpu_s);
-        fill(&mut known.cpu_wait_s, reading.cpu_wait_s, |usage| &mut usage.cpu_wait_s);
         fill(&mut known.starved_s, reading.starved_s, |usage| &mut usage.starved_s);
         fill(&mut known.memory_mib, reading.memory_mib, |usage| &mut usage.memory_mib);
         fill(&mut known.written_mib, reading.written_mib, |usage| &mut usage.written_mib);
@@ -271,7 +265,6 @@ fn read_tree(pid: u32) -> Reading {
         let (other, add) =
             (read_proc(other), |own: Option<f64>, more: Option<f64>| Some(own? + more.unwrap_or(0.0)));
         reading.cpu_s = add(reading.cpu_s, other.cpu_s);
-        reading.cpu_wait_s = add(reading.cpu_wait_s, other.cpu_wait_s);
         reading.starved_s = add(reading.starved_s, other.starved_s);
         reading.memory_mib = add(reading.memory_mib, other.memory_mib);
         reading.written_mib = add(reading.written_mib, other.written_mib);
@@ -304,6 +297,7 @@ fn detached(pid: u32) -> Vec<u32> {
 /// Reads the usage of a process from /proc, with the CPU time of its ended children. Source: proc(5).
 fn read_proc(pid: u32) -> Reading {
     let stat = Stat::from_file(format!("/proc/{pid}/stat")).ok();
+    let own_s = stat.as_ref().map(|stat| (stat.utime + stat.stime) as f64 / 100.0);
     let ticks = stat.map(|stat| (stat.utime + stat.stime).saturating_add_signed(stat.cutime + stat.cstime));
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     let kib = status
@@ -313,31 +307,22 @@ fn read_proc(pid: u32) -> Reading {
     let cpu_s = ticks.map(|ticks| ticks as f64 / 100.0);
     Reading {
         cpu_s,
-        cpu_wait_s: cpu_s.map(|cpu_s| cpu_wait_s(pid, cpu_s)),
-        starved_s: starved_s(pid),
+        starved_s: own_s.map(|own_s| starved_s(pid, own_s)),
         memory_mib: kib.map(|kib| kib / 1024.0),
         written_mib: Io::from_file(format!("/proc/{pid}/io")).ok().map(|io| io.write_bytes as f64 / MIB),
         ..Reading::default()
     }
 }
 
-/// The time that a process with this CPU time has waited for a CPU. The kernel forgets the waits of ended threads, which are
+/// The time that a process whose own threads have used `cpu_s` has waited for a CPU. The kernel forgets the waits of ended threads, which are
 /// taken to be like those of the others. Source: the kernel's sched-stats.rst.
-fn cpu_wait_s(pid: u32, cpu_s: f64) -> f64 {
+fn starved_s(pid: u32, cpu_s: f64) -> f64 {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let stats = threads.filter_map(|thread| Schedstat::from_file(thread.path().join("schedstat")).ok());
     let [ran_s, waited_s] = stats.fold([0.0; 2], |[ran_s, waited_s], stat| {
         [ran_s + stat.sum_exec_runtime as f64 / 1e9, waited_s + stat.run_delay as f64 / 1e9]
     });
     if ran_s > 0.0 { waited_s * (cpu_s / ran_s).max(1.0) } else { 0.0 }
-}
-
-/// The second number of a thread's `schedstat` is its time in a run queue, in ns. Source: Linux's scheduler/sched-stats.rst.
-fn starved_s(pid: u32) -> Option<f64> {
-    let waited_ns = |thread: fs::DirEntry| {
-        fs::read_to_string(thread.path().join("schedstat")).ok()?.split(' ').nth(1)?.parse::<f64>().ok()
-    };
-    Some(fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten().filter_map(waited_ns).sum::<f64>() / 1e9)
 }
 
 /// Reads the metrics page that etcd serves on its client address.

@@ -11,7 +11,7 @@ const WAIT_SHARE_MIN: f64 = 0.25;
 /// The evidence, if servers have waited for CPUs that other programs used.
 pub(super) fn overload(results: &BenchResults) -> Option<String> {
     let others = results.others_share.filter(|share| *share >= OTHERS_SHARE_MIN)?;
-    let wait_s: f64 = results.servers.values().map(|seen| Usage::grown(seen, |usage| usage.cpu_wait_s)).sum();
+    let wait_s: f64 = results.servers.values().map(|seen| Usage::grown(seen, |usage| usage.starved_s)).sum();
     let load_s: f64 = results.rows.iter().map(|row| row.length_s).sum();
     let service_s: f64 =
         results.rows.iter().map(|row| row.service.count as f64 * row.service.mean_ms / 1000.0).sum();
@@ -31,7 +31,7 @@ mod tests {
 
     #[test]
     fn only_waits_beside_other_programs_are_an_overload() {
-        for (others, cpu_wait_s, mean_ms, expected) in [
+        for (others, starved_s, mean_ms, expected) in [
             (0.9, 6.0, 1500.0, true),
             (0.9, 0.5, 1.0, true),
             (0.9, 0.5, 200.0, false),
@@ -40,12 +40,12 @@ mod tests {
             let service = Quantiles { count: 100, mean_ms, ..Quantiles::default() };
             let results = BenchResults {
                 others_share: Some(others),
-                servers: [("n1".into(), vec![Usage::default(), Usage { cpu_wait_s, ..Usage::default() }])]
+                servers: [("n1".into(), vec![Usage::default(), Usage { starved_s, ..Usage::default() }])]
                     .into(),
                 rows: vec![Row { length_s: 1.0, service, ..Row::default() }; 10],
                 ..BenchResults::default()
             };
-            assert_eq!(overload(&results).is_some(), expected, "{others} {cpu_wait_s} {mean_ms}");
+            assert_eq!(overload(&results).is_some(), expected, "{others} {starved_s} {mean_ms}");
         }
     }
 }
