@@ -34,6 +34,11 @@
     ASSAY_BASELINE_TOLERANCE: "25"
   script:
     - set -f
+    # Otherwise the job would pass for Assay's own server.
+    - |
+      names_store='(^|[[:space:]])--(store|system-file|program|bin|compose-file|statefulset|endpoints|replay|suite)[=[:space:]]'
+      [ -e store.toml ] || printf '%s\n' "$ASSAY_ARGUMENTS" | grep -Eq -e "$names_store" ||
+        { echo "There is no store.toml, and ASSAY_ARGUMENTS names no store: add --system-file FILE, or --store assay for Assay's own server."; exit 2; }
     - |
       if ! command -v "$ASSAY_BINARY" >/dev/null; then
         [ -n "${ASSAY_REPOSITORY:-}" ] || { echo "There is no $ASSAY_BINARY: build it, or set ASSAY_REPOSITORY."; exit 2; }

@@ -26,15 +26,20 @@ fn gitlab_job_runs_among_the_artifacts_of_an_earlier_one() {
         job["script"].as_array().unwrap().iter().map(|line| line.as_str().unwrap()).collect();
     let variables = job["variables"].as_object().unwrap();
     let folder = tempfile::tempdir().unwrap();
-    for baseline in ["", "", "assay-run"] {
-        let output = Command::new("bash")
+    let run = |baseline: &str| {
+        Command::new("bash")
             .args(["-ec", &(STAND_IN.to_owned() + &script.join("\n"))])
             .current_dir(&folder)
             .envs(variables.iter().map(|(name, value)| (name, value.as_str().unwrap())))
             .env("ASSAY_BINARY", "assay")
             .env("ASSAY_BASELINE", baseline)
             .output()
-            .unwrap();
+            .unwrap()
+    };
+    assert_eq!(run("").status.code(), Some(2), "a job needs a store");
+    fs::write(folder.path().join("store.toml"), "").unwrap();
+    for baseline in ["", "", "assay-run"] {
+        let output = run(baseline);
         assert!(output.status.success(), "{output:?}");
     }
     assert_eq!(job["cache"]["when"], "always");

@@ -9,7 +9,7 @@ inputs:
   arguments:
     description: >-
       Arguments of the command, as on a command line (no quotes or expansions). A search or a bench ignores the default. A search takes
-      `--time-limit` for all its rounds together.
+      `--time-limit` for all its rounds together. They must name a store, unless the repository has a `store.toml`.
     default: --profile smoke
   binary:
     description: >-
@@ -133,6 +133,10 @@ runs:
             ;;
           *) refuse "the input command must be run, search or bench" ;;
         esac
+        # Otherwise the job would pass for Assay's own server.
+        names_store='(^|[[:space:]])--(store|system-file|program|bin|compose-file|statefulset|endpoints|replay|suite)[=[:space:]]'
+        [[ -e store.toml || $ARGUMENTS =~ $names_store ]] ||
+          refuse "there is no store.toml, and the arguments name no store; add --system-file FILE, or --store assay for Assay's own server"
         gate=()
         if [ -n "$BASELINE" ]; then
           gate=(--baseline "$BASELINE" --baseline-tolerance "$TOLERANCE")
