@@ -157,7 +157,7 @@ OPERATIONS = [
 
 # A plain bench has only its figures. A comparison gives the switch to the second store, and the first one is sound.
 FIGURES = [
-    Row("read-denies", {"lin-kv"}, EITHER, "miss", modes="plain-bench"),
+    Row("read-denies", {"lin-kv"}, EITHER, "errors.get.|miss", modes="plain-bench"),
     Row("too-slow", {"lin-kv"}, "anomaly", flags="--require p50<50ms", switch="slow", modes="plain-bench"),
     Row("lost-answers-with-a-limit", {"lin-kv"}, EITHER, "max", flags=f"{LATE} --require max<5s", switch="lost-answers", modes="plain-bench"),
     Row("regression", {"lin-kv"}, "anomaly", rate=20, switch="slow", modes="comparison"),
