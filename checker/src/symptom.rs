@@ -219,7 +219,7 @@ impl<'a> Key<'a> {
         let Some(open_until) = self.sole_writer(value).map_or(Some(0), |own| Some(own.returned()?.i)) else {
             return if comes_back { Symptom::StaleRead } else { Symptom::MissedWrite };
         };
-        let is_loss = missed.iter().any(|(_, write, _)| write.is_ok() && write.invoked.i > open_until);
+        let is_loss = missed.iter().any(|(_, write, _)| write.is_ok() && write.invoked.i >= open_until);
         if is_loss && (is_swap || !self.is_behind && self.ends_with(value)) {
             Symptom::LostWrite
         } else if comes_back {
