@@ -395,7 +395,16 @@ impl Store {
             }
         }
         if scripts.file.has_driver() {
-            self.wait_for_driver(scripts).await?;
+            self.wait_for_driver(scripts).await.map_err(|why| {
+                let is_guessed =
+                    scripts.file.compose.as_ref().is_some_and(|table| table.has_variable("PASSWORD"));
+                let remedy = if is_guessed && why.kind == drivers::ErrorKind::Setting {
+                    "; --env LOGIN=NAME and --env PASSWORD=TEXT replace the login from the services' settings"
+                } else {
+                    ""
+                };
+                format!("the driver cannot use the store: {why}{remedy}")
+            })?;
         }
         if !scripts.has_leader {
             return Ok(());
@@ -406,13 +415,13 @@ impl Store {
         let mut surveyed = begun;
         while self.testbed.database().view().await.is_some_and(|view| view.leader.is_none()) {
             if begun.elapsed() > scripts.file.start_limit() {
-                let failure = scripts.check_leader(first).await.err();
+                let failure = scripts.why_not_leader(first).await;
                 let why =
                     failure.as_deref().unwrap_or("`start` in [time-limits] gives the election more time");
                 return Err(format!("no node leads after {} s; {why}", begun.elapsed().as_secs()));
             }
             if surveyed.elapsed() >= starting::SURVEY_EVERY
-                && let Err(why) = scripts.check_leader(first).await
+                && let Some(why) = scripts.why_not_leader(first).await
             {
                 starting::report(format!("waiting for a leader; {why}"));
                 surveyed = Instant::now();
@@ -423,7 +432,7 @@ impl Store {
     }
 
     /// Lets the driver create its tables. A server may listen long before it serves.
-    async fn wait_for_driver(&self, scripts: &Scripts) -> Result<(), String> {
+    async fn wait_for_driver(&self, scripts: &Scripts) -> Result<(), drivers::Error> {
         let begun = Instant::now();
         let backoff = Backoff::new(4 * POLL);
         loop {
@@ -432,14 +441,7 @@ impl Store {
                 || begun.elapsed() > scripts.file.start_limit()
                 || !self.testbed.crashes().await.is_empty()
             {
-                let is_guessed =
-                    scripts.file.compose.as_ref().is_some_and(|table| table.has_variable("PASSWORD"));
-                let remedy = if is_guessed && why.kind == drivers::ErrorKind::Setting {
-                    "; --env LOGIN=NAME and --env PASSWORD=TEXT replace the login from the services' settings"
-                } else {
-                    ""
-                };
-                return Err(format!("the driver cannot use the store: {why}{remedy}"));
+                return Err(why);
             }
             starting::report(format!("waiting for the store to serve; {why}"));
             backoff.pause().await;

@@ -281,6 +281,11 @@ impl Subject {
         self.form.routed().is_some()
     }
 
+    /// Whether a run needs no network, since Assay carries all messages.
+    pub fn can_run_offline(&self) -> bool {
+        self.form.routed().is_some()
+    }
+
     pub fn channel(&self) -> &'static Channel {
         self.form.channel()
     }

@@ -146,7 +146,7 @@ impl Database for Scripted {
         }
         node.0 < self.scripts.members
             && self.scripts.roster.is_member(node)
-            && self.scripts.check_leader(node).await.is_ok()
+            && self.scripts.why_not_leader(node).await.is_none()
     }
 
     fn asks_by_script(&self) -> bool {

@@ -234,15 +234,14 @@ r#"for path in "$RUN" "$PWD" "$PACKAGES" {program}; do test ! -x "$path" || echo
         script
     }
 
-    /// Succeeds on the leader.
-    pub(crate) async fn check_leader(&self, node: NodeIndex) -> Result<(), String> {
+    pub(crate) async fn why_not_leader(&self, node: NodeIndex) -> Option<String> {
         let name = &self.nodes[node.0].name;
         match &self.file.leader {
-            Some(text) => self.look(node, "leader", text).await.map(drop),
+            Some(text) => self.look(node, "leader", text).await.err(),
             None => match self.driver_leads(node).await {
-                Ok(true) => Ok(()),
-                Ok(false) => Err(format!("{name} tells the driver that it does not lead")),
-                Err(why) => Err(format!("{name} does not tell the driver whether it leads: {why}")),
+                Ok(true) => None,
+                Ok(false) => Some(format!("{name} tells the driver that it does not lead")),
+                Err(why) => Some(format!("{name} does not tell the driver whether it leads: {why}")),
             },
         }
     }

@@ -54,7 +54,7 @@ pub fn assume_promise(request: &Request, tested: Arc<dyn StoreKind>) -> Result<A
         _ if !is_open || subject.system_file().is_some() || subject.stateful_set().is_some() => {
             return Ok(tested);
         }
-        _ if !subject.is_program() => BASIC.to_owned(),
+        _ if !subject.can_run_offline() => BASIC.to_owned(),
         Ok(faults) => faults,
         Err(_) => hand_over(observe(request, subject)?.faults()),
     };
