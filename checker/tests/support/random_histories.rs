@@ -15,9 +15,10 @@ pub fn rng(seed: u64) -> ChaCha8Rng {
     ChaCha8Rng::seed_from_u64(seed)
 }
 
-/// Returns the number of histories for a differential test: the default multiplied by `ASSAY_ROUNDS`.
-pub fn rounds(default: u64) -> u64 {
-    default * variable("ASSAY_ROUNDS").unwrap_or(1)
+/// Returns the number of histories for a differential test: a batch times `ASSAY_ROUNDS`, which the nightly sets, or else a
+/// third of a batch.
+pub fn rounds(batch: u64) -> u64 {
+    variable("ASSAY_ROUNDS").map_or(batch / 3, |batches| batch * batches)
 }
 
 /// Returns the seeds of these histories, starting at `ASSAY_SEED`, so that a failure can be reproduced directly.

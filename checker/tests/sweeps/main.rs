@@ -1,7 +1,7 @@
 //! Compares the checks with other judges on random histories: brute force, stateright's tester, and the definitions of the
 //! specs. `cargo long-tests` runs this program.
 //!
-//! `ASSAY_ROUNDS=50 cargo test --release -p assay-checker --test sweeps` generates fifty times as many histories, and
+//! `ASSAY_ROUNDS=50 cargo test --release -p assay-checker --test sweeps` generates 150 times as many histories, and
 //! `ASSAY_SEED=N` starts with another seed than 0.
 
 mod brute_force;

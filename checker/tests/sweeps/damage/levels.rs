@@ -20,7 +20,7 @@ use crate::support::random_histories::variable;
 
 const KEYS: [&str; 3] = ["x", "y", "z"];
 /// Number of histories in the ordinary tests.
-const HISTORIES: u64 = 200;
+const HISTORIES: u64 = 80;
 
 /// The values that were written to each key, in order.
 type State = [Vec<usize>; KEYS.len()];

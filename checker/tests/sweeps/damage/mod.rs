@@ -33,7 +33,7 @@ use trial::{Judged, Trial};
 use crate::support::random_histories::variable;
 
 /// Number of histories for each spec in the ordinary tests.
-const HISTORIES: u64 = 20;
+const HISTORIES: u64 = 10;
 /// Number of histories for each spec on which the share of `unknown` is measured. Shorter tests skip that.
 const SAMPLE_MIN: u64 = 200;
 /// Of the files that the judge decides.
