@@ -73,8 +73,10 @@ fn three_nodes(variables: &[(&str, &str)]) -> Settings {
     }
 }
 
-fn scripted(settings: Settings) -> Result<(Arc<dyn Driver>, Arc<Mutex<Script>>), Error> {
-    let script = Arc::<Mutex<Script>>::default();
+type SharedScript = Arc<Mutex<Script>>;
+
+fn scripted(settings: Settings) -> Result<(Arc<dyn Driver>, SharedScript), Error> {
+    let script = SharedScript::default();
     Ok((open(settings, &crate::postgresql::DIALECT, Box::new(Arc::clone(&script)))?, script))
 }
 

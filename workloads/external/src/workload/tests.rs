@@ -202,7 +202,9 @@ fn fresh_keys_spare_those_of_earlier_runs() {
             .iter()
             .filter(|request| request.f == "transfer")
             .map(|request| request.body["to"].to_string());
-        for key in keys(&requests).into_iter().chain(accounts) {
+        // The key of a bank only names it in the history.
+        let keys = if name == WorkloadName::Bank { BTreeSet::new() } else { keys(&requests) };
+        for key in keys.into_iter().chain(accounts) {
             assert!(key.parse::<i32>().unwrap() >= 1_000_000, "{name}: {key}");
         }
     }

@@ -235,7 +235,8 @@ mod tests {
             (false, judged(&entry, &["A=1"], &[stale], &[])),
             (true, judged(&entry, &["A=1"], &[stale], &[cut, ("pause-one", 5.0)])),
             (true, judged(&entry, &[], &[stale], &[cut])),
-            (false, judged(&entry, &["A=1"], &[stale, ("stale-read", 9.0)], &[cut, ("kill-one", 8.0)])),
+            // The second read follows the partition too, but the kill is not accepted.
+            (true, judged(&entry, &["A=1"], &[stale, ("stale-read", 9.0)], &[cut, ("kill-one", 8.0)])),
         ] {
             assert_eq!(other.verdict_for_gate(), Conclusion::Anomaly, "{other:?}");
             let proposal = other.proposal().unwrap();

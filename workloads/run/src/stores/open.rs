@@ -60,8 +60,7 @@ pub fn open_running(request: &Request, notes: &mut Vec<String>) -> Result<Option
     file.connect_to(endpoints.map_err(usage)?).and_then(|()| file.check_machine(0)).map_err(usage)?;
     for (variable, value) in request.running.access.tls_variables()? {
         if !file.has_driver() {
-            let why =
-                "only etcd's API and built-in drivers have TLS by --cacert, --cert and --key; leave it out";
+            let why = "an adapter takes none of --cacert, --cert, --key and --insecure-skip-tls-verify; leave them out";
             return Err(Failure::Usage(format!("--endpoints: {why}")));
         }
         file.set(variable, &value).map_err(usage)?;

@@ -27,20 +27,21 @@ fn only_unset(value: &str) -> Result<bool, &'static str> {
     if value == "false" { Ok(false) } else { Err("a bench has its own load; leave it out") }
 }
 
-/// For a flag that needs `--endpoints` in `assay run`.
-fn of_running(arg: clap::Arg) -> clap::Arg {
-    arg.requires(clap::builder::Resettable::Reset).requires("running")
+/// Lets `--url` serve the flags that need `--endpoints` in `assay run`.
+fn allow_beside_url(arg: clap::Arg) -> clap::Arg {
+    match arg.get_id().as_str() {
+        "cacert" | "insecure_skip_tls_verify" | "user" => {
+            arg.requires(clap::builder::Resettable::Reset).requires("running")
+        }
+        _ => arg,
+    }
 }
 
 /// Arguments of `assay bench`.
 #[derive(Clone, Debug, PartialEq, clap::Args)]
 #[command(mut_group("subject", |group| group.conflicts_with("suite")))]
 #[command(group(clap::ArgGroup::new("running").args(["endpoints", "url"])))]
-#[command(
-    mut_arg("cacert", of_running),
-    mut_arg("insecure_skip_tls_verify", of_running),
-    mut_arg("user", of_running)
-)]
+#[command(mut_args(allow_beside_url))]
 #[command(mut_arg("level", |arg| arg.help("Consistency level for --check, such as read-after-write [default: what the system file promises for lin-kv, or linearizable]")))]
 #[command(mut_arg("store", |arg| arg.help(STORE).value_parser(StringValueParser::new().map(StoreName::named))))]
 #[command(mut_arg("own_client", |arg| arg.hide(true).value_parser(only_unset)))]

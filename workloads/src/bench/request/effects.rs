@@ -207,7 +207,7 @@ impl BenchArgs {
                 "it belongs to --endpoints or --program",
             ),
             (
-                !has_tls && !self.has_drivers(),
+                !has_tls && (self.run.running.endpoints.is_empty() || !self.has_drivers()),
                 "cacert cert key insecure-skip-tls-verify",
                 "no endpoint begins with https://",
             ),

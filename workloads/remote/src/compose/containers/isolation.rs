@@ -6,7 +6,6 @@ use super::copies::resolved;
 use super::mapping::remove;
 use super::mounts::{self, Mount};
 use serde_json::{Value, json};
-use std::net::IpAddr;
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
@@ -16,19 +15,6 @@ pub(super) const REMEDY: &str =
 
 /// The places of docker's socket on the daemon's machine, which need not be this one.
 const USUAL_SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/docker.sock"];
-
-/// Hides this machine in a pool of addresses of an internal network, at the unused address `own`.
-///
-/// Docker forwards no packet of an internal network, but this machine still has an address in it, which adapters need. Before
-/// Docker 25 that address is also the containers' default route, which leads to all services of this machine. So the route gets the
-/// usual address of a gateway, at which nothing answers, and this machine gets one that no file names.
-/// Source: moby, libnetwork/drivers/bridge/bridge.go, `DefaultGatewayV4AuxKey`.
-pub(super) fn close_pool(pool: &mut Value, usual_gateway: IpAddr, own: IpAddr) {
-    let key = if own.is_ipv4() { "DefaultGatewayIPv4" } else { "DefaultGatewayIPv6" };
-    let named = pool["gateway"].as_str().map(str::to_owned);
-    pool["aux_addresses"][key] = named.unwrap_or_else(|| usual_gateway.to_string()).into();
-    pool["gateway"] = own.to_string().into();
-}
 
 /// Takes from each service the sockets of this machine, and its name servers. `docker` is the socket of the daemon, and `empty` a
 /// folder without content.

@@ -1,7 +1,6 @@
 //! Derives the networks of a run. Each is a bridge of the run's own, on which the nodes keep their addresses after a restart.
 
 use super::super::host::{Subnet, exhausted, free};
-use super::isolation;
 use super::mapping::{entries, remove};
 use cluster::ClusterError;
 use serde_json::{Map, Value, json};
@@ -55,7 +54,7 @@ pub(super) fn close(project: &mut Value) -> Result<(), ClusterError> {
             let (first, bits) = bounds(pool)?;
             let own = unused(pool, &text)?.next().ok_or_else(|| full(pool))?;
             let usual_gateway = addresses(first, bits).next().unwrap_or(own);
-            isolation::close_pool(pool, usual_gateway, own);
+            close_pool(pool, usual_gateway, own);
         }
     }
     Ok(())
@@ -230,6 +229,19 @@ fn addresses(first: IpAddr, bits: u32) -> impl DoubleEndedIterator<Item = IpAddr
         IpAddr::V4(_) => Ipv4Addr::from_bits((base & !mask | offset) as u32).into(),
         IpAddr::V6(_) => Ipv6Addr::from_bits(base & !mask | offset).into(),
     })
+}
+
+/// Hides this machine in a pool of addresses of an internal network, at the unused address `own`.
+///
+/// Docker forwards no packet of an internal network, but this machine still has an address in it, which adapters need. Before
+/// Docker 25 that address is also the containers' default route, which leads to all services of this machine. So the route gets the
+/// usual address of a gateway, at which nothing answers, and this machine gets one that no file names.
+/// Source: moby, libnetwork/drivers/bridge/bridge.go, `DefaultGatewayV4AuxKey`.
+fn close_pool(pool: &mut Value, usual_gateway: IpAddr, own: IpAddr) {
+    let key = if own.is_ipv4() { "DefaultGatewayIPv4" } else { "DefaultGatewayIPv6" };
+    let named = pool["gateway"].as_str().map(str::to_owned);
+    pool["aux_addresses"][key] = named.unwrap_or_else(|| usual_gateway.to_string()).into();
+    pool["gateway"] = own.to_string().into();
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
 use super::bed::{Bed, LEAST};
+use drivers::DriverName;
 use external::WorkloadName;
 use run::ready_stores::STORES;
 
@@ -22,6 +23,7 @@ const SYSTEM_KEYS: &str = "
     groups = { gate = { nodes = 1, start = 'z' } }; custom-faults = { z = { start = 'z', prove = 'z', end = 'z' } };
     upgrade = { image = 'z' }; about = 'z'; path = 'z'; version = 'z'; memory = '1KiB';
     claim = 'z'; client = 'z'; server = { program = 'sh' }; endpoints = { setup = 'z', cleanup = 'z' };
+    driver = 'redis'; requests = { z = { command = ['z'] } }\ndriver = 'redis';
     requires = [{ name = 'z', check = 'true', install = 'z' }]";
 
 /// The tests of containers show the effect of this key.
@@ -51,8 +53,9 @@ fn system_keys_have_an_effect_or_a_note() {
         let plain = bed.resolve(&line).unwrap();
         bed.write("s.toml", "xyz = 1");
         for (key, sample) in keys(&mut bed, &line, SYSTEM_KEYS) {
+            let replaced = if sample.contains("driver =") { "adapter" } else { &key };
             let others: Vec<&str> =
-                least.lines().filter(|line| !line.starts_with(&format!("{key} ="))).collect();
+                least.lines().filter(|line| !line.starts_with(&format!("{replaced} ="))).collect();
             bed.write("s.toml", &format!("{}\n{sample}", others.join("\n")));
             let outcome = bed.resolve(&line).unwrap_or_else(|error| panic!("{hosts}, {key}: {error}"));
             let is_unused = unused.contains(&&*key)
@@ -121,9 +124,11 @@ fn workload_keys_have_an_effect_or_are_refused() {
 fn ready_stores_read_all_their_variables() {
     for store in STORES {
         let file: toml::Table = toml::from_str(store.files[0].1).unwrap();
+        let driver = file.get("driver").map(|name| name.clone().try_into::<DriverName>().unwrap());
         for name in file["environment"].as_table().unwrap().keys() {
             let uses = [format!("${name}"), format!("${{{name}"), format!("\"{name}\""), format!("'{name}'")];
             let is_read = store.files.iter().any(|(_, text)| uses.iter().any(|one| text.contains(one)));
+            let is_read = is_read || driver.is_some_and(|driver| driver.reads(name));
             assert!(is_read, "{} never reads {name}", store.name);
         }
     }
