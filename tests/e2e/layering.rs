@@ -238,14 +238,15 @@ fn only_the_import_guesses() {
 
 #[test]
 fn files_do_not_import_each_other_in_cycles() {
+    let mut cycles = Vec::new();
     for package in metadata().packages {
         let folder = package.manifest_path.with_file_name("src");
-        let cycles = imports::forbidden_cycles(folder.as_std_path());
-        assert!(
-            cycles.is_empty(),
-            "{} has import cycles. Move the types that they share to a file of their own.\n{}",
-            package.name,
-            cycles.join("\n")
-        );
+        let found = imports::forbidden_cycles(folder.as_std_path());
+        cycles.extend(found.iter().map(|cycle| format!("{}, {cycle}", package.name)));
     }
+    assert!(
+        cycles.is_empty(),
+        "move the types that these cycles share to a file of their own:\n{}",
+        cycles.join("\n")
+    );
 }

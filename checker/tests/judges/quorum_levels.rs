@@ -137,7 +137,7 @@ fn register_holds(ops: &[Op], level: &str) -> bool {
 
 #[test]
 fn verdicts_agree_with_the_definitions() {
-    let rounds = rounds(400);
+    let rounds = rounds(1200);
     for (level, is_set) in ALL.iter().flat_map(|level| [(level.name, false), (level.name, true)]) {
         let mut verdicts = Vec::new();
         for seed in seeds(rounds) {

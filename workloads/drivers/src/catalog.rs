@@ -1,6 +1,6 @@
 //! The drivers by name.
 
-use crate::driver::Driver;
+use crate::driver::{Definition, Driver};
 use crate::error::Error;
 use crate::settings::{COMMON_VARIABLES, Settings};
 use serde::{Deserialize, Serialize};
@@ -12,16 +12,6 @@ const DEFINITIONS: &[&Definition] = &[
     &crate::http::DEFINITION,
     &crate::redis::DEFINITION,
 ];
-
-#[derive(Debug)]
-pub struct Definition {
-    /// The value of the key `driver`.
-    pub name: &'static str,
-    /// The variables that it reads, besides those of logins and TLS.
-    pub variables: &'static [&'static str],
-    /// Checks the settings and the named requests. It sends nothing.
-    pub open: fn(Settings) -> Result<Arc<dyn Driver>, Error>,
-}
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]

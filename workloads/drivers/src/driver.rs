@@ -3,9 +3,21 @@
 use crate::error::Error;
 use crate::named::Argument;
 use crate::request::Request;
+use crate::settings::Settings;
 use async_trait::async_trait;
 use serde_json::Value;
+use std::sync::Arc;
 use std::time::Duration;
+
+#[derive(Debug)]
+pub struct Definition {
+    /// The value of the key `driver`.
+    pub name: &'static str,
+    /// The variables that it reads, besides those of logins and TLS.
+    pub variables: &'static [&'static str],
+    /// Checks the settings and the named requests. It sends nothing.
+    pub open: fn(Settings) -> Result<Arc<dyn Driver>, Error>,
+}
 
 /// The way to one store. All its clients share it, also across threads. Nodes are indexes in the settings.
 #[async_trait]

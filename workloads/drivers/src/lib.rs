@@ -22,8 +22,8 @@ mod sql;
 mod stream;
 mod template;
 
-pub use catalog::{Definition, DriverName};
-pub use driver::{Client, Driver, Operation, Usage};
+pub use catalog::DriverName;
+pub use driver::{Client, Definition, Driver, Operation, Usage};
 pub use encryption::Encryption;
 pub use error::{Error, ErrorKind};
 pub use named::{Argument, NamedRequest};

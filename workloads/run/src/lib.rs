@@ -13,6 +13,7 @@ pub mod out;
 pub mod output;
 pub mod ready_stores;
 pub mod request;
+pub mod rootless;
 pub mod runner;
 pub mod setup;
 pub mod stores;

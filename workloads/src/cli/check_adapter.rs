@@ -64,7 +64,7 @@ impl CheckAdapterArgs {
         let Some((file, name)) = stores::system_file(self.store, self.system_file.as_deref())? else {
             let adapter = self.adapter.clone().unwrap_or_default();
             let files = remote::compose::Files { paths: self.compose_file.clone(), ..Default::default() };
-            run::stores::join_rootless_daemon()?;
+            run::rootless::join_rootless_daemon()?;
             let survey = Subject::compose(files, self.nodes_from.clone(), Vec::new(), &adapter, None);
             let subject = Builder::new_current_thread().enable_all().build()?.wait_for(survey);
             return subject.map_err(|error| Failure::Usage(error.to_string()));

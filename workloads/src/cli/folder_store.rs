@@ -1,9 +1,10 @@
 //! Takes `./store.toml` for a command that names no store.
 
-use super::definition;
+use clap::Command;
 use clap::error::ErrorKind;
 use std::ffi::OsString;
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// The default of `assay init`.
 const FILE: &str = "store.toml";
@@ -25,14 +26,28 @@ const NAMING: [&str; 10] = [
 /// Follows a usage error, which may be about a flag that the user did not type.
 pub(super) const REMARK: &str = "the command names no store, so it has --system-file store.toml; for Assay's own server, add --store assay";
 
+/// The index in the arguments of this process at which the flag was added.
+static ADDED_AT: OnceLock<usize> = OnceLock::new();
+
 /// The arguments with `--system-file store.toml`; `None` if they need no store or name one, or if there is no such file.
-pub(super) fn added_to(args: &[OsString]) -> Option<Vec<OsString>> {
+pub(super) fn added_to(args: &[OsString], definition: fn() -> Command) -> Option<Vec<OsString>> {
     // A broken link gets the error of a missing file.
     Path::new(FILE).symlink_metadata().ok()?;
-    with_file(args)
+    let at = place_for_file(args, definition)?;
+    with_file(args, *ADDED_AT.get_or_init(|| at))
 }
 
-fn with_file(args: &[OsString]) -> Option<Vec<OsString>> {
+/// Repeats that decision, for the command that repeats the run.
+pub(super) fn added_again(args: &[OsString]) -> Option<Vec<OsString>> {
+    with_file(args, *ADDED_AT.get()?)
+}
+
+fn with_file(args: &[OsString], at: usize) -> Option<Vec<OsString>> {
+    let (before, after) = args.split_at_checked(at)?;
+    Some([before, &["--system-file".into(), FILE.into()], after].concat())
+}
+
+fn place_for_file(args: &[OsString], definition: fn() -> Command) -> Option<usize> {
     let matches = match definition().try_get_matches_from(args) {
         // A flag such as --env needs a store.
         Err(error) if error.kind() == ErrorKind::MissingRequiredArgument => {
@@ -46,8 +61,7 @@ fn with_file(args: &[OsString]) -> Option<Vec<OsString>> {
         None => (1, &matches),
     };
     let is_named = NAMING.iter().any(|id| flags.try_contains_id(id).unwrap_or(false));
-    let (before, after) = args.split_at_checked(at)?;
-    (!is_named).then(|| [before, &["--system-file".into(), FILE.into()], after].concat())
+    (!is_named).then_some(at)
 }
 
 #[cfg(test)]
@@ -56,7 +70,8 @@ mod tests {
 
     fn completed(line: &str) -> Option<String> {
         let words: Vec<OsString> = line.split(' ').map(Into::into).collect();
-        Some(with_file(&words)?.join(" ".as_ref()).into_string().unwrap())
+        let at = place_for_file(&words, crate::cli::definition)?;
+        Some(with_file(&words, at)?.join(" ".as_ref()).into_string().unwrap())
     }
 
     #[test]

@@ -152,7 +152,7 @@ enum Command {
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args = arguments::with_secrets_hidden(args.into_iter().collect());
     let program = args.first().cloned().unwrap_or_else(|| "assay".into()).to_string_lossy().into_owned();
-    let with_store = folder_store::added_to(&args);
+    let with_store = folder_store::added_to(&args, definition);
     let cli = match parse_with_replay(with_store.as_ref().unwrap_or(&args)) {
         Ok(cli) => cli,
         Err(Replay::Arguments(error)) => return refuse(&error),

@@ -167,7 +167,13 @@ impl<'a> Receipts<'a> {
             let last_read = object.reads.answered_final.or(object.reads.ordinary);
             let last_read = last_read.filter(|read| !is_queue && is_late(read));
             let last_found: LazyCell<FxHashSet<i64>, _> = LazyCell::new(|| {
-                last_read.into_iter().flat_map(|read| values(history, read, key, true)).collect()
+                // The answer to an append may lack its offset, so any offset of a log can show its element.
+                let of_offsets = object.reads_of_parts().filter(|read| spec == Spec::Log && is_late(read));
+                last_read
+                    .into_iter()
+                    .chain(of_offsets)
+                    .flat_map(|read| values(history, read, key, true))
+                    .collect()
             });
             let mut missing = 0;
             for &write in &object.writes {

@@ -38,6 +38,11 @@ pub(super) struct Object<'a> {
 }
 
 impl<'a> Object<'a> {
+    /// Returns the last answered read of each offset or element.
+    pub(super) fn reads_of_parts(&self) -> impl Iterator<Item = &'a Operation> {
+        self.by_part.values().filter_map(|reads| reads.answered_final.or(reads.ordinary))
+    }
+
     /// Returns the reads that could show this write.
     pub(super) fn covering(&self, history: &History, write: &Operation) -> LastReads<'a> {
         let Some(part) = self.by_part.first_key_value().and_then(|_| part(history, write)) else {
@@ -160,6 +165,9 @@ pub(crate) fn keys(spec: Spec, operation: &Operation) -> impl Iterator<Item = (C
 /// Returns the codes of the values or elements that an operation has read from an object, or else written to it.
 pub(crate) fn values(history: &History, operation: &Operation, key: &str, are_read: bool) -> Vec<i64> {
     let codes = history.codes();
+    if history.spec() == Spec::Log && operation.f == "append" && !are_read {
+        return vec![codes.number(&operation.value.read())];
+    }
     if operation.f != "txn" {
         let all = if are_read { accesses::reads(operation) } else { accesses::writes(operation) };
         let parts = all.iter().flat_map(|(_, value)| match value.as_array() {

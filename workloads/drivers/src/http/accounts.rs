@@ -10,14 +10,33 @@ use crate::settings::Settings;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::OnceCell;
 
 /// Most passes over the accounts in one `balances`, if each account takes a request.
 const PASSES_MAX: usize = 10;
 
-/// The service's id of each account, once it is open.
 #[derive(Default)]
-pub(super) struct Accounts(parking_lot::Mutex<BTreeMap<i64, Arc<OnceCell<Value>>>>);
+pub(super) struct Accounts {
+    /// The service's id of each account, once it is open.
+    ids: parking_lot::Mutex<BTreeMap<i64, Arc<OnceCell<Value>>>>,
+    has_transferred: AtomicBool,
+    has_found_balance: AtomicBool,
+}
+
+impl Accounts {
+    /// Whether missing accounts may count as new ones. If no read has ever found an account although there are some, a mistake
+    /// in the request is likelier than their loss.
+    fn may_be_new(&self) -> bool {
+        self.has_found_balance.load(Relaxed) || !self.has_transferred.load(Relaxed)
+    }
+
+    fn found(&self, balance: Value) -> Value {
+        self.has_found_balance.store(true, Relaxed);
+        as_written(balance)
+    }
+}
 
 pub(super) fn check(routes: &[Route], settings: &Settings) -> Result<(), Error> {
     if settings.nodes.len() > 1 && routes.iter().any(|route| route.name == "open" && route.result.is_some()) {
@@ -34,7 +53,7 @@ impl HttpClient {
         let service = Arc::clone(&self.service);
         let number = service.first_key + account;
         let Some(route) = service.route("open") else { return Ok(number.into()) };
-        let cell = Arc::clone(service.accounts.0.lock().entry(account).or_default());
+        let cell = Arc::clone(service.accounts.ids.lock().entry(account).or_default());
         let fields = [("account", Field::Integer(number)), ("initial", Field::Integer(initial))];
         let open = async {
             match self.ask(route, &fields).await {
@@ -65,7 +84,9 @@ impl HttpClient {
             ("amount", Field::Integer(request.integer("amount")?)),
             ("initial", Field::Integer(initial)),
         ];
-        self.ask(route, &fields).await.map(drop)
+        self.ask(route, &fields).await?;
+        self.service.accounts.has_transferred.store(true, Relaxed);
+        Ok(())
     }
 
     pub(super) async fn balances(&mut self, route: &Route, request: Request<'_>) -> Result<Value, Error> {
@@ -78,16 +99,20 @@ impl HttpClient {
             return self.read_together(route, &ids, initial).await;
         }
         // Single reads are no snapshot. Two equal passes are one, unless transfers between them have undone each other.
+        let service = Arc::clone(&self.service);
         let mut last = Value::Null;
         for _ in 0..PASSES_MAX {
             let mut pass = Vec::new();
             for id in &ids {
                 let fields = [("account", Field::Json(id)), ("initial", Field::Integer(initial))];
                 pass.push(match self.ask(route, &fields).await {
-                    Ok(response) => as_written(route.result(response, &fields)?),
+                    Ok(response) => service.accounts.found(route.result(response, &fields)?),
                     Err(error) if error.kind == ErrorKind::NotFound => initial.into(),
                     Err(error) => return Err(error),
                 });
+            }
+            if !service.accounts.may_be_new() {
+                return Err(no_account());
             }
             if last.as_array() == Some(&pass) {
                 return Ok(last);
@@ -101,7 +126,8 @@ impl HttpClient {
     }
 
     async fn read_together(&mut self, route: &Route, ids: &[Value], initial: i64) -> Result<Value, Error> {
-        let opens_accounts = self.service.route("open").is_some();
+        let service = Arc::clone(&self.service);
+        let opens_accounts = service.route("open").is_some();
         let all = Value::from(ids);
         let fields = [("accounts", Field::Json(&all)), ("initial", Field::Integer(initial))];
         let response = self.ask(route, &fields).await?;
@@ -112,11 +138,17 @@ impl HttpClient {
         let balance = |id| {
             let pointer = route.pointer(&[("account", Field::Json(id))])?;
             match find(&answer, &pointer) {
-                Some(balance) => Ok(as_written(balance)),
+                Some(balance) => Ok(service.accounts.found(balance)),
                 None if opens_accounts => Err(route.lacks(response, &pointer)),
                 None => Ok(initial.into()),
             }
         };
-        ids.iter().map(balance).collect()
+        let balances = ids.iter().map(balance).collect::<Result<Value, Error>>()?;
+        if service.accounts.may_be_new() { Ok(balances) } else { Err(no_account()) }
     }
+}
+
+fn no_account() -> Error {
+    let cause = "[requests.balances] has never found an account, although transfers have succeeded; check its `path` and `result`";
+    Error::new(ErrorKind::Refused, cause)
 }

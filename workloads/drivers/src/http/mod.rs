@@ -11,8 +11,7 @@ mod route;
 mod tests;
 mod workload;
 
-use crate::catalog::Definition;
-use crate::driver::{Client, Driver};
+use crate::driver::{Client, Definition, Driver};
 use crate::encryption::Encryption;
 use crate::error::Error;
 use crate::settings::Settings;

@@ -258,3 +258,17 @@ async fn balances_are_picked_from_a_list() {
     assert_eq!(read, Ok(json!({ "balances": [33, 20, 7] })));
     assert_eq!(service.lines(), ["GET /?ids=0,1,2"]);
 }
+
+#[tokio::test]
+async fn mistyped_pointer_is_not_taken_for_lost_transfers() {
+    let tables = json!({
+        "transfer": { "path": "/transfers", "body": { "from": "${from}", "to": "${to}", "amount": "${amount}" } },
+        "balances": { "path": "/accounts", "result": "/id=${account}/summ" },
+    });
+    let bodies = ["[]", "", r#"[{"id":0,"sum":15},{"id":1,"sum":25}]"#];
+    let mut service = Service::new(tables, &bodies.map(|body| response(200, body)));
+    let read = json!({ "type": "balances", "accounts": [0, 1], "initial": 20 });
+    assert_eq!(service.ask(read.clone()).await, Ok(json!({ "balances": [20, 20] })));
+    service.ask(json!({ "type": "transfer", "from": 0, "to": 1, "amount": 5, "initial": 20 })).await.unwrap();
+    assert!(service.ask(read).await.unwrap_err().text.contains("has never found an account"));
+}

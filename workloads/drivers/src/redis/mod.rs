@@ -11,8 +11,7 @@ mod slots;
 mod topology;
 mod workloads;
 
-use crate::catalog::Definition;
-use crate::driver::{Client, Driver};
+use crate::driver::{Client, Definition, Driver};
 use crate::error::Error;
 use crate::settings::Settings;
 use async_trait::async_trait;

@@ -1,7 +1,7 @@
 //! The stores that Assay recognises in compose files: the folders of `examples/` that have a `compose.toml`.
 
 use crate::failure::Failure;
-use crate::stores::join_rootless_daemon;
+use crate::rootless::join_rootless_daemon;
 use cluster::task::WaitFor;
 use external::SystemFile;
 use external::recognition::{self, Hints, KnownStore, Recognised};

@@ -11,6 +11,5 @@ pub use self::etcd::{Deployment, Member, remove_keys};
 pub(crate) use self::etcd::{EtcdStore, guard_quota};
 pub use access::greet;
 pub use open::{
-    fresh_seed, join_rootless_daemon, kind, open, open_here, open_on, open_running, own_prefix, program_of,
-    set_variables, system,
+    fresh_seed, kind, open, open_here, open_on, open_running, own_prefix, program_of, set_variables, system,
 };

@@ -4,6 +4,7 @@ use super::etcd::kind::EtcdApi;
 use super::etcd::system::{system_before_upgrade, system_of};
 use crate::failure::Failure;
 use crate::request::{Cluster, Nodes, Request};
+use crate::rootless::join_rootless_daemon;
 use crate::setup::store::StoreKind;
 use crate::setup::workloads::workloads_of;
 use crate::stores::Deployment;
@@ -263,14 +264,6 @@ pub fn system(
     let nodes = nodes.unwrap_or(file.nodes());
     Subject::system(name, file, kind, nodes)
         .map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))
-}
-
-/// Must be called before any thread starts.
-pub fn join_rootless_daemon() -> Result<(), Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime
-        .wait_for(remote::compose::join_rootless_daemon())
-        .map_err(|error| Failure::Usage(error.to_string()))
 }
 
 fn system_in_compose(file: SystemFile, name: &Path, nodes: Option<usize>) -> Result<Subject, Failure> {

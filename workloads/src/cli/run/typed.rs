@@ -10,7 +10,7 @@ pub(super) fn with_seed(subcommand: &str, seed: u64) -> Result<Vec<String>, Fail
             .map_err(|word| Failure::Usage(format!("{} is not UTF-8; rename it", word.display())))
     };
     let args: Vec<_> = std::env::args_os().collect();
-    let words = folder_store::added_to(&args)
+    let words = folder_store::added_again(&args)
         .unwrap_or(args)
         .into_iter()
         .skip(1)
