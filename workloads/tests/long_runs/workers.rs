@@ -183,7 +183,7 @@ fn workers_end_with_their_coordinator() {
     let words = format!("bench --on local:2 --endpoints {} --rate 100 --time-limit 10m", store.address);
     let (mut child, _errors) = start_until(dir.path(), &words, "response p50");
     let workers = children(child.id());
-    assert_eq!(workers.len(), 2);
+    assert_eq!(workers.len(), 3, "two workers and the janitor of the folder");
     child.kill().unwrap();
     child.wait().unwrap();
 
