@@ -104,6 +104,7 @@ impl Off {
 
     async fn tear(&mut self, scene: &mut Scene, node: NodeIndex) -> Result<Value, FaultError> {
         let testbed = &scene.testbed;
+        testbed.on_files::<()>(node, OnFiles::ReadLengths).await?;
         let (before_sync, ended) = kill_before_sync(testbed, node).await?;
         // The page cache outlives the process.
         testbed.on_files::<()>(node, OnFiles::ReadCache).await?;

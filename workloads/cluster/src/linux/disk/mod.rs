@@ -13,7 +13,7 @@ pub mod work;
 
 use parking_lot::{Mutex, MutexGuard};
 pub use throttle::Throttle;
-pub(crate) use torn::Cached;
+pub(crate) use torn::{Cached, Lengths};
 
 use crate::linux::process::Cleanup;
 use crate::linux::tool::run;

@@ -8,6 +8,7 @@
 
 use super::files::{self, SECTOR};
 use rand::{Rng, RngExt};
+use std::collections::BTreeMap;
 use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
@@ -29,6 +30,16 @@ struct CachedFile {
     metadata: Metadata,
     /// By offset.
     sectors: Vec<(u64, Vec<u8>)>,
+}
+
+/// The lengths of files in bytes, by inode, from before the writes that will be torn.
+#[derive(Debug, Default)]
+pub(crate) struct Lengths(BTreeMap<u64, u64>);
+
+impl Lengths {
+    pub(crate) fn read(folder: &Path) -> Lengths {
+        Lengths(files::list(folder).iter().map(|(_, file)| (file.ino(), file.len())).collect())
+    }
 }
 
 /// Numbers of sectors.
@@ -63,6 +74,23 @@ impl Cached {
             file.path = to.join(file.path.strip_prefix(from).expect("the file was read below that folder"));
         }
         self
+    }
+
+    /// Shortens each growing file to its synced data, after the disk was mounted again. The commit of the journal has made the length of
+    /// an unsynced append durable, so without this the file could not end within that append.
+    pub(crate) fn take_back_appends(&self, earlier: &Lengths) -> io::Result<()> {
+        for cached in self.0.iter().filter(|cached| cached.has_survived()) {
+            let bytes = cached.metadata.len();
+            // A store that allocates room in advance takes whole sectors, and may have synced that length.
+            let has_grown = |before: &&u64| **before < bytes && !bytes.is_multiple_of(SECTOR as u64);
+            let Some(&before) = earlier.0.get(&cached.metadata.ino()).filter(has_grown) else { continue };
+            let file = File::options().read(true).write(true).open(&cached.path)?;
+            if let Some(start) = cached.start_of_lost_tail(&file)? {
+                file.set_len(start.max(before).min(file.metadata()?.len()))?;
+                file.sync_all()?;
+            }
+        }
+        Ok(())
     }
 
     /// Writes some of the lost sectors of each file, after the disk was mounted again: the first ones, or a random choice.
@@ -106,6 +134,27 @@ impl CachedFile {
         now.is_ok_and(|now| identity(&now) == identity(&self.metadata) && now.len() <= self.metadata.len())
     }
 
+    /// The offset of the first lost byte after the last one that the disk has.
+    fn start_of_lost_tail(&self, file: &File) -> io::Result<Option<u64>> {
+        let end = self.sectors.last().map(|(offset, sector)| offset + sector.len() as u64);
+        if end != Some(self.metadata.len()) {
+            return Ok(None);
+        }
+        let mut start = None;
+        for (offset, sector) in self.sectors.iter().rev() {
+            let found = &mut [0; SECTOR][..sector.len()];
+            file.read_at(found, *offset)?;
+            for at in (0..sector.len()).rev() {
+                if found[at] != 0 {
+                    return Ok(start);
+                } else if sector[at] != 0 {
+                    start = Some(offset + at as u64);
+                }
+            }
+        }
+        Ok(start)
+    }
+
     fn lost(&self, file: &File) -> Vec<&(u64, Vec<u8>)> {
         self.sectors.iter().filter(|sector| differs(file, sector)).collect()
     }
@@ -146,5 +195,23 @@ mod tests {
             holes += usize::from(found.contains(&0));
         }
         assert!((1..20).contains(&holes), "{holes} of 20 files have holes");
+    }
+
+    #[test]
+    fn only_a_file_that_has_grown_ends_within_its_lost_write() {
+        let folder = tempfile::tempdir().unwrap();
+        let [log, fixed] = ["log", "fixed"].map(|name| folder.path().join(name));
+        fs::write(&log, "one").unwrap();
+        fs::write(&fixed, "onetwo\0\0\0\0\0").unwrap();
+        let lengths = Lengths::read(folder.path());
+        [&log, &fixed].iter().for_each(|path| fs::write(path, "onetwothree").unwrap());
+        let cached = Cached::read(folder.path()).unwrap();
+        [&log, &fixed].iter().for_each(|path| fs::write(path, "onetwo\0\0\0\0\0").unwrap());
+
+        cached.take_back_appends(&lengths).unwrap();
+        cached.tear(&mut ChaCha8Rng::seed_from_u64(1)).unwrap();
+        let torn = fs::read_to_string(&log).unwrap();
+        assert!((7..11).contains(&torn.len()) && "onetwothree".starts_with(&torn), "{torn:?}");
+        assert_eq!(fs::read_to_string(&fixed).unwrap(), "onetwothree");
     }
 }

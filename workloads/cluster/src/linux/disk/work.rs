@@ -2,7 +2,7 @@
 //! itself, or an agent.
 
 use super::damage::{self, Flips};
-use super::{Cached, Disk, blocking, files};
+use super::{Cached, Disk, Lengths, blocking, files};
 use crate::linux::process::written_files;
 use crate::{ClusterError, Node, NodeIndex};
 use parking_lot::{Mutex, MutexGuard};
@@ -63,6 +63,8 @@ pub enum OnFiles {
     Damage { harm: Harm, files: Vec<PathBuf>, hits_all: bool, seed: u64 },
     /// Undoes the latest flips. The number of restored sectors.
     TakeBackFlips,
+    /// Notes the lengths of the files, by which `Tear` knows those that grow.
+    ReadLengths,
     /// Reads the files as the page cache has them.
     ReadCache,
     /// Writes a part of what has been lost since. The numbers of unsynced and of kept sectors.
@@ -111,6 +113,7 @@ struct Memory {
     /// When the server first started on the present folder. Older files are settings.
     first_start: Option<SystemTime>,
     flips: Flips,
+    lengths: Lengths,
     cached: Cached,
 }
 
@@ -181,9 +184,12 @@ impl Storage {
             OnFiles::TakeBackFlips => {
                 return std::mem::take(&mut self.memory().flips).take_back().map(Value::from);
             }
+            OnFiles::ReadLengths => self.memory().lengths = Lengths::read(&self.data),
             OnFiles::ReadCache => self.memory().cached = Cached::read(&self.data)?,
             OnFiles::Tear { seed } => {
                 let cached = std::mem::take(&mut self.memory().cached);
+                let lengths = std::mem::take(&mut self.memory().lengths);
+                cached.take_back_appends(&lengths)?;
                 let torn = cached.tear(&mut ChaCha8Rng::seed_from_u64(seed))?;
                 return Ok(json!([torn.unsynced, torn.kept]));
             }
