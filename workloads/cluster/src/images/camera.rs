@@ -5,11 +5,13 @@
 use super::exposure::{Album, TORN_WRITE, set_frozen};
 use crate::events::{DiskCall, without_numbers};
 use crate::faults::Fault;
+use crate::linux::disk::Lengths;
 use crate::linux::subnet::address;
 use crate::testbed::Testbed;
 use crate::{Armed, ClusterError, NodeIndex};
 use std::collections::BTreeMap;
 use std::future::pending;
+use std::mem;
 use std::path::{Path, PathBuf};
 use supervisor::{Action, Failpoint};
 
@@ -37,6 +39,8 @@ pub struct Camera<'a> {
     holds: BTreeMap<(DiskCall, String), usize>,
     /// See [`Failpoint::except`].
     except: Vec<String>,
+    /// Those of the victim's files before the next held call.
+    lengths: Lengths,
 }
 
 /// The ways to crash after a call, where `None` is a kill. A sync changes nothing that a kill would show.
@@ -55,13 +59,21 @@ impl<'a> Camera<'a> {
     ) -> Result<Camera<'a>, ClusterError> {
         // A server that has a repair may refuse what a power loss has left.
         let losses = if testbed.database().can_repair() { Vec::new() } else { losses.to_vec() };
-        let mut camera =
-            Camera { testbed, victim, losses, tracer: None, holds: BTreeMap::new(), except: Vec::new() };
+        let mut camera = Camera {
+            testbed,
+            victim,
+            losses,
+            tracer: None,
+            holds: BTreeMap::new(),
+            except: Vec::new(),
+            lengths: Lengths::default(),
+        };
         camera.arm().await?;
         Ok(camera)
     }
 
     async fn arm(&mut self) -> Result<(), ClusterError> {
+        self.lengths = Lengths::read(&self.testbed.node(self.victim).data);
         let calls = DiskCall::ALL.into_iter().filter(|call| !crashes(*call, &self.losses).is_empty());
         let failpoint = Failpoint {
             host: address(self.victim),
@@ -106,7 +118,9 @@ impl<'a> Camera<'a> {
             // A thread that the tracer had stopped at the entry of a call has yet to make it.
             set_frozen(testbed, &[self.victim], true).await?;
             let exposure = match &wanted {
-                Some((.., loss)) => album.expose(testbed, self.victim, *loss, on_frozen).await?,
+                Some((.., loss)) => {
+                    album.expose(testbed, self.victim, *loss, mem::take(&mut self.lengths), on_frozen).await?
+                }
                 None => None,
             };
             self.arm().await.map(|()| exposure)

@@ -2,7 +2,7 @@
 
 use super::manifest::{Manifest, data_in};
 use crate::faults::{DiskTrouble, Fault, PowerLoss};
-use crate::linux::disk::{Cached, Disk, blocking, damage, files};
+use crate::linux::disk::{Cached, Disk, Lengths, blocking, damage, files};
 use crate::testbed::Testbed;
 use crate::{ClusterError, NodeIndex, ProcessState};
 use futures_util::future::join_all;
@@ -41,7 +41,7 @@ pub(super) struct Exposure {
     /// The nodes that lose power.
     unplugged: Vec<NodeIndex>,
     /// For a torn write.
-    cached: Option<Cached>,
+    cached: Option<(Cached, Lengths)>,
 }
 
 fn allocated_bytes(folder: &Path) -> u64 {
@@ -83,7 +83,7 @@ impl Album {
         let nodes: Vec<NodeIndex> = testbed.indexes().collect();
         let exposure = async {
             set_frozen(testbed, &nodes, true).await?;
-            self.expose(testbed, NodeIndex(0), None, on_frozen).await
+            self.expose(testbed, NodeIndex(0), None, Lengths::default(), on_frozen).await
         };
         let exposure = exposure.await;
         set_frozen(testbed, &nodes, false).await?;
@@ -106,6 +106,7 @@ impl Album {
         testbed: &Testbed,
         victim: NodeIndex,
         loss: Option<Fault>,
+        lengths: Lengths,
         on_frozen: impl FnOnce(&Path) -> std::io::Result<()>,
     ) -> Result<Option<Exposure>, ClusterError> {
         self.begun += 1;
@@ -130,7 +131,8 @@ impl Album {
         let mut cached = None;
         if loss == Some(TORN_WRITE) {
             let data = testbed.node(victim).data.clone();
-            cached = Some(blocking("reading the files of", victim, move || Cached::read(&data)).await?);
+            cached =
+                Some((blocking("reading the files of", victim, move || Cached::read(&data)).await?, lengths));
         }
         Ok(Some(Exposure { folder, unplugged, cached }))
     }
@@ -146,10 +148,11 @@ impl Album {
         let mut is_wanted = true;
         for node in unplugged.iter().map(|node| testbed.node(*node)) {
             let disk = Disk::mount_copy(&folder.join(DISKS), node.index).await?;
-            if let Some(cached) = cached.take() {
+            if let Some((cached, lengths)) = cached.take() {
                 let cached = cached.moved(&node.data, &disk.data());
                 let mut rng = ChaCha8Rng::seed_from_u64(self.seed.wrapping_add(self.begun));
-                let torn = blocking("tearing a write of", node.index, move || cached.tear(&mut rng)).await?;
+                let tear = move || cached.take_back_appends(&lengths).and_then(|()| cached.tear(&mut rng));
+                let torn = blocking("tearing a write of", node.index, tear).await?;
                 is_wanted = torn.kept > 0;
             }
             copy(node.index, disk.data(), data_in(&folder, node)).await?;
