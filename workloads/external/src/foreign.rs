@@ -1,6 +1,6 @@
 //! Stores that Assay has not started: how a run tells them, and the reads that keep it from overwriting their data.
 //!
-//! A `--program` may be the store itself, or the adapter of one that holds somebody's data.
+//! A `--program` may be the store itself, or the adapter of one that holds the user's data.
 
 use crate::Store;
 use crate::load::completion::judge;
@@ -67,7 +67,7 @@ impl Store {
         outside_peer(&pids).is_some()
     }
 
-    /// Follows [`Store::is_empty`] before a run of so many requests. Returns why the run must not begin.
+    /// Follows [`Store::is_empty`] before a run with this number of requests. Returns why the run must not begin.
     pub async fn read_before_run(&self, requests: u64, limit: Duration) -> Option<String> {
         if requests == 0 || self.subject.has_own_client || !self.may_be_adapter() {
             return None;

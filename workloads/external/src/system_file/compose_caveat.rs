@@ -18,7 +18,7 @@ pub struct Caveat {
     /// The starts of the names of the faults that can show it. Without any, it needs no fault.
     #[serde(default)]
     faults: Vec<String>,
-    /// What the store does not promise, and the setting that changes that.
+    /// The guarantee that the store lacks, and the setting that adds it.
     pub says: String,
 }
 

@@ -1,4 +1,4 @@
-//! What the values of a file say about the fields of arguments, answers and keys: a read returns what was written to its key.
+//! Infers the fields of arguments, answers and keys from the values in a file: a read returns a value that was written to its key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
