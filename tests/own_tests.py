@@ -25,8 +25,8 @@ TEMPLATES = ROOT / "workloads/adapters/tests"
 # Those of Debian 12, and the newest.
 PYTESTS = os.environ.get("PYTESTS", "pytest==7.2.1 pluggy==1.0.0;pytest").split(";")
 MODULE = "workloads/adapters/tests/assay_cluster.py"
-# The commit of the last release, 0.1.0.
-RELEASE = "0f8195b1"
+# The commit of the last release, 0.2.0.
+RELEASE = "243b86c4"
 
 
 class Project(unittest.TestCase):

@@ -23,7 +23,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 RELEASED = ROOT / "tests/released"
 PACKAGE = shlex.quote(str(ROOT / "workloads/packages/python"))
-RELEASE = RELEASED / "0.1.0"
+RELEASE = RELEASED / "0.2.0"
 RUST_LIBRARY = shlex.quote(str(ROOT / "workloads/adapters/tests/assay_cluster.rs"))
 VALID = "valid"
 ANOMALY = "anomaly"

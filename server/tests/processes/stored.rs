@@ -32,7 +32,7 @@ fn unpack(release: &str) -> Fleet {
 
 #[tokio::test]
 async fn data_directories_of_releases_open() {
-    for release in ["2f37a6e", "5084c40", "0.1.0"] {
+    for release in ["2f37a6e", "5084c40", "0.1.0", "0.2.0"] {
         let mut fleet = unpack(release);
         fs::rename(fleet.dir().join("member"), fleet.data_dir(0)).unwrap();
         fleet.spawn_with(0, &[]);
@@ -42,7 +42,7 @@ async fn data_directories_of_releases_open() {
 
 #[tokio::test]
 async fn backups_of_releases_are_restored() {
-    for release in ["5084c40", "0.1.0"] {
+    for release in ["5084c40", "0.1.0", "0.2.0"] {
         let mut fleet = unpack(release);
         let restored = Command::new(env!("CARGO_BIN_EXE_assay-server"))
             .args(["snapshot", "restore", "backup.db", "--name=n0", "--data-dir=n0"])

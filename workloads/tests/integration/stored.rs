@@ -8,7 +8,7 @@ use std::path::Path;
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests");
 /// The runs and searches, each with the exit status of its verdict.
-const RUNS: [(&str, i32); 10] = [
+const RUNS: [(&str, i32); 13] = [
     ("2f37a6e/run", 0),
     ("5084c40/program-run", 1),
     ("abae03b/search", 1),
@@ -19,6 +19,9 @@ const RUNS: [(&str, i32); 10] = [
     ("0.1.0/virtual-run", 1),
     ("0.1.0/scenario-1", 1),
     ("0.1.0/scenario-2", 1),
+    ("0.2.0/system-run", 0),
+    ("0.2.0/search", 1),
+    ("0.2.0/virtual-run", 1),
 ];
 
 /// A folder with the content of each archive, and with the program that the runs have tested.
@@ -30,7 +33,7 @@ fn unpacked() -> Folder {
         tar::Archive::new(GzDecoder::new(File::open(&archive).unwrap())).unpack(dir.join(release)).unwrap();
     }
     for name in ["lin_kv_stale.py", "maelstrom.py"] {
-        fs::copy(Path::new(TESTS).join("released/0.1.0").join(name), dir.join(name)).unwrap();
+        fs::copy(Path::new(TESTS).join("released/0.2.0").join(name), dir.join(name)).unwrap();
     }
     dir
 }
@@ -60,8 +63,12 @@ fn notes_of_a_release_without_facts_become_facts() {
 fn benches_compare() {
     let dir = unpacked();
     // Single benches decide nothing, so their comparisons are `unknown`.
-    for benches in ["2f37a6e/bench 2f37a6e/bench", "64fcb07/bench 0.1.0/bench", "0.1.0/workers 0.1.0/workers"]
-    {
+    for benches in [
+        "2f37a6e/bench 2f37a6e/bench",
+        "64fcb07/bench 0.1.0/bench",
+        "0.1.0/workers 0.1.0/workers",
+        "0.2.0/bench 0.2.0/bench",
+    ] {
         dir.run(&format!("compare {benches}")).exits(3).prints("throughput");
     }
 }
@@ -86,12 +93,24 @@ fn runs_of_a_program_replay() {
 }
 
 #[test]
+fn search_replays_the_finding_in_the_ledger_of_a_release() {
+    if without_python() {
+        return;
+    }
+    let dir = unpacked();
+    fs::rename(dir.join("0.2.0/store"), dir.join("store")).unwrap();
+    let search =
+        "search --program ./lin_kv_stale.py --workload lin-kv --time-limit 20s --shrink-time 0s --seed 1";
+    dir.run(search).exits(1).prints("ongoing");
+}
+
+#[test]
 fn runs_on_virtual_time_replay() {
     if without_python() || !cfg!(target_arch = "x86_64") || cluster::netns::available().is_err() {
         return crate::skip("virtual time needs Python, x86-64 and namespaces");
     }
     let dir = unpacked();
-    for run in ["abae03b/virtual-run", "0.1.0/virtual-run"] {
+    for run in ["abae03b/virtual-run", "0.1.0/virtual-run", "0.2.0/virtual-run"] {
         dir.run(&format!("run --replay {run}")).exits(1).prints("not-linearizable");
     }
 }

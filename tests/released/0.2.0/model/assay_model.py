@@ -1,4 +1,4 @@
-"""The base class of Assay's models and workloads. It speaks version 1 of the protocol in docs/model-protocol.md."""
+"""The base class of Assay's models and workloads. It speaks version 1 of the protocol in docs/models.md."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@ import asyncio
 import json
 import os
 import threading
-import uuid
+import traceback
 from collections.abc import Callable, Coroutine
 from typing import Any
 
@@ -27,9 +27,11 @@ POLL_LIMIT = 10
 
 Handler = Callable[[JetStreamContext, Json], Coroutine[Any, Any, Json]]
 node = Node()
-# The library is asynchronous and gives each request its own reply subject, so all threads share one connection.
+# The library is asynchronous and gives each request its own reply subject, so all requests share one connection.
 loop = asyncio.new_event_loop()
 connection, connecting = NATS(), asyncio.Lock()
+# Further requests stay in the pipe, where `assay bench` sees that the adapter is busy.
+room = threading.Semaphore(20)
 
 
 class Refused(Exception):
@@ -55,19 +57,25 @@ async def connect() -> JetStreamContext:
 
 def answers(handler: Handler) -> Handler:
     """Decorator: the coroutine answers the requests that have its name as their type."""
-    async def call(body: Json) -> Json:
-        return await handler(await connect(), body)
-
-    def serve(request: Json) -> None:
+    async def serve(request: Json) -> None:
         try:
-            fields = asyncio.run_coroutine_threadsafe(call(request["body"]), loop).result()
+            fields = await handler(await connect(), request["body"])
+            node.reply(request, {"type": f"{handler.__name__}_ok", **fields})
         except Refused as refused:
-            return node.error(request, *refused.args)
+            node.error(request, *refused.args)
         except NoStreamResponseError:
-            return node.error(request, 11, "no server listens for the stream")
-        node.reply(request, {"type": f"{handler.__name__}_ok", **fields})
+            node.error(request, 11, "no server listens for the stream")
+        except Exception as error:  # noqa: BLE001 (any other error leaves the outcome open)
+            traceback.print_exc()
+            node.error(request, 13, repr(error))
+        finally:
+            room.release()
 
-    node.on(handler.__name__)(serve)
+    def begin(request: Json) -> None:
+        room.acquire()
+        asyncio.run_coroutine_threadsafe(serve(request), loop)
+
+    node.on(handler.__name__)(begin)
     return handler
 
 
@@ -84,7 +92,7 @@ async def get(stream: JetStreamContext, subject: str, direct: bool, start: int |
 
 
 async def append(stream: JetStreamContext, subject: str, value: object) -> int:
-    headers = {"Nats-Msg-Id": uuid.uuid4().hex} if MESSAGE_IDS == "yes" else None
+    headers = {"Nats-Msg-Id": os.urandom(16).hex()} if MESSAGE_IDS == "yes" else None
     return (await stream.publish(subject, json.dumps(value).encode(), headers=headers)).seq
 
 
@@ -145,4 +153,4 @@ async def poll(stream: JetStreamContext, body: Json) -> Json:
 
 
 threading.Thread(target=loop.run_forever, daemon=True).start()
-node.run(threads=20)
+node.run()

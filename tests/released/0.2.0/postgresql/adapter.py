@@ -91,7 +91,7 @@ def add(request: Json) -> None:
     except psycopg2.OperationalError as error:
         return node.error(request, 11, f"no connection, so nothing happened: {error}")
     with connection, connection.cursor() as cursor:
-        cursor.execute(f"INSERT INTO {SCHEMA}.elements VALUES (%s)", (request["body"]["element"],))
+        cursor.execute(f"INSERT INTO {SCHEMA}.elements VALUES (%s) ON CONFLICT DO NOTHING", (request["body"]["element"],))
     node.reply(request, {"type": "add_ok"})
 
 
