@@ -89,7 +89,8 @@ impl Phase<'_> {
         let orders = Arc::clone(&self.jobs[0]).orders();
         let has_own_client = scenario.is_some_and(|scenario| scenario.vocabulary.has_own_client);
         let runner = self.runner(if has_own_client { None } else { orders.clone() });
-        let steps = self.steps(scenario, Helpers { orders, runner: runner.as_ref() }, &mut outcome).await;
+        let steps = self.steps(scenario, Helpers { orders, runner: runner.as_ref() }, &mut outcome);
+        let steps = self.passing_on_interrupt(steps).await;
         outcome.activities = runner.map(|runner| runner.take_record()).unwrap_or_default();
         if let Some(played) = &mut outcome.played
             && let Some(traffic) = self.driver.testbed().and_then(|testbed| testbed.hosts().traffic())
@@ -104,6 +105,22 @@ impl Phase<'_> {
             outcome.gaps.push(Gap::new(GapKind::Harness, error.to_string()));
         }
         outcome
+    }
+
+    /// Tells the testbed of an interrupt during `work`, which still runs to its end.
+    async fn passing_on_interrupt<T>(&self, work: impl Future<Output = T>) -> T {
+        let tell = |is_interrupted| {
+            if let Some(testbed) = self.driver.testbed() {
+                testbed.set_interrupted(is_interrupted);
+            }
+        };
+        tell(false);
+        let mut work = Box::pin(work);
+        if let Some(result) = self.interrupt.run_until_cancelled(&mut work).await {
+            return result;
+        }
+        tell(true);
+        work.await
     }
 
     async fn steps(

@@ -1,11 +1,15 @@
 //! The keys of a system file, on servers that only keep files. Their adapter echoes while the file `up` exists.
 
+use crate::support::folder::{Finished, Folder};
 use crate::support::program::{assay_command, without_python};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::Value;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 use tempfile::TempDir;
 
 const ADAPTER: &str = r#"
@@ -59,6 +63,33 @@ fn text(output: &Output) -> String {
 
 fn log(dir: &Path, node: &str) -> String {
     fs::read_to_string(dir.join(format!("out/nodes/{node}.log"))).unwrap()
+}
+
+#[test]
+fn interrupt_ends_the_wait_for_a_server_that_cannot_restart() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    dir.write("adapter.py", ADAPTER);
+    let file = r#"
+        port = 7001
+        start = 'if test -e "$DATA/up"; then touch stuck; fi; touch "$DATA/up"; exec sleep 600'
+        ready = 'test -e "$DATA/up" && test ! -e stuck'
+        adapter = "exec python3 adapter.py"
+        time-limits.start = "2m"
+    "#;
+    dir.write("store.toml", file);
+    let line = "run --cluster local --nodes 1 --workload echo --rate 20 --faults kill --fault-time 200ms --time-limit 5s --seed 1 --out out";
+    let mut child = dir.command(line).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    while !dir.join("stuck").exists() {
+        assert!(child.try_wait().unwrap().is_none(), "the run has ended without a restart");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).unwrap();
+    let run = Finished::from(child.wait_with_output().unwrap()).exits(3).prints("interrupted");
+    let results = dir.results("out", &run);
+    assert!(results["run"]["duration_s"].as_f64().unwrap() < 60.0, "{results}");
 }
 
 #[test]

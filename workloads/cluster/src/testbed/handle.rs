@@ -16,6 +16,7 @@ use parking_lot::Mutex as SyncMutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 use tokio::sync::Mutex;
@@ -90,6 +91,7 @@ pub struct Testbed {
     backup_loads: SyncMutex<Vec<Weak<dyn BackupLoad>>>,
     client: SyncMutex<Option<Weak<dyn Client>>>,
     pub(crate) versions: SyncMutex<Versions>,
+    is_interrupted: AtomicBool,
 }
 
 impl Testbed {
@@ -123,6 +125,7 @@ impl Testbed {
             backup_loads: SyncMutex::default(),
             client: SyncMutex::default(),
             versions: SyncMutex::default(),
+            is_interrupted: AtomicBool::default(),
         }
     }
 
@@ -204,6 +207,15 @@ impl Testbed {
 
     pub fn database(&self) -> &dyn Database {
         &*self.database
+    }
+
+    /// An interrupted run heals its faults, but gives no verdict on the recovery. So it need not wait for a server that stays silent.
+    pub fn set_interrupted(&self, is_interrupted: bool) {
+        self.is_interrupted.store(is_interrupted, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.is_interrupted.load(Ordering::Relaxed)
     }
 
     pub fn hosts(&self) -> &dyn Hosts {

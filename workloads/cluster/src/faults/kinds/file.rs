@@ -169,6 +169,7 @@ async fn await_takeover(scene: &Scene, node: NodeIndex) {
     let pause = || sleep(Duration::from_millis(50));
     while scene.has_roles
         && start.elapsed() < limit
+        && !scene.testbed.is_interrupted()
         && scene.leader().await.is_none_or(|leader| leader == node)
     {
         pause().await;

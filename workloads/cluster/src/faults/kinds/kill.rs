@@ -31,7 +31,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time between the first questions whether a server answers.
 const ANSWER_POLL: Duration = Duration::from_millis(20);
 
-/// Time for which a restart waits for an answer while other faults are active: for a store with an operator's API, which
+/// Time for which a restart waits for an answer while other faults are active, or after Ctrl-C: for a store with an operator's API, which
 /// answers only with a quorum, and for others, which may need that long on a busy machine to read their files.
 const BESIDE_TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
@@ -177,6 +177,7 @@ async fn revive_after(
     let backoff = Backoff::new(ANSWER_POLL);
     while testbed.answers(node).await.is_err()
         && !others_active()
+        && !testbed.is_interrupted()
         && start.elapsed() < database.limits().start
     {
         let end = testbed.expected_end(node).await;
@@ -232,6 +233,9 @@ async fn await_answer(
             Ok(()) => return Ok(json!({"pid": pid, "serves_after_ms": after_ms})),
             Err(_) if others_active() && start.elapsed() > beside => {
                 return Ok(json!({"pid": pid, "serves": "not yet, beside another fault"}));
+            }
+            Err(_) if testbed.is_interrupted() && start.elapsed() > beside => {
+                return Ok(json!({"pid": pid, "serves": "not yet, and the run was interrupted"}));
             }
             Err(said) if start.elapsed() > testbed.database().limits().start => {
                 let log = last_lines(&testbed.log_tail(node));

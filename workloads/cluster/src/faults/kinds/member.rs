@@ -57,6 +57,9 @@ async fn lack_of_service(scene: &Scene, node: NodeIndex) -> Result<Option<String
     }
     let start = Instant::now();
     while let Some(error) = client.ask(node).await.map_err(ClusterError::io("recording a request"))? {
+        if testbed.is_interrupted() {
+            break;
+        }
         let limit = if (scene.others_active)() { BESIDE_TIMEOUT } else { testbed.database().limits().start };
         if start.elapsed() > limit {
             return Ok(Some(format!(

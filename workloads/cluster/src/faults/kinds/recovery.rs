@@ -119,7 +119,9 @@ impl Reaction {
             serves_since = serves.then(|| serves_since.unwrap_or_else(Instant::now));
             match serves_since {
                 Some(since) if since.elapsed() >= STEADY => return Reaction::Serves,
-                None if start.elapsed() > limit => return Reaction::StaysOut { log: log() },
+                None if start.elapsed() > limit || testbed.is_interrupted() => {
+                    return Reaction::StaysOut { log: log() };
+                }
                 Some(_) | None => sleep(Duration::from_millis(50)).await,
             }
         }

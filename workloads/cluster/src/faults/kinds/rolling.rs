@@ -185,6 +185,7 @@ fn restart_in_background(scene: &Scene, first: Stopped, restarts: Vec<Restart>) 
         for restart in restarts {
             let stopped = match first.take() {
                 Some(stopped) => stopped,
+                None if testbed.is_interrupted() => break,
                 None => restart.stop(&testbed).await?,
             };
             let started = restart.start(&testbed, &stopped, &*others_active, &Detachment::default()).await?;
@@ -307,6 +308,7 @@ async fn version(testbed: &Testbed, node: NodeIndex) -> Value {
     let mut shown = loop {
         let shown = testbed.database().version(testbed.node(node), &testbed.pids(node).await).await;
         let may_tell = matches!(testbed.state(node).await, ProcessState::Running { .. })
+            && !testbed.is_interrupted()
             && start.elapsed() < testbed.database().limits().start;
         if shown.get("version") != Some(&Value::Null) || !may_tell {
             break shown;
