@@ -91,6 +91,11 @@ impl Subject {
                 "with [compose], the nodes are containers on this machine; leave out --cluster and --hosts";
             return Err(RunError::Setting(why.to_owned()));
         }
+        if file.start.is_empty() && file.running.is_none() {
+            let why = "missing field `start`; name the command of the server, or a compose file in [compose]; for a store that \
+                       already runs, add --endpoints";
+            return Err(RunError::Setting(why.to_owned()));
+        }
         let ids = file.roles(nodes).take(Spec::NODES_MAX + 1).map(|role| role.name).collect();
         Subject::new(System { file: Arc::new(file), placement }, path, ids, nodes)
     }

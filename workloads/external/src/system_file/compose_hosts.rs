@@ -66,10 +66,12 @@ impl SystemFile {
 
     /// Why the other keys do not fit the presence or absence of `[compose]`.
     pub(super) fn contradiction_with_compose(&self) -> Option<String> {
-        let Some(table) = &self.compose else {
-            let why = "missing field `start`; name the command of the server, or a compose file in [compose]";
-            return self.start.is_empty().then(|| why.to_owned());
-        };
+        if self.port == 0 && (self.compose.is_some() || !self.start.is_empty()) {
+            return Some(
+                "missing field `port`; name the TCP port on which a node serves its clients".to_owned(),
+            );
+        }
+        let table = self.compose.as_ref()?;
         if table.nodes.is_empty() {
             return Some("`nodes` in [compose] is empty; name the services that get requests".to_owned());
         }
@@ -121,10 +123,9 @@ mod tests {
     }
 
     #[test]
-    fn either_start_or_compose_says_what_runs() {
+    fn keys_that_contradict_compose_are_refused() {
         let folder = tempfile::tempdir().unwrap();
         for (keys, say) in [
-            ("", "missing field `start`"),
             ("start = 'x'\ncompose.nodes = ['db']", "`start` does not apply"),
             ("compose.nodes = []", "is empty"),
             ("compose = { nodes = ['db'], spares = ['db'] }", "runs from the start"),

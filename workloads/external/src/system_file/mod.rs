@@ -64,13 +64,15 @@ pub struct SystemFile {
     #[serde(skip)]
     pub(crate) built_in: &'static [(&'static str, &'static str)],
     nodes: Option<usize>,
+    /// 0 in a file that only connects to a running store.
+    #[serde(default)]
     pub(crate) port: u16,
     pub(crate) ready: Option<String>,
     pub(crate) user: Option<String>,
     /// The container image of the nodes.
     pub image: Option<String>,
     pub(crate) prepare: Option<String>,
-    /// Empty with `compose`.
+    /// Empty with `compose`, and in a file that only connects to a running store.
     #[serde(default)]
     pub(crate) start: String,
     pub(crate) compose: Option<ComposeTable>,

@@ -33,13 +33,22 @@ fn mistakes_name_their_line_and_the_nearest_word() {
         (format!("{LEAST}[groups.router]\nnodes = 1\nstrat = 'x'"), 6, "did you mean `start`?"),
         (format!("{LEAST}[custom-faults.Flush]"), 4, "small letters"),
         ("port = 70000".to_owned(), 1, "70000"),
-        ("start = 'x'\nadapter = 'x'".to_owned(), 1, "missing field `port`"),
     ] {
         let error = read(&text).unwrap_err();
         assert!(error.contains(&format!("line {line}")) && error.contains(say), "{text}: {error}");
     }
+    assert!(read("start = 'x'\nadapter = 'x'").unwrap_err().contains("missing field `port`"));
     assert!(read("port = 5\nstart = 'x'").unwrap_err().contains("missing field `adapter`"));
     assert!(SystemFile::read(Path::new("missing.toml")).unwrap_err().to_string().contains("assay init"));
+}
+
+#[test]
+fn only_a_file_for_a_running_store_needs_no_start() {
+    let mut file = read("driver = 'redis'").unwrap();
+    let open = |file| crate::Subject::system(Path::new("store.toml"), file, cluster::Kind::Local, 1);
+    assert!(open(file.clone()).unwrap_err().to_string().contains("missing field `start`"));
+    file.connect_to(crate::Endpoints::new(&["127.0.0.1:9".to_owned()], None, false).unwrap()).unwrap();
+    assert_eq!(open(file).unwrap().members(), 1);
 }
 
 #[test]
