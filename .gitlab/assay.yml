@@ -17,10 +17,14 @@
 #
 # The job fails on an anomaly (exit 1) and on wrong usage (exit 2). A verdict that could not be reached (exit 3) is a
 # failure too, unless the job says `allow_failure: { exit_codes: 3 }`. Checks, objectives and faults are shown as tests, and the
-# folder of the run, without the nodes' data, is kept as an artifact. A search keeps `assay-results/ledger` in the cache.
+# folder of the run, without the nodes' data, is kept as an artifact. After an anomaly, it also has `assay-run.tar.gz`, the same
+# folder with the crash images of the findings. A search keeps `assay-results/ledger` in the cache.
+#
+# Partitions, faults of disks and virtual time need namespaces, which a job in a container gets only from a runner with
+# `privileged = true`. Without that, a store that promises to survive them is `unknown`. For a compose file, extend `.assay-compose`.
 .assay:
   # Any image with glibc will do, and `iproute2` and `iptables` in it give clusters in network namespaces.
-  image: debian:bookworm-slim
+  image: debian:trixie-slim
   variables:
     # A built `assay`: from an earlier job's artifacts, or from an image of your own. If there is none, the job downloads
     # the program of ASSAY_RELEASE, a tag or `latest`, from the GitHub repository whose URL you set in ASSAY_REPOSITORY.
@@ -36,7 +40,7 @@
     - set -f
     # Otherwise the job would pass for Assay's own server.
     - |
-      names_store='(^|[[:space:]])--(store|system-file|program|bin|compose-file|statefulset|endpoints|replay|suite)[=[:space:]]'
+      names_store='(^|[[:space:]])--(store|system-file|program|bin|compose-file|statefulset|endpoints|url|replay|suite)[=[:space:]]'
       [ -e store.toml ] || printf '%s\n' "$ASSAY_ARGUMENTS" | grep -Eq -e "$names_store" ||
         { echo "There is no store.toml, and ASSAY_ARGUMENTS names no store: add --system-file FILE, or --store assay for Assay's own server."; exit 2; }
     - |
@@ -64,7 +68,12 @@
       fi
     - if [ -n "$ASSAY_BASELINE" ]; then gate="--baseline $ASSAY_BASELINE --baseline-tolerance $ASSAY_BASELINE_TOLERANCE"; fi
     - if [ "$ASSAY_COMMAND" != run ] && [ "$ASSAY_ARGUMENTS" = "--profile smoke" ]; then ASSAY_ARGUMENTS=; fi
-    - $ASSAY_BINARY "$ASSAY_COMMAND" $ASSAY_ARGUMENTS ${gate:-} --out assay-run
+    - |
+      status=0
+      $ASSAY_BINARY "$ASSAY_COMMAND" $ASSAY_ARGUMENTS ${gate:-} --out assay-run || status=$?
+      # The patterns below cannot tell whether a crash image holds a secret.
+      if [ "$status" = 1 ]; then $ASSAY_BINARY share assay-run --artifact assay-run/assay-run.tar.gz || true; fi
+      [ "$status" = 0 ] || exit "$status"
   cache:
     # Each job has its own ledger. Give jobs the same key to let them go on from each other.
     key: assay-ledger-$CI_JOB_NAME_SLUG
@@ -89,6 +98,22 @@
     reports:
       junit: assay-run/junit.xml
 
+# The same for a store in a compose file. Assay must share a machine with the containers, so the service `docker:dind` does not
+# suffice, and this job starts a daemon of its own. It needs a privileged runner, and the static program of a release.
+.assay-compose:
+  extends: .assay
+  image: docker:29-dind
+  services: []
+  before_script:
+    - apk add --no-cache bash coreutils curl e2fsprogs findutils iproute2 python3 strace util-linux
+    - unset DOCKER_TLS_VERIFY DOCKER_CERT_PATH DOCKER_CONTEXT
+    - export DOCKER_HOST=unix:///var/run/docker.sock
+    # With `dockerd` as its first argument, the image's script opens no TCP port.
+    - dockerd-entrypoint.sh dockerd --host "$DOCKER_HOST" >/tmp/dockerd.log 2>&1 &
+    - |
+      timeout 60 sh -c 'until docker info >/dev/null 2>&1; do sleep 1; done' ||
+        { tail /tmp/dockerd.log; echo "The docker daemon has not started: use a runner with privileged = true."; exit 2; }
+
 # Builds the program from source where no release fits, and caches it. Later jobs find it at target/release/assay:
 #
 #   assay:
@@ -101,12 +126,13 @@
     # A commit or tag of the repository whose URL you set in ASSAY_REPOSITORY; by default the newest commit.
     ASSAY_REVISION: ""
     CARGO_HOME: $CI_PROJECT_DIR/.assay/cargo
-    CARGO_TARGET_DIR: $CI_PROJECT_DIR/.assay/target
   script:
-    # Builds nothing if the cache holds the program of this revision.
-    - cargo install --locked --git "${ASSAY_REPOSITORY:?set it to the URL of the source}" ${ASSAY_REVISION:+--rev "$ASSAY_REVISION"} --root .assay assay
+    # A program that was linked with a newer glibc may not start with an older one.
+    - root=$CI_PROJECT_DIR/.assay/$(getconf GNU_LIBC_VERSION | tr ' ' -)
+    # Builds nothing if the cache holds the program of this revision. In the project's folder, rustup would obey its rust-toolchain.toml.
+    - env -C / cargo install --locked --git "${ASSAY_REPOSITORY:?set it to the URL of the source}" ${ASSAY_REVISION:+--rev "$ASSAY_REVISION"} --root "$root" --target-dir "$root/target" assay
     - mkdir -p target/release
-    - cp .assay/bin/assay target/release/
+    - cp "$root/bin/assay" target/release/
   cache:
     key: assay-$ASSAY_REVISION
     paths: [.assay/]

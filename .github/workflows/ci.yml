@@ -22,14 +22,14 @@ jobs:
       image: ${{ matrix.image }}
       options: --privileged --init --volume /dev:/dev
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # A pull request is checked out as a merge, whose first parent is its base.
           fetch-depth: 2
       # For actionlint.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: rustup component add rustfmt clippy
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cargo/registry
@@ -46,8 +46,11 @@ jobs:
       - run: bash .ci/run ${{ github.event_name == 'pull_request' && '--since HEAD^1' || '' }} ${{ matrix.group }}
       - if: always()
         run: sed 's/^/    /' target/gate-times.txt >>"$GITHUB_STEP_SUMMARY"
+      # The upload refuses a file with a colon in its name, and drops hidden ones.
       - if: failure()
-        uses: actions/upload-artifact@v4
+        run: tar -czSf results-${{ matrix.name }}.tar.gz --ignore-failed-read assay-results
+      - if: failure()
+        uses: actions/upload-artifact@v7
         with:
-          name: results-${{ matrix.name }}
-          path: assay-results
+          path: results-${{ matrix.name }}.tar.gz
+          archive: false

@@ -14,7 +14,7 @@ jobs:
     outputs:
       matrix: ${{ steps.list.outputs.matrix }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: list
         run: echo "matrix=$(.ci/nightly --matrix)" >>"$GITHUB_OUTPUT"
 
@@ -37,11 +37,11 @@ jobs:
     env:
       ASSAY_NO_SKIP: 1
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # `install` reads the history.
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - if: matrix.image != ''
         run: |
           git config --global --add safe.directory '*'
@@ -64,12 +64,11 @@ jobs:
             trap 'sudo chown -R "$USER" target' EXIT
           fi
           "${as_root[@]}" .ci/nightly ${{ matrix.part }}
+      # The upload refuses a file with a colon in its name, and drops hidden ones.
       - if: always()
-        uses: actions/upload-artifact@v4
+        run: tar -czSf ${{ matrix.part }}.tar.gz --ignore-failed-read target/nightly target/fuzz/fuzz-* target/unseen/*/survivors.md
+      - if: always()
+        uses: actions/upload-artifact@v7
         with:
-          name: ${{ matrix.part }}
-          path: |
-            target/nightly
-            target/fuzz/fuzz-*
-            target/unseen/*/survivors.md
-          if-no-files-found: ignore
+          path: ${{ matrix.part }}.tar.gz
+          archive: false

@@ -1,4 +1,4 @@
-# A tag such as v0.2.0 becomes a release: static programs and wheels for x86-64 and arm64, with checksums, a list of their crates
+# A tag such as v0.3.0 becomes a release: static programs and wheels for x86-64 and arm64, with checksums, a list of their crates
 # and glibc's source, and the images assay-server and assay-harness for both. Started by hand, it builds all of it and publishes nothing.
 name: release
 on:
@@ -19,7 +19,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # The LGPL asks for the source in the same place as the programs. The distribution may have dropped the runner's version.
       - name: Get the current glibc and its source
         run: |
@@ -33,7 +33,8 @@ jobs:
           if [ "$GITHUB_REF_TYPE" != tag ]; then
             tag=v$(cargo metadata --locked --no-deps --format-version 1 | jq -r '.packages[] | select(.name == "assay").version')
           fi
-          .ci/release "$tag" dist
+          # The workflow of `assay init --ci` then names the action of this release.
+          ASSAY_RELEASED_BY=$GITHUB_REPOSITORY .ci/release "$tag" dist
       # The main job of the program that is published.
       - run: dist/programs/assay run --time-limit 15s --out "$RUNNER_TEMP/run"
       - run: sudo .ci/static-lookups dist/programs
@@ -48,11 +49,11 @@ jobs:
             docker build --file .docker/prebuilt.Dockerfile --target "$image" --tag "assay-$image:${{ matrix.arch }}" dist/programs
           done
           docker save assay-server:${{ matrix.arch }} assay-harness:${{ matrix.arch }} | gzip >images-${{ matrix.arch }}.tar.gz
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release-${{ matrix.arch }}
           path: dist/assay-*
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: images-${{ matrix.arch }}
           path: images-${{ matrix.arch }}.tar.gz
@@ -70,12 +71,12 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: release-*
           path: dist
           merge-multiple: true
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: images-*
           merge-multiple: true

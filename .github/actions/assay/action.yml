@@ -22,7 +22,8 @@ inputs:
       a branch or a commit, it builds the program.
     default: ""
   baseline:
-    description: Folder of an earlier run (one with results.json) that this one must not serve worse than; only for `run`.
+    description: >-
+      An earlier run that this one must not serve worse than: its folder (one with results.json), or its artifact. Only for `run`.
     default: ""
   baseline-tolerance:
     description: By how much it may, in percent.
@@ -30,9 +31,14 @@ inputs:
   allow-unknown:
     description: "`true` lets the job pass when no verdict could be reached; an anomaly always fails it."
     default: "false"
+  sudo:
+    description: >-
+      `true` runs Assay as root, and `false` as the runner's user. Containers need root for partitions and for faults of disks.
+      So `auto` takes root if the store runs in containers, on a runner that GitHub hosts.
+    default: auto
   artifact:
     description: >-
-      Name of the artifact with the run's folder; empty uploads nothing. Artifacts of one workflow need different names:
+      Name of the artifact, an archive NAME.tar.gz with the folder `assay-run`; empty uploads nothing. Artifacts of one workflow need different names:
       in a matrix the default is followed by the job's number, as in `assay-0`. If a name is taken, the job's name
       and a unique number follow it.
     default: assay
@@ -60,7 +66,7 @@ runs:
       run: '"$GITHUB_ACTION_PATH/program"'
     - id: cache
       if: steps.program.outputs.key != ''
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@v6
       with:
         path: ${{ steps.program.outputs.target }}
         key: assay-${{ steps.program.outputs.key }}
@@ -68,10 +74,17 @@ runs:
         restore-keys: assay-${{ steps.program.outputs.compiler }}-
     - if: steps.program.outputs.build == 'true' && steps.cache.outputs.cache-hit != 'true'
       shell: bash
-      run: cargo build --release --locked --manifest-path "$GITHUB_ACTION_PATH/../../../Cargo.toml"
+      env:
+        TOOLCHAIN: ${{ steps.program.outputs.toolchain }}
+      run: |
+        # The workflow's settings for Rust are meant for the user's store.
+        unset RUSTFLAGS CARGO_BUILD_TARGET
+        [ -z "$TOOLCHAIN" ] || export RUSTUP_TOOLCHAIN=$TOOLCHAIN
+        cd "$GITHUB_ACTION_PATH/../../.."
+        cargo build --release --locked --target-dir target
     # Before the run, since a job that fails would save nothing at its end.
     - if: steps.program.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@v6
       with:
         path: ${{ steps.program.outputs.target }}
         key: assay-${{ steps.program.outputs.key }}
@@ -101,9 +114,38 @@ runs:
           # Keys match by their beginning, so the name needs an end.
           echo "ledger=${LEDGER:+assay-ledger:$LEDGER$number:}"
         } >>"$GITHUB_OUTPUT"
+    - id: rights
+      shell: bash
+      env:
+        SUDO: ${{ inputs.sudo }}
+        ARGUMENTS: ${{ inputs.arguments }}
+        IS_HOSTED: ${{ runner.environment == 'github-hosted' }}
+      run: |
+        has_containers() {
+          local flags='(^|[[:space:]])--(compose-file[=[:space:]]|cluster[=[:space:]]+compose)'
+          local names_file='(^|[[:space:]])--system-file[=[:space:]]+([^[:space:]]+)' file=store.toml
+          [[ $ARGUMENTS =~ $flags ]] && return
+          [[ $ARGUMENTS =~ $names_file ]] && file=${BASH_REMATCH[2]}
+          grep -Eqs '^[[:space:]]*(\[compose[].]|compose[[:space:]]*[.=]|image[[:space:]]*=)' -- "$file"
+        }
+        root=false
+        case $SUDO in
+          true) root=true ;;
+          false) ;;
+          auto) if [ "$IS_HOSTED" = true ] && has_containers; then root=true; fi ;;
+          *) echo "::error title=Assay::the input sudo must be auto, true or false"; exit 2 ;;
+        esac
+        # A job in a container is root already, and may lack sudo.
+        [ "$(id -u)" != 0 ] || root=false
+        # Later, the exit status 1 of sudo would mean an anomaly.
+        if [ "$root" = true ] && ! sudo -n --preserve-env true; then
+          echo "::error title=Assay::this runner has no sudo without a password; set the input sudo to false"
+          exit 2
+        fi
+        echo "root=$root" >>"$GITHUB_OUTPUT"
     # A cache never changes. So each search saves one under a new key, and restores the newest one with its name.
     - if: steps.names.outputs.ledger != ''
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@v6
       with:
         path: assay-results/ledger
         key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
@@ -118,6 +160,7 @@ runs:
         TOLERANCE: ${{ inputs.baseline-tolerance }}
         ALLOW_UNKNOWN: ${{ inputs.allow-unknown }}
         FOLDER: ${{ steps.names.outputs.folder }}
+        ROOT: ${{ steps.rights.outputs.root }}
       run: |
         set -f
         refuse() {
@@ -134,16 +177,26 @@ runs:
           *) refuse "the input command must be run, search or bench" ;;
         esac
         # Otherwise the job would pass for Assay's own server.
-        names_store='(^|[[:space:]])--(store|system-file|program|bin|compose-file|statefulset|endpoints|replay|suite)[=[:space:]]'
+        names_store='(^|[[:space:]])--(store|system-file|program|bin|compose-file|statefulset|endpoints|url|replay|suite)[=[:space:]]'
         [[ -e store.toml || $ARGUMENTS =~ $names_store ]] ||
           refuse "there is no store.toml, and the arguments name no store; add --system-file FILE, or --store assay for Assay's own server"
+        if [ -f "$BASELINE" ]; then
+          mkdir "$FOLDER.baseline"
+          tar -xzf "$BASELINE" -C "$FOLDER.baseline" || refuse "the baseline is neither a folder nor an artifact of this action"
+          BASELINE=$FOLDER.baseline/assay-run
+        fi
         gate=()
         if [ -n "$BASELINE" ]; then
           gate=(--baseline "$BASELINE" --baseline-tolerance "$TOLERANCE")
         fi
+        as_root=()
+        if [ "$ROOT" = true ]; then
+          # sudo would replace these two, through which the job's tools and its `docker login` are found.
+          as_root=(sudo -n --preserve-env env "PATH=$PATH" "HOME=$HOME" PYTHONDONTWRITEBYTECODE=1)
+        fi
         status=0
         # The arguments are words: they are split, and nothing else is done with them.
-        "$BINARY" "$COMMAND" $ARGUMENTS "${gate[@]}" --out "$FOLDER" || status=$?
+        "${as_root[@]}" "$BINARY" "$COMMAND" $ARGUMENTS "${gate[@]}" --out "$FOLDER" || status=$?
         verdicts=(valid anomaly usage unknown)
         if grep -qs '<skipped message="accepted as ' "$FOLDER/junit.xml"; then
           verdicts[0]=accepted
@@ -154,43 +207,49 @@ runs:
           exit 0
         fi
         exit "$status"
+    # Later steps run as the runner's user again.
+    - id: owner
+      if: always() && steps.rights.outputs.root == 'true'
+      shell: bash
+      env:
+        FOLDER: ${{ steps.names.outputs.folder }}
+      run: |
+        for folder in "$FOLDER" assay-results "$HOME/.docker"; do
+          [ ! -e "$folder" ] || sudo -n chown -R "$(id -u):$(id -g)" "$folder"
+        done
     # A search that fails has most to remember.
     - if: always() && steps.names.outputs.ledger != '' && hashFiles('assay-results/ledger/**') != ''
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@v6
       with:
         path: assay-results/ledger
         key: ${{ steps.names.outputs.ledger }}${{ steps.names.outputs.unique }}
-    - id: upload
+    - id: pack
       if: always() && steps.names.outputs.artifact != ''
+      shell: bash
+      env:
+        BINARY: ${{ steps.program.outputs.path }}
+        FOLDER: ${{ steps.names.outputs.folder }}
+        ARTIFACT: ${{ steps.names.outputs.artifact }}
+        UNIQUE: ${{ steps.names.outputs.unique }}
+      run: |
+        [ -d "$FOLDER" ] || exit 0
+        mkdir "$FOLDER.artifact"
+        # An artifact that is not zipped again has the name of its file.
+        archive=$FOLDER.artifact/$ARTIFACT.tar.gz
+        renamed=$FOLDER.artifact/$ARTIFACT-$GITHUB_JOB-$UNIQUE.tar.gz
+        "$BINARY" share "$FOLDER" --artifact "$archive"
+        ln "$archive" "$renamed"
+        printf '%s\n' "archive=$archive" "renamed=$renamed" >>"$GITHUB_OUTPUT"
+    - id: upload
+      if: always() && steps.pack.outputs.archive != ''
       # The upload fails if another use of this action in the workflow has taken the name.
       continue-on-error: true
       uses: actions/upload-artifact@v7
       with:
-        name: ${{ steps.names.outputs.artifact }}
-        # The data of nodes, with its copies in backups and crash images, may hold secrets. A pattern also excludes all below its folder.
-        path: |
-          ${{ steps.names.outputs.folder }}
-          !${{ steps.names.outputs.folder }}/**/*.disk.img
-          !${{ steps.names.outputs.folder }}/**/nodes/*.data
-          !${{ steps.names.outputs.folder }}/**/nodes/*.older
-          !${{ steps.names.outputs.folder }}/**/nodes/*.disk
-          !${{ steps.names.outputs.folder }}/**/nodes/*.backup
-          !${{ steps.names.outputs.folder }}/**/nodes/compose.json
-          !${{ steps.names.outputs.folder }}/**/image/nodes
-          !${{ steps.names.outputs.folder }}/**/images
-        if-no-files-found: ignore
+        path: ${{ steps.pack.outputs.archive }}
+        archive: false
     - if: always() && steps.upload.outcome == 'failure'
       uses: actions/upload-artifact@v7
       with:
-        name: ${{ steps.names.outputs.artifact }}-${{ github.job }}-${{ steps.names.outputs.unique }}
-        path: |
-          ${{ steps.names.outputs.folder }}
-          !${{ steps.names.outputs.folder }}/**/*.disk.img
-          !${{ steps.names.outputs.folder }}/**/nodes/*.data
-          !${{ steps.names.outputs.folder }}/**/nodes/*.older
-          !${{ steps.names.outputs.folder }}/**/nodes/*.disk
-          !${{ steps.names.outputs.folder }}/**/nodes/*.backup
-          !${{ steps.names.outputs.folder }}/**/nodes/compose.json
-          !${{ steps.names.outputs.folder }}/**/image/nodes
-          !${{ steps.names.outputs.folder }}/**/images
-        if-no-files-found: ignore
+        path: ${{ steps.pack.outputs.renamed }}
+        archive: false

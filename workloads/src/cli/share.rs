@@ -1,7 +1,7 @@
 //! `assay share`: writes a finding up for the maintainers of the store.
 
 use super::interrupt;
-use crate::share::{Finding, HIDDEN, Lack, image};
+use crate::share::{Finding, HIDDEN, Lack, artifact, image};
 use checker::render::visible;
 use cluster::faults::PlanFile;
 use judge::Results;
@@ -33,6 +33,9 @@ pub(super) struct ShareArgs {
     /// Pack this file, or show this variable of --env, although it seems to hold a secret; may be repeated
     #[arg(long, value_name = "NAME")]
     reveal: Vec<String>,
+    /// Write no page, but pack the whole folder into this .tar.gz, for CI. Of the nodes' data, it has only the crash images of findings
+    #[arg(long, value_name = "FILE", conflicts_with = "replays")]
+    artifact: Option<PathBuf>,
 }
 
 pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
@@ -41,6 +44,12 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
     };
     // A link such as assay-results/latest may move meanwhile.
     let dir = args.dir.canonicalize().map_err(|error| refuse(&error.to_string()))?;
+    if let Some(file) = &args.artifact {
+        let lacks = artifact::write(&dir, file, &args.reveal)
+            .map_err(|error| Failure::Usage(format!("--artifact {}: {error}", file.display())))?;
+        let lacks: String = lacks.iter().map(|lack| format!("lacks    {}\n", visible(lack))).collect();
+        return print(&format!("archive  {}\n{lacks}", file.display())).map(|()| 0);
+    }
     let runs = Outcome::read(&dir).map_or_else(|_| vec![dir.clone()], |search| search.clearest_runs(&dir));
     if runs.is_empty() {
         return Err(refuse("the search found nothing"));

@@ -1,6 +1,7 @@
 //! Turns a finding into a page and an archive for the maintainers of the store.
 
 mod archive;
+pub(crate) mod artifact;
 mod files;
 pub(crate) mod image;
 mod page;

@@ -17,6 +17,9 @@ pub(super) struct Manifest {
     /// The number of files, folders and links below `nodes`. Only the image of a finding has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     entries: Option<usize>,
+    /// The sum of the lengths of those files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    bytes: Option<u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -56,8 +59,15 @@ pub(super) fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
 /// Notes how much an image holds, before it may travel.
 pub fn count_entries(image: &Path) -> io::Result<()> {
     let mut manifest: Manifest = serde_json::from_slice(&fs::read(image.join(NAME))?)?;
-    manifest.entries = Some(entries(&image.join("nodes"))?.len());
+    let all = entries(&image.join("nodes"))?;
+    manifest.entries = Some(all.len());
+    manifest.bytes = Some(bytes_of(&all));
     manifest.write(image)
+}
+
+fn bytes_of(entries: &[PathBuf]) -> u64 {
+    let files = entries.iter().filter_map(|path| path.symlink_metadata().ok()).filter(fs::Metadata::is_file);
+    files.map(|file| file.len()).sum()
 }
 
 impl Manifest {
@@ -67,7 +77,12 @@ impl Manifest {
             address: testbed.hosts().address(node.index),
             data: node.data.clone(),
         };
-        Manifest { v: VERSION, nodes: testbed.nodes().iter().map(origin).collect(), entries: None }
+        Manifest {
+            v: VERSION,
+            nodes: testbed.nodes().iter().map(origin).collect(),
+            entries: None,
+            bytes: None,
+        }
     }
 
     pub(super) fn write(&self, image: &Path) -> io::Result<()> {
@@ -93,16 +108,25 @@ impl Manifest {
             )));
         }
         // A store that starts on a part of its data would seem to have lost writes.
-        if let Some(expected) = found.entries
-            && let present = entries(&image.join("nodes")).map_or(0, |all| all.len())
-            && present < expected
-        {
+        if let Some(rest) = found.rest_in(image) {
             return Err(io::Error::other(format!(
-                "it is incomplete, with {present} of its {expected} files and folders; CI artifacts have no data of nodes, so repeat \
-                 the search with its seed, or pass the finding on with `assay share`"
+                "it is incomplete, with {rest}; take it from the archive of `assay share --artifact`. That lacks a crash image \
+                 which may hold a secret; repeat the search with its seed then"
             )));
         }
         Ok(found)
+    }
+
+    /// How much of the data is left in `image`; `None` if nothing is known to be missing.
+    fn rest_in(&self, image: &Path) -> Option<String> {
+        let expected = self.entries?;
+        let all = entries(&image.join("nodes")).unwrap_or_default();
+        if all.len() < expected {
+            return Some(format!("{} of its {expected} files and folders", all.len()));
+        }
+        let expected = self.bytes?;
+        let present = bytes_of(&all);
+        (present < expected).then(|| format!("{present} of its {expected} bytes"))
     }
 
     fn members(&self) -> String {
@@ -117,7 +141,7 @@ mod tests {
 
     fn cluster(host: u8, data: &str) -> Manifest {
         let node = Origin { name: "n1".into(), address: [10, 0, 0, host].into(), data: data.into() };
-        Manifest { v: VERSION, nodes: vec![node], entries: None }
+        Manifest { v: VERSION, nodes: vec![node], entries: None, bytes: None }
     }
 
     #[test]
@@ -130,6 +154,17 @@ mod tests {
         fs::remove_dir(hidden).unwrap();
         let error = Manifest::read(image.path(), &cluster(1, "/new")).unwrap_err().to_string();
         assert!(error.contains("1 of its 2 files and folders"), "{error}");
+    }
+
+    #[test]
+    fn image_with_a_shorter_file_is_refused() {
+        let image = tempfile::tempdir().unwrap();
+        let log = image.path().join("nodes/log");
+        cluster(1, "/old").write(image.path()).and_then(|()| fs::write(&log, "abc")).unwrap();
+        count_entries(image.path()).unwrap();
+        fs::write(log, "a").unwrap();
+        let error = Manifest::read(image.path(), &cluster(1, "/new")).unwrap_err().to_string();
+        assert!(error.contains("1 of its 3 bytes"), "{error}");
     }
 
     #[test]

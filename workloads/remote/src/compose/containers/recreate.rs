@@ -1,6 +1,6 @@
 //! Replaces the container of a node: with other settings for an upgrade, or with its first data for a wipe.
 
-use super::super::host::removal;
+use super::super::host::{docker, removal};
 use super::config::{Config, Replica};
 use super::description::Description;
 use super::files::Variables;
@@ -28,7 +28,8 @@ impl Containers {
         if let Some(new) = image
             && self.engine.image(new).await.is_err()
         {
-            self.engine.pull(new).await.map_err(|error| error.during(format!("fetching image {new}")))?;
+            // The engine has no logins: the client sends those of `docker login` with each pull.
+            docker(["pull", "--quiet", "--", new]).await?;
         }
         let mut files = self.setup.files.clone();
         let mut switched = self.switched.lock().get(&node).cloned().unwrap_or_default();

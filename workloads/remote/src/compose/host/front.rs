@@ -245,7 +245,8 @@ pub(in super::super) async fn socket() -> Result<String, ClusterError> {
         None => Err(ClusterError::Docker {
             doing: "looking for docker's socket".to_owned(),
             message: format!("the daemon is at {}", host.trim()),
-            remedy: "a compose cluster needs the daemon of this machine: unset DOCKER_HOST, docker context use default"
+            remedy: "Assay cannot reach the containers of another machine. If this one has a daemon, unset DOCKER_HOST and run \
+                     `docker context use default`. On GitLab, extend the job `.assay-compose`, which starts one; see `assay manual ci`"
                 .to_owned(),
         }),
     }
