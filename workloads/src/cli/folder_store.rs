@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 /// The default of `assay init`.
 const FILE: &str = "store.toml";
-const SUBCOMMANDS: [&str; 4] = ["run", "search", "bench", "events"];
+const SUBCOMMANDS: [&str; 5] = ["run", "search", "bench", "events", "check-adapter"];
 /// The ids of the arguments that name a store, or a run or suite that has one.
 const NAMING: [&str; 10] = [
     "program",
@@ -81,6 +81,7 @@ mod tests {
             ("assay --seed 1", "assay --system-file store.toml --seed 1"),
             ("assay run --env A=1", "assay run --system-file store.toml --env A=1"),
             ("assay search --jobs 1", "assay search --system-file store.toml --jobs 1"),
+            ("assay check-adapter", "assay check-adapter --system-file store.toml"),
             ("assay bench --vs etcd", "assay bench --system-file store.toml --vs etcd"),
         ] {
             assert_eq!(completed(line).as_deref(), Some(want));

@@ -1,9 +1,11 @@
 //! `assay init`: writes a system file with a small example.
 
 mod compose;
+mod workflow;
 
 use clap::ValueEnum as _;
 use compose::Plan;
+use external::SystemFile;
 use report::shell::quote;
 use run::failure::Failure;
 use run::output::print;
@@ -15,6 +17,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use workflow::Workflow;
 
 /// Arguments of `assay init`.
 #[derive(Debug, clap::Args)]
@@ -38,6 +41,9 @@ pub(super) struct InitArgs {
     /// The language of the example's adapter, or with --model of its model, or with --tests of its test.
     #[arg(long, value_enum, ignore_case = true, default_value = "python")]
     language: Language,
+    /// Also write a workflow for GitHub, which searches on each pull request and each night. If the system file exists, write only that.
+    #[arg(long, conflicts_with_all = ["tests", "skill"])]
+    ci: bool,
     /// Write no system file, but a skill for coding agents into this folder, such as .agents/skills. It teaches them to deepen a search.
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["file", "store", "nodes_from", "model", "tests", "language"])]
     skill: Option<PathBuf>,
@@ -174,7 +180,12 @@ impl Example<'_> {
     /// The text of the system file, and the names and texts of the files beside it.
     fn texts(self) -> (String, Vec<(&'static str, &'static str)>) {
         if let Some(store) = Entry::named(self.store) {
-            return (store.files[0].1.to_owned(), store.files[1..].to_vec());
+            let text = store.files[0].1;
+            let is_used = |name: &str| !is_confirmation(name) || text.contains(name);
+            return (
+                text.to_owned(),
+                store.files[1..].iter().copied().filter(|(name, _)| is_used(name)).collect(),
+            );
         }
         if self.tests {
             return (TESTED_SYSTEM_FILE.to_owned(), [vec![TESTED_SERVER], self.language.test().0].concat());
@@ -202,8 +213,6 @@ impl Example<'_> {
             }
             None => {
                 programs.extend(templates(&["adapter.py", "maelstrom.py"]));
-                // Scripts for compose files rely on it.
-                programs.extend(templates(&["etcd.py"]));
                 external::TEMPLATE.to_owned()
             }
         };
@@ -216,9 +225,6 @@ impl Example<'_> {
             "server" if self.store.eq_ignore_ascii_case("example") => {
                 "an example server; replace it with your own"
             }
-            "etcd" if self.store.eq_ignore_ascii_case("example") => {
-                "an adapter for etcd, which the example does not use"
-            }
             "adapter" | "etcd" => "the adapter: it passes Assay's requests on to a server",
             "maelstrom" => "the library with which adapters and programs talk to Assay",
             "model" => "the model: it generates the requests, and says which answers are right",
@@ -228,12 +234,14 @@ impl Example<'_> {
             _ if name.ends_with(".scenario.toml") => "the steps that show a finding in this store",
             "activities" => "further requests for this store, and its state",
             "go" | "Cargo" | "manifest" => "the manifest for the build",
-            stem if stem.starts_with("confirm") || stem.ends_with("cluster") || stem == "torn-multi" => {
-                "helps to confirm a finding in this store without Assay"
-            }
             _ => "helps to build, start or query this store",
         }
     }
+}
+
+/// Whether a file of a ready store serves to show a known bug without Assay.
+fn is_confirmation(name: &str) -> bool {
+    name.starts_with("confirm") || name.ends_with("cluster.py") || name == "torn-multi.sh"
 }
 
 fn templates(names: &[&str]) -> Vec<(&'static str, &'static str)> {
@@ -324,7 +332,7 @@ fn write_skill(skills: &Path) -> Result<u8, Failure> {
         "---\nname: assay\n",
         "description: Find bugs in a database or a replicated store with Assay. Use it to test a store under faults, to reach code ",
         "that its tests never ran, or to confirm a finding.\n---\n\n",
-        "The links name pages in the folder `docs` of Assay's source.\n\n",
+        "To follow a link to NAME.md, run `assay manual NAME`.\n\n",
         include_str!("../../adapters/skill"),
     );
     let folder = skills.join("assay");
@@ -356,30 +364,57 @@ pub(super) fn init(args: &InitArgs) -> Result<u8, Failure> {
     let example =
         Example { store: &args.store, model: args.model, tests: args.tests, language: args.language };
     let folder = args.file.parent().unwrap_or(Path::new(""));
-    let Plan { text, programs, advice } = compose::plan(folder, example, &args.nodes_from)?;
-    let purpose = "the system file: how the servers start, and which faults they must survive";
-    let mut files = vec![File::new(args.file.clone(), &text, purpose)];
-    files.extend(
-        programs.into_iter().map(|(name, text)| File::new(folder.join(name), text, example.purpose(name))),
-    );
-    refuse_mixed_examples(&files)?;
-    fs::create_dir_all(folder).map_err(|error| unusable(folder, &error))?;
+    let is_plain = example.store == "example"
+        && !example.model
+        && example.compiled().is_none()
+        && args.nodes_from.is_empty();
+    let mut output = String::new();
+    let workflow = args
+        .ci
+        .then(|| Workflow::of(&args.file, example.compiled().map(|compiled| compiled.build)))
+        .transpose()?;
+    if !(args.ci && is_plain && args.file.exists()) {
+        let Plan { text, programs, advice } = compose::plan(folder, example, &args.nodes_from)?;
+        let purpose = "the system file: how the servers start, and which faults they must survive";
+        let mut files = vec![File::new(args.file.clone(), &text, purpose)];
+        files.extend(
+            programs
+                .into_iter()
+                .map(|(name, text)| File::new(folder.join(name), text, example.purpose(name))),
+        );
+        refuse_mixed_examples(&files)?;
+        output += &write_all(&files)?;
+        if files[0].found != Found::UsersOwn {
+            output += &advice;
+        }
+    }
+    if let Some(Workflow { path, text, advice }) = workflow {
+        output += &write_all(&[File::new(
+            path,
+            &text,
+            "the gate: a search on each pull request, and a longer one each night",
+        )])?;
+        output += &advice;
+    }
+    output += &next_steps(example, &args.file);
+    print(&output)?;
+    Ok(0)
+}
 
+/// Returns a line for each file.
+fn write_all(files: &[File<'_>]) -> Result<String, Failure> {
     let width = files.iter().map(|file| file.path.as_os_str().len()).max().unwrap_or_default();
     let mut output = String::new();
-    for file in &files {
+    for file in files {
+        let folder = file.path.parent().unwrap_or(Path::new(""));
+        fs::create_dir_all(folder).map_err(|error| unusable(folder, &error))?;
         let action = file.write().map_err(|error| unusable(&file.path, &error))?;
         output += &format!("{action:10} {:width$}  {}\n", file.path.display().to_string(), file.purpose);
     }
     if files.iter().any(|file| file.found == Found::UsersOwn) {
         output += "The kept files differ from the example. To get the example's, delete them and repeat this command.\n";
     }
-    if files[0].found != Found::UsersOwn {
-        output += &advice;
-    }
-    output += &next_steps(example, &args.file);
-    print(&output)?;
-    Ok(0)
+    Ok(output)
 }
 
 fn next_steps(example: Example<'_>, system_file: &Path) -> String {
@@ -388,7 +423,7 @@ fn next_steps(example: Example<'_>, system_file: &Path) -> String {
         let test = example.language.test().1;
         let enter = format!("cd {}; ", quote(&folder.display().to_string()));
         let enter = if folder.as_os_str().is_empty() { "" } else { &enter };
-        return format!("try: ({enter}{test})\nwith a bug: ({enter}BUG=yes {test})\n");
+        return format!("next: ({enter}{test})\nwith a bug: ({enter}BUG=yes {test})\n");
     }
     let mut steps = match example.compiled() {
         None => String::new(),
@@ -397,10 +432,15 @@ fn next_steps(example: Example<'_>, system_file: &Path) -> String {
             format!("build: (cd {} && {build})\n", quote(&folder.display().to_string()))
         }
     };
-    let run = format!("assay run --system-file {}", quote(&system_file.display().to_string()));
-    steps += &format!("try: {run}\n");
+    let store = format!("--system-file {}", quote(&system_file.display().to_string()));
+    // The check of adapters knows only the built-in workloads, and the adapters of ready stores have passed it.
+    let has_own_adapter = !example.model
+        && Entry::named(example.store).is_none()
+        && !SystemFile::read(system_file).is_ok_and(|file| file.has_driver());
+    let first = if has_own_adapter { "check-adapter" } else { "run" };
+    steps += &format!("next: assay {first} {store}\nthen: assay search {store}\n");
     if example.model {
-        steps += &format!("with a bug: {run} --env BUG=yes\n");
+        steps += &format!("with a bug: assay run {store} --env BUG=yes\n");
     }
     steps
 }

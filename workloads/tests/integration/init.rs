@@ -1,6 +1,6 @@
 //! `assay init`. The nightly part `languages` also runs its examples in Go and Rust.
 
-use crate::support::folder::Folder;
+use crate::support::folder::{Folder, finish};
 use crate::support::program::without_python;
 
 #[test]
@@ -30,12 +30,32 @@ fn output_explains_each_file() {
 }
 
 #[test]
-fn plain_init_writes_the_files_of_every_release() {
+fn plain_init_writes_only_the_example_and_names_the_next_commands() {
     let folder = Folder::new();
-    folder.run("init").exits(0);
-    for name in ["store.toml", "server.py", "adapter.py", "maelstrom.py", "etcd.py"] {
+    let next =
+        "next: assay check-adapter --system-file store.toml\nthen: assay search --system-file store.toml\n";
+    folder.run("init").exits(0).prints(next);
+    for name in ["store.toml", "server.py", "adapter.py", "maelstrom.py"] {
         assert!(folder.join(name).is_file(), "{name}");
     }
+    assert_eq!(std::fs::read_dir(folder.join("")).unwrap().count(), 4);
+}
+
+#[test]
+fn workflow_goes_to_the_root_of_the_repository_and_leaves_the_store_alone() {
+    const WORKFLOW: &str = ".github/workflows/assay.yml";
+    let folder = Folder::new();
+    std::fs::create_dir(folder.join(".git")).unwrap();
+    folder.run("init --store redis db/store.toml").exits(0).prints("next: assay run ");
+    let system_file = folder.read("db/store.toml");
+    finish(folder.command("init --ci").current_dir(folder.join("db"))).exits(0);
+    assert!(folder.read(WORKFLOW).contains("--system-file db/store.toml\n"));
+    assert!(folder.read("db/store.toml") == system_file && !folder.join("db/server.py").exists());
+    folder.write(WORKFLOW, "mine");
+    folder.run("init --ci db/store.toml").exits(0).prints("kept:");
+    assert_eq!(folder.read(WORKFLOW), "mine");
+    folder.run("init --ci $HOME/store.toml").exits(2).says("cannot name");
+    folder.run("init --ci ../store.toml").exits(2).says("outside the repository");
 }
 
 #[test]
