@@ -12,7 +12,7 @@ from pathlib import Path
 FURTHER_USERS = {
     "README.md": {"manual"},
     "ARCHITECTURE.md": {"manual"},
-    "docs/": {"manual"},
+    "docs/": {"manual", "assay"},
     "examples/": {"assay-external"},
     "docker-compose.yml": {"assay-remote"},
     "workloads/fuzz/": {"assay-load"},

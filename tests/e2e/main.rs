@@ -11,6 +11,7 @@ mod held;
 mod json_lines;
 mod layering;
 mod manual;
+mod messages;
 mod nightly;
 mod pair;
 mod random;

@@ -107,7 +107,8 @@ fn after(faults: &[Fault], t: u64) -> String {
     match earlier.as_slice() {
         [] => NO_FAULT.to_owned(),
         [.., last] if earlier.iter().all(|fault| fault.f == last.f) => {
-            format!("after the {} (fault {})", last.f, last.number)
+            // The name of a family, such as `disk`, may not say what has happened.
+            format!("after the {} (fault {})", last.value["fault"].as_str().unwrap_or(&last.f), last.number)
         }
         all => format!("after {} faults", all.len()),
     }
@@ -168,11 +169,11 @@ mod tests {
         };
         let faults = [
             fault(0, "clock", vec!["failed".into()]),
-            fault(1, "partition", vec![]),
+            Fault { value: serde_json::json!({"fault": "disk-power-loss"}), ..fault(1, "disk", vec![]) },
             fault(2, "pause", vec![]),
             Fault { proof: serde_json::json!({"missed": "no message"}), ..fault(3, "message", vec![]) },
         ];
-        let want = ["no fault active", "after the partition (fault 1)", "after 2 faults"];
+        let want = ["no fault active", "after the disk-power-loss (fault 1)", "after 2 faults"];
         assert_eq!([5, 15, 35].map(|t| after(&faults, t)), want);
     }
 }

@@ -146,10 +146,12 @@ pub fn screen(results: &Results, dir: &Path, colour: bool) -> String {
     for note in &results.notes {
         match results.facts.iter().find(|fact| fact.to_string() == *note) {
             Some(Fact::Tested { .. } | Fact::Files { .. } | Fact::Model { .. }) => tested.push(note),
-            Some(Fact::Known { name }) => screen.always(format!("known     {name}; see docs/findings.md")),
-            Some(Fact::Similar { name }) => {
-                screen.always(format!("similar   to {name}, but it may be another bug; see docs/findings.md"))
+            Some(Fact::Known { name }) => {
+                screen.always(format!("known     {name}; see `assay manual findings`"))
             }
+            Some(Fact::Similar { name }) => screen.always(format!(
+                "similar   to {name}, but it may be another bug; see `assay manual findings`"
+            )),
             Some(Fact::Unpromised { .. }) => screen.always(note),
             Some(Fact::Versions(versions)) => screen.add(Priority::High, [format!("versions  {versions}")]),
             Some(Fact::Failovers { .. }) => screen.add(

@@ -331,7 +331,7 @@ impl Outcome {
                 && lacks.len() > self.coverage.only_failed().count()
             {
                 self.reasons.push(format!(
-                    "the time ended before each part of the promise had a turn; that needs about {flag}"
+                    "the time ended before each part of the promise was tested once; that needs about {flag}"
                 ));
             }
             self.reasons.extend(lacks);

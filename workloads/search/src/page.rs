@@ -4,6 +4,7 @@ use super::bug::Bug;
 use super::coverage::add;
 use super::growth::{FirstTimes, Step};
 use super::outcome::Outcome;
+use super::render::words;
 use super::required::Counts;
 use super::shrink::scenario_name;
 use super::time_use::TimeAccount;
@@ -38,7 +39,7 @@ impl Outcome {
             ("proved faults", covered.faults.values().sum::<u64>().to_string()),
         ];
         facts.extend((covered.situations > 0).then(|| {
-            ("situations that arose", format!("{} of {}", covered.reached_situations, covered.situations))
+            ("situations reached", format!("{} of {}", covered.reached_situations, covered.situations))
         }));
         facts.extend(
             (covered.leader_changes > 0).then(|| ("leader changes", covered.leader_changes.to_string())),
@@ -98,15 +99,14 @@ impl Outcome {
 
     fn tested(&self, out: &Path) -> Html {
         let TimeAccount { sum, runs, .. } = &self.time;
-        let shares = self.time.shares_of_families();
         html! { section #tested {
             h2 { "Tested" }
+            table.facts { @for (label, text) in self.tested_rows() { tr { th { (label) } td { (visible(&text)) } } } }
             (self.cells.table())
             @if !self.learnt.is_empty() { p { "Learnt from the messages: " (visible(&self.learnt)) "." } }
             @if !runs.is_empty() {
                 h3 { "The runs" }
                 p { "Time: " (sum.shares()) ". The table has the first " (counted(runs.len(), "run")) ", in the order of their ends." }
-                @if !shares.is_empty() { p { "Shares: " (visible(&shares)) "." } }
                 details open[runs.len() <= OPEN_RUNS_MAX] {
                     summary { "Runs" }
                     div.wide { table {
@@ -117,7 +117,7 @@ impl Outcome {
                         }
                         @for run in runs { tr {
                             td { (link(out, &run.folder)) }
-                            td { (visible(&run.kind)) }
+                            td { (visible(words::of_round(&run.kind))) }
                             td { (visible(&run.workload)) }
                             td { span.badge.(run.verdict.to_string()) { (run.verdict) } }
                             td.n { (run.faults) }
@@ -216,7 +216,7 @@ impl Outcome {
         html! { section #assertions {
             h2 { "Assertions" }
             @if all.is_empty() {
-                p { "The store reported no assertions. With them a search finds more; see " code { "docs/assertions.md" } "." }
+                p { "The store reported no assertions. With them a search finds more; see " code { "assay manual assertions" } "." }
             } @else {
                 div.wide { table {
                     tr { th { "assertion" } th.n { "held" } th.n { "first at" } }
@@ -258,7 +258,7 @@ impl Bug<'_> {
                     @if finding.rounds > 1 { ", and in " (counted(finding.rounds - 1, "later round")) }
                 } }
                 @for other in &self.alike { tr { th { "alike" } td {
-                    (link(out, &other.smallest)) @if let Some(cell) = &other.cell { ": " (visible(cell)) }
+                    (link(out, &other.smallest)) @if let Some(cell) = &other.cell { ": " (visible(&words::of_situation(cell))) }
                 } } }
                 tr { th { "faults" } td { @if faults.is_empty() { "none" } @else { (visible(&faults)) } } }
                 @for sentence in finding.assumptions() { tr { th { "assumes" } td { (visible(&sentence)) } } }

@@ -1,5 +1,8 @@
 //! The results of a search for a terminal and for CI.
 
+mod tested;
+pub(crate) mod words;
+
 use super::bug::Bug;
 use super::coverage::add;
 use super::earlier::State;
@@ -28,6 +31,7 @@ const UNTESTED_LINES: usize = 3;
 const NOT_TESTED: &str = "not tested";
 /// The rows of a finding that name neither a file nor a command nor a condition.
 const DETAILS: [&str; 3] = ["state", "shrunk to", "faults"];
+const AFTER_FINDING: &str = "read the report, mend the store, and repeat the run; to pass a gate meanwhile, see `assay manual accepted-findings`";
 /// Of each witness in the summary.
 const WITNESS_CHARS: usize = 4000;
 
@@ -71,6 +75,7 @@ impl Outcome {
             screen.always("");
             screen.add(Priority::High, standing);
             screen.add(Priority::High, covered.into_iter().map(row));
+            screen.add(Priority::Verbose, self.details().into_iter().map(row));
             screen.always(row(("report", out.join(report::PAGE).display().to_string())));
             screen.always(row(("repeat", self.command.clone())));
             return screen;
@@ -86,8 +91,9 @@ impl Outcome {
             Priority::High,
             failing.map(|other| row(("also", other.finding.headline()))).chain(standing),
         );
+        screen.add(Priority::Verbose, self.details().into_iter().map(row));
+        screen.add(Priority::Detail, [row(("next", AFTER_FINDING.to_owned()))]);
         screen.always(page);
-        screen.add(Priority::Detail, [row(("time", self.time.sum.shares()))]);
         for (label, text) in bug.rows(out, program) {
             let priority = if DETAILS.contains(&label) { Priority::Detail } else { Priority::Always };
             screen.add(priority, [row((label, text))]);
@@ -139,7 +145,7 @@ impl Outcome {
                 format!("{}; an earlier finding is still there", self.totals())
             }
             Some(Finding { found_s: None, faults_at_first: 0, .. }) => {
-                format!("{}; a calm run has found it", self.totals())
+                format!("{}; a run without faults has found it", self.totals())
             }
             Some(Finding { found_s: None, .. }) => {
                 format!("{}; it was found before the first round", self.totals())
@@ -152,7 +158,7 @@ impl Outcome {
         }
     }
 
-    /// Ends a sentence with the families of the promise that had no turn, or that the hosts do not allow.
+    /// Ends a sentence with the families of the promise that no round has tested, or that the hosts do not allow.
     pub(super) fn missing_families(&self) -> String {
         let mut missing: Vec<_> = self.coverage.impossible_faults.iter().map(String::as_str).collect();
         missing.extend(self.untested_families());
@@ -178,51 +184,28 @@ impl Outcome {
 
     fn rows(&self, out: &Path) -> Vec<Row> {
         let covered = &self.coverage;
-        let mut families = Counts::new();
-        add(
-            &mut families,
-            covered
-                .faults
-                .iter()
-                .map(|(name, count)| (name.split('-').next().unwrap_or(name).to_owned(), *count)),
-        );
-        let mut rows = vec![
-            ("rounds", list(&covered.kinds)),
-            ("covered", self.cells.summary()),
-            ("time", self.time.sum.shares()),
-            ("shares", self.time.shares_of_families()),
-            ("workloads", list(&covered.workloads)),
-            ("faults", list(&families)),
-            ("messages", list(&covered.message_types)),
-            ("learnt", cut(&self.learnt, LINE_CHARS_MAX)),
-        ];
-        if covered.situations > 0 {
-            let text = format!("{}, of which {} arose", covered.situations, covered.reached_situations);
-            rows.insert(1, ("situations", text));
-        }
-        rows.extend(covered.versions.iter().map(|[old, new]| ("versions", format!("from {old} to {new}"))));
-        if covered.leader_changes > 0 {
-            rows.push(("leaders", format!("at least {} changes", covered.leader_changes)));
-        }
+        let mut rows = self.tested_rows();
         rows.extend(self.reach.rows(out));
         let gaps: Vec<&str> =
             covered.assertions.iter().filter(|(_, held)| **held == 0).map(|(name, _)| &**name).collect();
-        rows.push(match covered.assertions.len() {
-            0 => ("assertions", "none; with them a search finds more, see docs/assertions.md".to_owned()),
-            all => ("assertions", format!("{} of {all} held at least once", all - gaps.len())),
-        });
+        let all = covered.assertions.len();
+        rows.extend(
+            (all > 0).then(|| ("assertions", format!("{} of {all} held at least once", all - gaps.len()))),
+        );
         rows.push(("never held", cut(&gaps.join("; "), LINE_CHARS_MAX)));
+        rows.push(("remaining", self.remaining()));
         for (kind, unknown) in &self.unknown {
-            let repeated = unknown.runs.saturating_sub(unknown.rounds);
-            rows.push((
-                "unknown",
-                format!(
-                    "{kind}: {} runs, {repeated} of them repeated; see {}",
-                    unknown.runs,
-                    out.join(&unknown.folder).display()
-                ),
-            ));
+            let example = out.join(&unknown.folder);
+            let runs = format!(
+                "{} without a verdict ({kind}); see {}",
+                counted(unknown.runs, "run"),
+                example.display()
+            );
+            // A retry that has passed is no reason for doubt.
+            let is_retried = unknown.rounds == 0 && covered.rounds > 0;
+            rows.push((if is_retried { "retried" } else { "unknown" }, runs));
         }
+        rows.extend(self.reasons.is_empty().then(|| ("next", self.next_step().to_owned())));
         let gaps = untested::in_order(&self.left_out);
         let (basic, others) = gaps.split_at(gaps.partition_point(Untested::has_basic_family));
         let row =
@@ -231,6 +214,17 @@ impl Outcome {
         rows.extend(covered.left_out.keys().map(|part| (NOT_TESTED, part.clone())));
         rows.extend(others.iter().map(row));
         rows.retain(|(label, text)| !text.is_empty() && (covered.rounds > 0 || *label == "unknown"));
+        rows
+    }
+
+    /// The rows for `--verbose`.
+    fn details(&self) -> Vec<Row> {
+        let mut rows = vec![
+            ("time", self.time.sum.shares()),
+            ("messages", list(&self.coverage.message_types)),
+            ("learnt", cut(&self.learnt, LINE_CHARS_MAX)),
+        ];
+        rows.retain(|(_, text)| !text.is_empty());
         rows
     }
 
@@ -292,7 +286,7 @@ impl Bug<'_> {
         rows.extend((!alike.is_empty()).then(|| ("alike", first_of(&alike))));
         rows.extend(finding.objection.clone().map(|why| ("unaccepted", why)));
         rows.push(("state", finding.state.word().to_owned()));
-        rows.extend(finding.cell.clone().map(|cell| ("situation", cell)));
+        rows.extend(finding.cell.as_deref().map(|cell| ("situation", words::of_situation(cell))));
         if finding.replays > 0 {
             rows.push(("came again", format!("in {} of {} replays", finding.came_again, finding.replays)));
         }

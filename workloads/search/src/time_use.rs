@@ -127,23 +127,6 @@ impl TimeAccount {
         self.runs.truncate(RUNS_MAX);
     }
 
-    /// The largest share comes first. Empty if there was no round.
-    pub(super) fn shares_of_families(&self) -> String {
-        let all_s: f64 = self.families_s.values().sum();
-        let mut families: Vec<(&String, &f64)> = self.families_s.iter().collect();
-        families.shared_sort_by(|one, other| other.1.total_cmp(one.1));
-        let shares: Vec<String> = families
-            .iter()
-            .map(|(name, spent_s)| format!("{:.0} % {name}", 100.0 * *spent_s / all_s))
-            .collect();
-        let unit = if self.counts_cpu { "CPU time" } else { "real time" };
-        if all_s > 0.0 {
-            format!("{}, of the {unit} of all rounds", shares.join(", "))
-        } else {
-            String::new()
-        }
-    }
-
     /// Adds the account of a worker, whose folder is `below` this one's.
     pub(super) fn adopt(&mut self, other: TimeAccount, below: &Path) {
         self.sum.add(other.sum);

@@ -9,9 +9,13 @@ use std::io;
 
 const EXAMPLES: &str = "\
 Examples:
-  assay                                       test three members of Assay's own server under faults
-  assay search --program ./node.py            search your program for bugs
+  assay search --compose-file compose.yaml    search the store of a compose file for bugs
+  assay init                                  write store.toml, which says how your servers start
+  assay search --system-file store.toml       search those servers for bugs
+  assay search --program ./node.py            search a program that speaks Maelstrom's protocol
   assay check history.edn                     check a stored history
+  assay manual gate                           how to add a gate to your CI
+  assay                                       test three members of Assay's own server under faults
 Without a command, `assay` is `assay run`. `assay COMMAND -h` has its main flags, `--help` all.
 Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 
@@ -20,12 +24,12 @@ Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 const SUMMARIES: &[(&str, &str, &str)] = &[
     ("run", "store program system-file compose-file nodes workload time-limit rate seed replay virtual-time faults",
      "--store etcd --etcd-bin /usr/bin --faults kill-leader; --store redis; --program ./node.py --workload lin-kv --faults partition"),
-    ("search", "store program system-file workload faults nodes time-limit virtual-time vary keep-going",
-     "--program ./node.py; --store redis --time-limit 10m"),
+    ("search", "store program system-file compose-file workload faults nodes time-limit virtual-time vary keep-going",
+     "--system-file store.toml; --compose-file compose.yaml; --program ./node.py; --store redis --time-limit 10m"),
     ("test", "bin workload node-count time-limit rate concurrency nemesis latency topology availability log-stderr",
      "-w echo --bin ./echo.py --node-count 1 --time-limit 10"),
     ("events", "", "--program ./node.py; assay-results/latest"),
-    ("init", "", "my-store/store.toml; --store redis redis/store.toml; --model register/store.toml"),
+    ("init", "", "my-store/store.toml; --ci; --store redis redis/store.toml; --model register/store.toml"),
     ("requirements", "", "--store nats | sh -e"),
     ("bench", "store endpoints workload rate clients time-limit require slo vs faults",
      "--workload ycsb-a --rate 5000; --store etcd --etcd-bin /usr/bin --slo 'p99<10ms'"),
@@ -44,7 +48,7 @@ const SUMMARIES: &[(&str, &str, &str)] = &[
     ("merge", "", "shard-1.json shard-2.json"),
     ("mutants", "", "--subset ci"),
     ("completions", "", "bash > ~/.local/share/bash-completion/completions/assay"),
-    ("manual", "", "| man -l -"),
+    ("manual", "", "topics; gate; | man -l -"),
 ];
 
 /// Headings with their flags or commands, in the order of the help.

@@ -91,8 +91,8 @@ fn everything(format: Format) -> Vec<(&'static str, Vec<Item>)> {
     all.extend([
         ("faults", faults()),
         ("clusters", clusters()),
-        // Scripts know the presets under this heading.
-        ("scenarios", scenarios()),
+        // Scripts know the presets under the older name.
+        (if matches!(format, Format::Json) { "scenarios" } else { "presets" }, scenarios()),
         ("profiles", profiles()),
         ("stores", STORES.iter().map(|store| Item::new(store.name, store.system_file().about)).collect()),
     ]);

@@ -17,6 +17,7 @@ mod init;
 mod interrupt;
 mod levels;
 mod list;
+mod manual;
 mod merge;
 mod model;
 #[cfg(feature = "plant")]
@@ -76,7 +77,7 @@ enum Command {
     /// List the messages, log lines and disk calls of a store, for the steps of a scenario.
     #[command(mut_args = events::as_in_events)]
     Events(Box<events::EventsArgs>),
-    /// Write a system file, for `run --system-file`.
+    /// Write a system file with an example, and a workflow for CI.
     Init(init::InitArgs),
     /// Print the commands that install what a store needs.
     Requirements(requirements::RequirementsArgs),
@@ -113,8 +114,11 @@ enum Command {
     Mutants(mutants::MutantsArgs),
     /// Print a script with completions for a shell.
     Completions { shell: clap_complete::Shell },
-    /// Print the manual page; read it with `assay manual | man -l -`.
-    Manual,
+    /// Print a topic of the manual; `assay manual topics` lists them.
+    Manual {
+        /// Such as `gate`. Without a topic, the man page with all flags is printed.
+        topic: Option<String>,
+    },
     /// Do what a run asks on standard input, on another machine.
     #[command(hide = true)]
     Agent {
@@ -190,7 +194,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         #[cfg(feature = "plant")]
         Some(Command::Mutants(args)) => mutants::mutants(&args),
         Some(Command::Completions { shell }) => help::completions(definition(), shell),
-        Some(Command::Manual) => help::manual(definition()),
+        Some(Command::Manual { topic: None }) => help::manual(definition()),
+        Some(Command::Manual { topic: Some(topic) }) => manual::print_topic(&topic),
         Some(Command::Agent { wait }) => {
             let served = if wait { remote::wait_for_agent() } else { remote::serve() };
             served.map(|()| 0).map_err(|error| Failure::Unknown(error.to_string()))

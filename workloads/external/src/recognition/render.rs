@@ -36,7 +36,7 @@ pub(super) fn system_file(
 
     let (keys, tables) = store.parts();
     let mut text = format!(
-        "# A store in a compose file. Check `port` and the services in [compose]; docs/compose-stores.md explains the keys.\n{keys}\n"
+        "# A store in a compose file. Check `port` and the services in [compose]; `assay manual compose-stores` explains the keys.\n{keys}\n"
     );
     text += &key("port", first_port);
     if signs.failover_if.as_ref().is_some_and(|sources| sources.find(nodes.iter().copied()).is_none()) {

@@ -45,7 +45,7 @@ const REFUSALS: [(&str, &str); 10] = [
     ("exceeded quota", "raise the namespace's resource quota"),
     (
         "is forbidden: User",
-        "grant the context's user this right; docs/kubernetes.md lists the rights that Assay needs",
+        "grant the context's user this right; `assay manual kubernetes` lists the rights that Assay needs",
     ),
     ("You must be logged in", "renew the credentials of the context"),
 ];

@@ -174,20 +174,40 @@ impl CellMap {
         }
     }
 
+    /// Each situation that this search has reached, with its row and its column.
+    pub(crate) fn reached(&self) -> impl Iterator<Item = [&str; 3]> {
+        self.areas.iter().flat_map(|(row, columns)| {
+            columns.iter().flat_map(move |(column, area)| {
+                let arisen = area.played.iter().filter(|(_, tally)| tally.arose > 0);
+                arisen.map(move |(name, _)| [row, column, name].map(String::as_str))
+            })
+        })
+    }
+
+    /// The number of known situations that no search of the ledger has reached, and the number of all known ones.
+    pub(crate) fn remaining(&self) -> [usize; 2] {
+        let known: usize = self.all().map(|area| area.known).sum();
+        [known.saturating_sub(self.all().map(|area| area.ever).sum()), known]
+    }
+
+    pub(crate) fn has_seen_failover(&self) -> bool {
+        self.has_seen_failover == Some(true)
+    }
+
     pub(crate) fn table(&self) -> Html {
         let used: BTreeSet<&str> = self.areas.values().flat_map(BTreeMap::keys).map(String::as_str).collect();
         let usual = COLUMNS.into_iter().filter(|column| used.contains(column));
         let columns: Vec<&str> =
             usual.chain(used.iter().copied().filter(|column| !COLUMNS.contains(column))).collect();
         html! { @if !self.areas.is_empty() {
-            h3 { "The cells" }
-            p { "Covered: " (self.summary()) (self.shortcomings()) "." }
+            h3 { "The situations" }
+            p { "Reached: " (self.summary()) (self.shortcomings()) "." }
             p.note {
-                "Each field has the situations that arose in this search, of those that the store's events and promise allow. "
+                "Each field has the situations that this search has reached, of those that the store's events and promise allow. "
                 "Its dark bar is this search, and its light bar all searches. A red field has a finding."
             }
             div.wide { table.map {
-                tr { th { "episode" } @for column in &columns { th { (visible(column)) } } }
+                tr { th { "during" } @for column in &columns { th { (visible(column)) } } }
                 @for (row, areas) in &self.areas { tr {
                     td { (visible(row)) }
                     @for column in &columns {

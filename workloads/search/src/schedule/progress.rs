@@ -2,6 +2,7 @@
 
 use super::{Job, Schedule};
 use crate::announce::announce;
+use crate::render::words;
 use harness::duration;
 use harness::scenario::situations_so_far;
 use judge::words::counted;
@@ -27,8 +28,10 @@ impl Schedule<'_> {
             left => format!("{} left", in_seconds(left)),
         };
         let latest = self.running.iter().rev().find_map(|job| match job {
-            Job::Round(round) if round.topic.has_cells() => self.cells.describe(round.seed),
-            Job::Round(round) => Some(format!("{} faults", round.topic.kind())),
+            Job::Round(round) if round.topic.has_cells() => {
+                self.cells.describe(round.seed).as_deref().map(words::of_situation)
+            }
+            Job::Round(round) => Some(words::of_round(round.topic.kind()).to_owned()),
             Job::Probe(_) => None,
         });
         let testing = if self.first_start.is_some() {

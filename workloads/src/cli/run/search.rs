@@ -1,4 +1,4 @@
-//! `assay search`: many short and rough runs of one store.
+//! `assay search`: many short runs of one store.
 
 use super::typed;
 use crate::cli::interrupt;
@@ -21,9 +21,11 @@ use std::time::{Duration, Instant};
 
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// The flags of `run` that the help shows, each with its text here.
-const SHOWN: [(&str, &str); 17] = [
+const SHOWN: [(&str, &str); 19] = [
     ("program", "Search a program that speaks Maelstrom's protocol"),
     ("system_file", "Search the store that this file describes; `assay init` writes one"),
+    ("compose_file", "Search the store in this compose file"),
+    ("env", "Set a variable of the store; may be repeated"),
     ("store", "Search assay, etcd, or a ready store of `assay list`"),
     ("etcd_bin", "Folder with etcd's programs, for --store etcd"),
     ("workload", "Workloads to draw from"),

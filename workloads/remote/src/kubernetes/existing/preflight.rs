@@ -34,7 +34,7 @@ impl StatefulSet {
         let missing: Vec<String> = join_all(RIGHTS.map(&lacks)).await.into_iter().flatten().collect();
         if !missing.is_empty() {
             return Err(ClusterError::Spec(format!(
-                "the context's user may not {}; grant the rights that docs/kubernetes.md lists",
+                "the context's user may not {}; grant the rights that `assay manual kubernetes` lists",
                 missing.join(", ")
             )));
         }

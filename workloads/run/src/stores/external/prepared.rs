@@ -392,7 +392,7 @@ impl RunningStore for RunningProtocol {
         if unjudged_answers > 0 {
             collected.notes.push(format!(
                 "{unjudged_answers} writes count as timed out although they were acknowledged later; see \
-                 docs/verdicts.md#late-answers"
+                 `assay manual verdicts`"
             ));
         }
         collected.notes.extend(troubles);
