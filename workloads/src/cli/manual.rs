@@ -13,7 +13,7 @@ pub(super) fn print_topic(name: &str) -> Result<u8, Failure> {
 
 /// `name` may also be the target of a link, such as `verdicts.md#late-answers`.
 fn text_of(name: &str) -> Result<String, Failure> {
-    let wanted = name.split(['.', '#']).next().unwrap_or(name);
+    let wanted = name.split('#').next().unwrap_or(name).trim_end_matches(".md");
     if wanted == LIST {
         let width = PAGES.iter().map(|(topic, _)| topic.len()).max().unwrap_or_default();
         let title =
