@@ -9,11 +9,13 @@ use crate::protocol::calls::HARNESS;
 use crate::protocol::error_code::{NOT_SUPPORTED, name};
 use crate::transport::connections::WriteGate;
 use crate::workload::Request;
-use cluster::linux::process::outside_peer;
+use cluster::linux::process::has_outside_peer;
 use cluster::{NodeIndex, virtual_time};
 use futures_util::future::join_all;
 use harness::Completion;
 use serde_json::Value;
+use std::pin::pin;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// The reads go on beyond the known keys, at distances of up to two to this power.
@@ -29,6 +31,8 @@ const GLANCE_OF_BENCH: Duration = Duration::from_secs(5);
 /// Time for which the reads of a foreign store are repeated if none succeeds.
 const PATIENCE: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Time between two looks at a program's sockets while it has requests in flight.
+const SOCKET_POLL: Duration = Duration::from_millis(2);
 
 impl Store {
     /// Whether the store was there before the run. A program shows that by a connection, which may begin with its first request.
@@ -56,15 +60,34 @@ impl Store {
         if !self.may_be_adapter() {
             return false;
         }
+        if !self.had_outside_peer.load(Ordering::Relaxed) && self.has_outside_peer().await {
+            self.had_outside_peer.store(true, Ordering::Relaxed);
+        }
+        self.had_outside_peer.load(Ordering::Relaxed)
+    }
+
+    async fn has_outside_peer(&self) -> bool {
         let mut pids = self.testbed.pids(NodeIndex(0)).await;
-        if outside_peer(&pids).is_none() {
+        if !has_outside_peer(&pids) {
             return false;
         }
         // The peer may be another node.
+        let of_first = pids.len();
         for node in self.testbed.indexes().skip(1) {
             pids.extend(self.testbed.pids(node).await);
         }
-        outside_peer(&pids).is_some()
+        pids.len() == of_first || has_outside_peer(&pids)
+    }
+
+    /// Awaits requests to the nodes. An adapter that connects anew for each request has a connection only during that time.
+    async fn watch_sockets<T>(&self, requests: impl Future<Output = T>) -> T {
+        let mut requests = pin!(requests);
+        while self.may_be_adapter() && !self.is_adapter().await {
+            if let Ok(answers) = tokio::time::timeout(SOCKET_POLL, &mut requests).await {
+                return answers;
+            }
+        }
+        requests.await
     }
 
     /// Follows [`Store::is_empty`] before a run with this number of requests. Returns why the run must not begin.
@@ -72,10 +95,20 @@ impl Store {
         if requests == 0 || self.subject.has_own_client || !self.may_be_adapter() {
             return None;
         }
-        let count = if self.is_adapter().await { requests.min(RUN_KEYS_MAX) } else { 0 };
-        if count == 0 && self.connections.network.is_maelstrom {
+        // The sample may show that the program is an adapter.
+        if !self.is_adapter().await
+            && !self.connections.network.is_maelstrom
+            && let Some(obstacle) = self.read_each_workload(0, limit).await
+        {
+            return Some(obstacle);
+        }
+        if !self.is_adapter().await {
             return None;
         }
+        self.read_each_workload(requests.min(RUN_KEYS_MAX), limit).await
+    }
+
+    async fn read_each_workload(&self, count: u64, limit: Duration) -> Option<String> {
         for at in 0..self.workloads.len() {
             if let Some(obstacle) = self.read_keys(at, count, GLANCE_OF_RUN, limit).await {
                 return Some(obstacle);
@@ -96,7 +129,8 @@ impl Store {
         if workload.read_of(0).is_none() {
             let model = self.workloads[0].model.as_ref();
             let first = &self.connections.ids[0];
-            return find_data(network, first, workload.first_reads(), model, limit)
+            return self
+                .watch_sockets(find_data(network, first, workload.first_reads(), model, limit))
                 .await
                 .map(|found| format!("the store was not empty before the run: {found}"));
         }
@@ -118,7 +152,6 @@ impl Store {
         let mut keys = (0..count.min(1)).chain(spread).chain(1..count).map(|key| first_key + key);
         let mut failed = Vec::new();
         let mut size = 1;
-        let mut is_adapter = None;
         let begun = Instant::now();
         let mut answered = begun;
         loop {
@@ -130,7 +163,7 @@ impl Store {
             let sent = Instant::now();
             let asked =
                 batch.iter().map(|read| network.ask(HARNESS, &self.connections.ids[0], &read.body, limit));
-            let responses = join_all(asked).await;
+            let responses = self.watch_sockets(join_all(asked)).await;
             let mut failure = None;
             for (read, response) in batch.into_iter().zip(responses) {
                 match judge(&read, response.as_ref()).0 {
@@ -151,10 +184,7 @@ impl Store {
             if failure.is_none() && sent.elapsed() < QUICK {
                 size = BATCH_MAX.min(2 * size);
             }
-            if is_adapter.is_none() {
-                is_adapter = Some(self.is_adapter().await);
-            }
-            if is_adapter == Some(false) {
+            if !self.is_adapter().await {
                 if answered < sent || begun.elapsed() >= glance || network.sent() > 0 {
                     return None;
                 }

@@ -24,6 +24,7 @@ use cluster::testbed::{Need, SPARES, Testbed};
 use cluster::{Crash, Node, NodeIndex};
 use harness::{Clients, Driver, Job, Settings};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -57,6 +58,8 @@ pub struct Store {
     pub(crate) adapters_note: OnceLock<String>,
     /// The version of a cluster that was already up.
     pub(crate) endpoint_version: OnceLock<String>,
+    /// Whether a program was ever seen as the client of another server.
+    pub(crate) had_outside_peer: AtomicBool,
     /// At least one. They run side by side.
     pub(crate) workloads: Vec<Chosen>,
     seed: u64,
@@ -184,6 +187,7 @@ impl Store {
             adapters: adapters.into_iter().map(Arc::new).collect(),
             adapters_note: OnceLock::new(),
             endpoint_version: OnceLock::new(),
+            had_outside_peer: AtomicBool::new(false),
             workloads,
             seed,
             folder: folder.clone(),

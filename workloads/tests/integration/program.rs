@@ -152,3 +152,30 @@ fn nodes_must_agree_at_a_weak_level() {
     let gapped = dir.run(&format!("{run} --out gapped -- 40"));
     gapped.exits(3).says("n1 and n2 do not agree after healing").says("read different values of key");
 }
+
+/// The adapter has no connection between two requests, and the store behind it might be anybody's.
+#[test]
+fn adapter_that_connects_for_each_request_gets_a_bound_on_its_writes() {
+    if without_python() {
+        return;
+    }
+    let dir = Folder::new();
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || listener.incoming().for_each(drop));
+    let adapter = format!(
+        "#!/usr/bin/env python3
+import json, socket, sys
+for message in map(json.loads, sys.stdin):
+    body = dict(type=message['body']['type'] + '_ok', in_reply_to=message['body']['msg_id'])
+    with socket.create_connection(('127.0.0.1', {port})) as store:
+        store.recv(1)
+    if body['type'] == 'read_ok':
+        body.update(type='error', code=20)
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=body)), flush=True)
+"
+    );
+    dir.write_program("adapter.py", &adapter);
+    let bench = "bench --program ./adapter.py --nodes 1 --workload ycsb-a --keys 1000 --value-size 10000 --time-limit 2s";
+    dir.run(bench).exits(3).says("at most 2.0 MB");
+}

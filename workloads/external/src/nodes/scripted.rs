@@ -127,8 +127,7 @@ impl Database for Scripted {
         if let Some(text) = self.file().role(node.index, self.scripts.members).prepare {
             self.scripts.run(node.index, "prepare", &self.scripts.logged(node.index, text)).await?;
         }
-        // A power loss must not undo it.
-        self.scripts.hosts.sync(node.index).await.map_err(|error| error.to_string())
+        Ok(())
     }
 
     async fn view(&self) -> Option<View> {

@@ -19,7 +19,7 @@ pub use descriptors::{listening_process, owns_listener, tcp_listeners, udp_liste
 pub use log::last_lines;
 pub use log::{Output, log_tail};
 pub use orphans::{has_ended, orphans};
-pub use peers::outside_peer;
+pub use peers::has_outside_peer;
 pub(crate) use stack::is_fatal;
 pub(crate) use stack::is_panic;
 pub use stack::last_words;
