@@ -10,12 +10,8 @@ use std::io;
 const EXAMPLES: &str = "\
 Examples:
   assay search --compose-file compose.yaml    search the store of a compose file for bugs
-  assay init                                  write store.toml, which says how your servers start
+  assay init                                  describe your servers; see `assay manual gate`
   assay search --system-file store.toml       search those servers for bugs
-  assay search --program ./node.py            search a program that speaks Maelstrom's protocol
-  assay check history.edn                     check a stored history
-  assay manual gate                           how to add a gate to your CI
-  assay                                       test three members of Assay's own server under faults
 Without a command, `assay` is `assay run`. `assay COMMAND -h` has its main flags, `--help` all.
 Exit status: 0 valid, 1 anomaly, 2 wrong usage, 3 unknown.";
 
@@ -25,7 +21,7 @@ const SUMMARIES: &[(&str, &str, &str)] = &[
     ("run", "store program system-file compose-file nodes workload time-limit rate seed replay virtual-time faults",
      "--store etcd --etcd-bin /usr/bin --faults kill-leader; --store redis; --program ./node.py --workload lin-kv --faults partition"),
     ("search", "store program system-file compose-file workload faults nodes time-limit virtual-time vary keep-going",
-     "--system-file store.toml; --compose-file compose.yaml; --program ./node.py; --store redis --time-limit 10m"),
+     "--system-file store.toml; --store redis --time-limit 10m"),
     ("test", "bin workload node-count time-limit rate concurrency nemesis latency topology availability log-stderr",
      "-w echo --bin ./echo.py --node-count 1 --time-limit 10"),
     ("events", "", "--program ./node.py; assay-results/latest"),

@@ -52,7 +52,7 @@ const SHOWN: [(&str, &str); 19] = [
 pub(crate) struct SearchArgs {
     #[command(flatten)]
     run: RunArgs,
-    /// Let each round draw the value of a variable of the store; may be repeated.
+    /// Let each round draw the value of a variable of the store. May be repeated.
     #[arg(long, value_name = "NAME=A,B", value_parser = values, help_heading = "Search")]
     pub(crate) vary: Vec<(String, Vec<String>)>,
     /// Leave these faults or families out of the store's promise, separated by commas.
