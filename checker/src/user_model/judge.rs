@@ -1,5 +1,6 @@
 //! Lets a model judge a whole history.
 
+use rustc_hash::FxHashSet;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -12,6 +13,8 @@ use crate::witness::{aside, witness};
 
 const REQUEST: &str = r#"{"type":"judge"}"#;
 const WITNESS_MAX: usize = 20;
+/// The count of the operations that the model's anomalies name, also those that are not reported. It is the extent of the harm.
+pub const ACCUSED: &str = "operations in anomalies";
 
 #[derive(Deserialize)]
 struct Judgement {
@@ -37,7 +40,17 @@ pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<Check
     let doubt = |text: &String| Verdict::unknown(Why::EngineCannot { what: quoted(text) });
     let mut verdict =
         unknown.iter().flatten().take(REPORTED_MAX).map(doubt).fold(Verdict::Valid, Verdict::merge);
-    for finding in anomalies.iter().flatten().take(REPORTED_MAX) {
+    let anomalies = anomalies.unwrap_or_default();
+    if !anomalies.is_empty() {
+        let named: FxHashSet<&u32> =
+            anomalies.iter().flat_map(|finding| &finding.operations).flatten().collect();
+        builder.count(ACCUSED, named.len().max(anomalies.len()));
+    }
+    // Many breaches of one rule must not hide that of another.
+    let mut rules = FxHashSet::default();
+    let (firsts, repeats): (Vec<_>, Vec<_>) =
+        anomalies.iter().partition(|finding| rules.insert(finding.text.replace(char::is_numeric, "")));
+    for finding in firsts.into_iter().chain(repeats).take(REPORTED_MAX) {
         let ids: Vec<OpId> =
             finding.operations.iter().flatten().rev().take(WITNESS_MAX).map(|id| OpId(*id)).collect();
         if let Some(id) = ids.iter().find(|id| id.index() >= operations.len()) {

@@ -11,4 +11,5 @@ mod shown;
 mod steps;
 
 pub use check::{GENERATOR_FAILED, check};
+pub use judge::ACCUSED;
 pub use session::{Channel, Failure, Session};

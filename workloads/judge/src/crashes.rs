@@ -2,13 +2,13 @@
 
 use super::findings::{Findings, Rank};
 use super::{Anomaly, Case, Check, Conclusion, DoubtKind, FaultOutcome, Observations};
+use crate::results::MEMBERS;
 use crate::words::cut;
 use checker::sort::SharedSort;
 use cluster::Crash;
 use cluster::faults::{Family, Fault, FaultSet};
 use harness::{Gap, GapKind};
 
-const CHECK: &str = "members";
 /// Maximum length of the quoted reason of a crash. etcd writes its whole stack trace into the same line.
 const REASON_CHARS: usize = 300;
 
@@ -24,7 +24,7 @@ fn members_stay_up(
     failed_restart: impl Fn(&str) -> Option<Fault>,
 ) -> Check {
     let fills_disks = faults.families().contains(&Family::Disk);
-    let mut check = Check { name: CHECK.into(), ..Check::default() };
+    let mut check = Check { name: MEMBERS.into(), ..Check::default() };
     for crash @ Crash { node, status, log_tail, .. } in crashes {
         if crash.is_kill() {
             check.verdict = check.verdict.max(Conclusion::Unknown);

@@ -15,7 +15,6 @@ mod failovers;
 mod faults;
 mod findings;
 mod harness;
-mod known_bugs;
 mod observations;
 mod old_data;
 mod overload;
@@ -41,7 +40,7 @@ pub use results::{
     Acceptance, Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, ERASING, Fact,
     FaultResult, Impact, LACKING_ON, NO_TICKET, NodeResult, ONLINE, Percentiles, Proposal, RESULTS_VERSION,
     Results, Run, Signature, UNTESTED, VersionChange, Versions, WorkloadResult, count_outcome, fault_label,
-    load_span, measure, set_impacts,
+    has_effect_of, load_span, measure, set_impacts,
 };
 use results::{Service, recorded_faults};
 pub use steps::{CHECK as STEPS, SITUATIONS, with_misses};
@@ -62,7 +61,7 @@ const HISTORY_RULES: [fn(&mut Checked<'_>, &mut Findings); 7] = [
 ];
 
 /// The rules for the run as a whole. Some ask what the earlier ones have found.
-const RUN_RULES: [fn(&Case<'_>, &mut Findings); 21] = [
+const RUN_RULES: [fn(&Case<'_>, &mut Findings); 20] = [
     harness::run_was_completed,
     protocol::answers_followed_it,
     protocol::answers_came_in_time,
@@ -80,7 +79,6 @@ const RUN_RULES: [fn(&Case<'_>, &mut Findings); 21] = [
     served::enough_was_served,
     harness::figures_are_the_stores,
     promise::was_testable,
-    known_bugs::are_named,
     failovers::are_told,
     blind_spots::of_faults,
     blind_spots::of_bench,

@@ -16,6 +16,16 @@ const LENGTHENED: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(
 const STARTS: u32 = 3;
 const LOAD_MAX: Duration = Duration::from_secs(180);
 
+/// A shorter limit leaves no room for a calm run and a round, so these get their time anyway.
+pub(super) const KEPT_LIMIT_MIN: Duration = Duration::from_secs(25);
+/// The time in which interrupted runs end, and the results are written.
+const EXIT: Duration = Duration::from_secs(1);
+
+/// When the runs must be interrupted, so that the search ends within a tenth of its limit.
+pub(super) fn last_moment(start: Instant, time_limit: Duration) -> Instant {
+    start + time_limit + (time_limit / 10).saturating_sub(EXIT)
+}
+
 pub(super) struct Budget {
     end: Instant,
     /// The time of a start of servers.

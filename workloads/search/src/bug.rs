@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 pub(super) struct Bug<'a> {
     /// The finding with the fewest faults.
     pub(super) finding: &'a Finding,
-    /// These have the same anomalies among the same faults, and perhaps among further ones.
+    /// These have the same anomalies among the same faults, or among further or harsher ones.
     pub(super) alike: Vec<&'a Finding>,
     /// The cases of `finding` that are no extension of another.
     cases: Vec<Signature>,
@@ -20,7 +20,7 @@ pub(super) struct Bug<'a> {
 
 impl<'a> Bug<'a> {
     fn of(finding: &'a Finding) -> Bug<'a> {
-        Bug { finding, alike: Vec::new(), cases: Signature::fewest(finding.cases(), Signature::covers) }
+        Bug { finding, alike: Vec::new(), cases: Signature::fewest(finding.cases(), Signature::may_explain) }
     }
 
     fn stands_for(&self, other: &Bug<'_>) -> bool {
@@ -29,7 +29,7 @@ impl<'a> Bug<'a> {
             && self.finding.novelty() == other.finding.novelty()
             && self.finding.known == other.finding.known
             && self.finding.similar == other.finding.similar
-            && other.cases.iter().all(|case| self.cases.iter().any(|own| own.covers(case)))
+            && other.cases.iter().all(|case| self.cases.iter().any(|own| own.may_explain(case)))
     }
 
     /// The entry of `findings.toml` with which a search accepts it.
@@ -47,7 +47,7 @@ impl Outcome {
     pub(super) fn bugs(&self) -> Vec<Bug<'_>> {
         let mut singles: Vec<Bug<'_>> = self.findings.iter().map(Bug::of).collect();
         singles.shared_sort_by_key(|Bug { finding, cases, .. }| {
-            let fewest = cases.iter().map(|case| case.faults.len()).min();
+            let fewest = cases.iter().map(Signature::harshness).min();
             let harm = cases.iter().map(|case| (case.symptom, case.lost)).max();
             (finding.novelty(), fewest, Reverse((cases.len(), harm)), finding.scenario.is_none())
         });
@@ -96,7 +96,7 @@ mod tests {
             ("x", &[&["kill", "pause"]]),
             ("x", &[&["cpu", "kill", "pause"], &["kill"]]),
             ("x", &[&["kill"]]),
-            ("x", &[&["cpu", "kill"]]),
+            ("x", &[&["cpu", "disk-power-loss"]]),
         ]);
         assert_eq!([outcome.findings.len(), outcome.reasons.len()], [4, 1]);
         assert_eq!(report::junit(&outcome.as_checks()).unwrap().matches("<failure").count(), 1);
@@ -112,7 +112,7 @@ mod tests {
     #[test]
     fn other_kinds_and_other_faults_are_other_bugs() {
         let outcome = search(&[
-            ("x", &[&["kill", "pause"]]),
+            ("x", &[&["kill", "vanish"]]),
             ("x", &[&["partition"]]),
             ("y", &[&["partition"]]),
             ("x", &[&["cpu", "partition"], &["cpu", "stop"]]),

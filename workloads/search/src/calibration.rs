@@ -3,6 +3,7 @@
 
 use super::election::between;
 use crate::episodes::Episode;
+use cluster::faults::Fault;
 use cluster::testbed::gate::Point;
 use external::Journaled;
 use harness::scenario::{Await, Break, Request, Step};
@@ -72,7 +73,7 @@ pub(super) fn episodes(
         let leads = |role| Await::message(Point::BeforeSend, Some(heartbeat)).within(patience).named(role);
         let mut steps = vec![Request::write("any").left_open().into(), leads("a").other("b").into()];
         nodes = ["a", "b"].map(String::from);
-        if space.allows("partition-one") {
+        if space.allows(Fault::PARTITION) {
             steps.push(Break::isolate("a").into());
             steps.push(Request::write("!a").left_open().into());
             steps.push(Request::write("b").until_ok(patience).into());
@@ -85,14 +86,14 @@ pub(super) fn episodes(
     }
     let [serving, other] = nodes.each_ref().map(String::as_str);
     let catch_up = || [Request::write(serving).into(), Step::sleep_ms(CATCH_UP_MS)];
-    if space.allows("partition-one") {
+    if space.allows(Fault::PARTITION) {
         let lag = [
             Break::isolate(other).into(),
             Request::write(serving).key("x").count(MISSED_WRITES).burst().into(),
         ];
         all.push(episode(Cause::Lag, [&lag[..], &[Step::heal("all")], &catch_up()].concat()));
     }
-    if space.allows("kill-one") {
+    if space.allows(Fault::KILL) {
         all.push(episode(
             Cause::Restart,
             [&[Break::kill(other).for_ms(10).into()][..], &catch_up()].concat(),

@@ -8,8 +8,6 @@ use run::setup::rounds::VALUE_BYTES;
 
 /// Requests per second that overload no store. Most workloads of servers need them beside the steps of cells for their verdict.
 pub(super) const LIGHT_RATE: u64 = 5;
-/// Far below the time limit of a check.
-const QUICK_MS: u64 = 5000;
 /// The anomalies that a lack of CPU time can cause.
 const BY_CLOCK: [&str; 2] = ["no-recovery", "unavailable"];
 /// The store did not recover, and the machine was too busy to blame it. No gentler run can tell more.
@@ -73,14 +71,12 @@ fn may_be_overloaded(request: &Request, results: &Results) -> bool {
     !is_light && results.facts.iter().any(|fact| matches!(fact, Fact::MostlyLate { .. }))
 }
 
-/// Whether nothing is wrong with a run but that a check has seen too little. One that has run out of time would not profit from more.
+/// Whether nothing is wrong with a run but that a check has seen too little.
 pub(super) fn lacks_evidence(results: &Results) -> bool {
-    let checks = results.workloads.iter().flat_map(|workload| &workload.checks);
+    let mut checks = results.workloads.iter().flat_map(|workload| &workload.checks);
     results.verdict == Conclusion::Unknown
         && results.doubts.is_empty()
-        && checks
-            .filter(|check| check.verdict == Conclusion::Unknown)
-            .any(|check| check.elapsed_ms < QUICK_MS)
+        && checks.any(judge::Check::lacks_evidence)
 }
 
 /// Whether nothing is wrong with a run but that a node has ended, and has come back. A full disk allows that.

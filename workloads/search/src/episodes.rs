@@ -28,8 +28,7 @@ impl Episode {
     }
 }
 
-/// Replaces the faults and the time of the load by these episodes. Shrinking keeps the first one, since it gave the roles in
-/// the stored rounds of early releases.
+/// Replaces the faults and the time of the load by these episodes.
 pub(crate) fn set_episodes(request: &mut Request, episodes: &[Episode]) {
     set_episodes_with(request, &Map::new(), episodes);
 }
@@ -51,13 +50,6 @@ pub(crate) fn set_steps(request: &mut Request, name: &str, text: String) {
     request.load.scenario_text = Some(text);
     request.load.time_limit = None;
     request.faults = Faults::default();
-}
-
-/// Removes the rate of a recorded run whose drawn steps had no load beside them. Every record has one.
-pub(crate) fn forget_unused_rate(request: &mut Request) {
-    if drawn_file(request).is_some_and(|file| !file.has_load()) {
-        request.load.rate = None;
-    }
 }
 
 /// Empty unless a search has drawn the steps.

@@ -196,10 +196,6 @@ impl Finding {
     /// Takes the evidence of a smaller run in this folder.
     pub(super) fn shrink_to(&mut self, results: &Results, folder: PathBuf) {
         let Some(small) = Finding::of(results, folder) else { return };
-        // Later searches replay the smaller run, and may meet the first one again.
-        if let Some((entry, small)) = self.entry.as_mut().zip(small.entry) {
-            entry.cases.extend(small.cases);
-        }
         self.kind = small.kind;
         self.sentence = small.sentence;
         self.witness = small.witness;
@@ -228,6 +224,9 @@ impl Finding {
             }
         }
         let faults: Vec<String> = proved_faults(results).collect();
+        let proposed = results.proposal().and_then(|entry| Signature::parse(entry.cases.first()?));
+        let settings = proposed.unwrap_or_default().settings;
+        let with_settings = |(_, seen)| Signature { settings: settings.clone(), ..seen };
         Some(Finding {
             kind: anomaly.kind.clone(),
             sentence: anomaly.sentence.clone(),
@@ -244,7 +243,7 @@ impl Finding {
             entry: results.proposal().cloned(),
             objection: None,
             signature: results.clearest_signature()?.to_item().to_string(),
-            seen: results.decisive_signatures().into_iter().map(|(_, seen)| seen).collect(),
+            seen: results.decisive_signatures().into_iter().map(with_settings).collect(),
             state: State::New,
             cell: None,
             rounds: 1,

@@ -5,12 +5,19 @@ use crate::{Outcome, Search};
 use judge::Conclusion;
 use run::setup::known_bugs::avoid_known_bugs;
 use run::trial::{self, OVERHEAD, Order, Pool};
+use std::time::Duration;
+
+/// The time of these runs. A search that is not four times as long gives them further time.
+const RUNS_TIME: Duration = Duration::from_secs(15);
 
 impl Search {
-    /// Marks the known bugs as tested, though not by the rounds.
+    /// Marks the known bugs as tested, though not by the rounds, and takes the time of their runs from the rounds.
     pub(super) fn keep_known_bugs_out_of_rounds(&mut self) {
         if !self.space.runs_for_known_bugs.is_empty() {
             avoid_known_bugs(&mut self.request);
+            if self.time_limit >= RUNS_TIME * 4 {
+                self.time_limit -= RUNS_TIME;
+            }
         }
     }
 

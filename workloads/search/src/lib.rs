@@ -29,7 +29,6 @@ mod kinds;
 mod known_bugs;
 mod memory;
 mod message_profile;
-mod novelty;
 mod outcome;
 mod page;
 mod point;
@@ -112,6 +111,10 @@ impl Search {
             }
             Err(usage @ Failure::Usage(_)) => return Err(usage),
         };
+        let overrun = budget::last_moment(start, self.time_limit).elapsed();
+        if self.time_limit >= budget::KEPT_LIMIT_MIN {
+            self.shrink_time = self.shrink_time.saturating_sub(overrun);
+        }
         self.test_known_bugs(outcome);
         outcome.reach = run::code_reach::end(&self.out, &format!("{}-{}", outcome.seed, std::process::id()));
         // A probe may have shown that the store cannot get a family.
@@ -157,6 +160,7 @@ impl Search {
         let Search {
             request: user,
             time_limit,
+            shrink_time,
             keeps_going,
             tries_virtual_time,
             width,
@@ -175,8 +179,11 @@ impl Search {
             announce("trying the store without faults");
             let capacity = &mut surveyed.capacity;
             let end = start + *time_limit;
+            let cut_off =
+                (*time_limit >= budget::KEPT_LIMIT_MIN).then(|| budget::last_moment(start, *time_limit));
             let (calm, profile) =
-                Survey { request: user, space, outcome, capacity, out, width: *width, stop, end }.run()?;
+                Survey { request: user, space, outcome, capacity, out, width: *width, stop, end, cut_off }
+                    .run()?;
             surveyed.calm = Some(calm);
             surveyed.profile = profile;
         } else {
@@ -193,6 +200,7 @@ impl Search {
             stop,
             start,
             time_limit: *time_limit,
+            patience: *shrink_time,
             keeps_going: *keeps_going,
             tries_virtual_time: *tries_virtual_time,
             width: *width,
@@ -213,11 +221,11 @@ impl Search {
         covered.left_out.extend(self.space.gaps_of_promise.iter().map(|gap| (gap.clone(), covered.rounds)));
         covered.impossible_faults.extend(self.space.impossible_faults.iter().cloned());
         if were_futile([covered.situations, covered.reached_situations]) {
-            let gap = "faults in a chosen order: nearly all situations waited in vain for the store; write a scenario, see docs/scenarios.md";
+            let gap = "faults in a chosen order: nearly all situations waited in vain for the store; write a scenario, see `assay manual scenarios`";
             covered.left_out.insert(gap.to_owned(), 1);
         }
         if !self.space.activities.is_empty() && !cells.has_played_activities {
-            self.space.leave_out("activities", "none of their situations arose; raise --time-limit");
+            self.space.leave_out("activities", "none of their situations was reached; raise --time-limit");
         }
         let has_own_length = self.request.faults.fault_time.or(self.request.faults.rough).is_some();
         if !has_own_length

@@ -68,8 +68,7 @@ impl Search {
         };
         let search = Some(FromSearch {
             may_use_virtual_time: self.tries_virtual_time,
-            start_up: self.space.start_up,
-            runs_on_three_nodes: self.space.sizes.contains(&3),
+            space: &self.space,
             situations,
         });
         let effort =
@@ -90,7 +89,7 @@ impl Search {
         finding.replays = shrunk.replays;
         finding.came_again = shrunk.came_again;
         finding.exact = shrunk.exact.map(|run| self.name_of(&run));
-        finding.exactness = shrunk.exactness.or(finding.exactness.take());
+        finding.entry = shrunk.entry.or(finding.entry.take());
         match shrunk.scenario {
             Ok(reliability) => finding.scenario = Some(reliability),
             Err(why) => finding.no_scenario = Some(why),

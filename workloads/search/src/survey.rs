@@ -50,6 +50,8 @@ pub(super) struct Survey<'a> {
     pub(super) stop: &'a Stop,
     /// The end of the search's time.
     pub(super) end: Instant,
+    /// When its runs are interrupted.
+    pub(super) cut_off: Option<Instant>,
 }
 
 /// The calm run that the store has served.
@@ -142,9 +144,7 @@ impl Survey<'_> {
         set_episodes(&mut order.request, &episodes);
         let mut order = Some(order);
         let Some((Order { request, out, .. }, trial)) =
-            next_aloud(&mut Pool::new(self.width, self.stop), "watching the store's messages", || {
-                order.take()
-            })
+            next_aloud(&mut self.pool(), "watching the store's messages", || order.take())
         else {
             return;
         };
@@ -165,6 +165,12 @@ impl Survey<'_> {
         trial::remove(&out);
     }
 
+    fn pool<T>(&self) -> Pool<T> {
+        let mut pool = Pool::new(self.width, self.stop);
+        self.cut_off.inspect(|end| pool.end_at(*end));
+        pool
+    }
+
     fn order<T>(&self, name: &str, workload: usize, length: Duration, tag: T) -> Order<T> {
         // A run would wait long for the final answers to a workload that the program lacks.
         let limit =
@@ -177,7 +183,7 @@ impl Survey<'_> {
     /// time of such a run.
     fn plain_runs(&mut self, profile: &mut MessageProfile) -> Result<(Duration, Duration), Failure> {
         let guesses = self.space.guesses_workloads;
-        let mut pool = Pool::new(self.width, self.stop);
+        let mut pool = self.pool();
         let mut failure: Option<Unserved> = None;
         let mut candidates: Vec<usize> = (0..if guesses { self.space.workloads.len() } else { 1 }).collect();
         for length in LENGTHS {
@@ -198,6 +204,10 @@ impl Survey<'_> {
                     )
                 })
             }) {
+                let is_cut_off = pool.is_stopped() && !self.stop.is_stopped();
+                if is_cut_off && !trial.as_ref().is_ok_and(|trial| is_served(&trial.results, guesses)) {
+                    continue;
+                }
                 let trial = trial?;
                 self.outcome.time.add_run(CALM, &order.request, &trial, &order.out);
                 let Trial { results, took, .. } = trial;
@@ -226,6 +236,12 @@ impl Survey<'_> {
                 self.accept(served)?;
                 self.teach(reign.as_ref(), profile);
                 return Ok((length, longest));
+            }
+            if pool.is_stopped() {
+                let earlier = failure.map(|run| format!(". Before that, {}", run.text)).unwrap_or_default();
+                let why =
+                    "the time ended before the store had passed a run without faults; raise --time-limit";
+                return Err(Failure::Unknown(format!("{why}{earlier}")));
             }
             // A store that has answered some workloads is not just slow to start. One that has not may need the time.
             if !answered.is_empty() {

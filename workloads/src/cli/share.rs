@@ -10,18 +10,12 @@ use report::shell::quote;
 use run::failure::Failure;
 use run::folder::{RecordedPlan, RunFolder};
 use run::output::print;
-use run::request::Request;
 use run::runner::Stop;
-use run::trial::Width;
+use run::trial::{Pool, Width};
 use search::Outcome;
-use search::shrink::replays::{Limits, Shrinker};
 use std::env;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-/// Only `--replays` and Ctrl-C end the replays.
-const UNLIMITED: Duration = Duration::from_secs(u32::MAX as u64);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ShareArgs {
@@ -146,9 +140,7 @@ impl Replays<'_> {
             "replaying {what} {}, which Ctrl-C cuts short",
             counted(self.count, "time")
         )?;
-        let limits = Limits { tries: 1, budget: UNLIMITED, width: Width::ONE };
-        let plan = RecordedPlan { request: Request::of_command(&plan.header.args)?, file: plan.clone() };
-        Shrinker::new(self.results, &plan, self.run.join("replays"), limits, self.stop)
-            .count_failures(self.count)
+        let pool = Pool::new(Width::ONE, self.stop);
+        search::shrink::count_replays(self.results, plan, &self.run.join("replays"), self.count, pool)
     }
 }

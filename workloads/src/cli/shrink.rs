@@ -22,7 +22,7 @@ pub(super) struct ShrinkArgs {
     /// Folder of the failing run.
     #[arg(value_name = "DIR")]
     dir: PathBuf,
-    /// How often to execute a candidate before it counts as one that does not fail.
+    /// How often to play a candidate on real time before it counts as one that does not fail.
     #[arg(long, value_name = "N", default_value_t = 3)]
     tries: u32,
     /// Time limit for the whole search.
@@ -62,6 +62,7 @@ pub(super) fn shrink(args: &ShrinkArgs) -> Result<u8, Failure> {
         return Err(Failure::Unknown(why.clone()));
     }
     print(&describe(&shrunk, &results, &args.dir))?;
+    shrunk.entry.iter().for_each(report::print_entry);
     Ok(Conclusion::Anomaly.exit_code())
 }
 

@@ -1,29 +1,19 @@
 //! A known bug, and the anomalies that count as finding it.
 
-use checker::History;
-use judge::{Anomaly, Fact, Results};
-use run::ready_stores::findings::{Evidence, Kind, RareCrash};
+use judge::{Fact, Results};
+use run::ready_stores::findings::ListedFinding;
 use run::request::Request;
-use run::runner::has_marks;
-use std::path::Path;
 
 /// A known bug, and the runs that show it.
 #[derive(Debug)]
 pub(crate) struct Case {
     /// `#ISSUE` for etcd, else `STORE/FINDING`.
     pub(crate) name: String,
-    pub(super) what: String,
-    pub(super) kind: Kind,
-    pub(super) source: String,
-    /// The file of the store that shows the bug without Assay.
-    pub(super) script: Option<String>,
+    pub(super) finding: ListedFinding,
     pub(crate) affected: Vec<Variant>,
     pub(crate) control: Variant,
-    /// Kinds of anomaly that show this bug. If empty, any anomaly counts.
-    pub(super) shown_by: Vec<String>,
-    /// Tells this bug from others that cause the same kinds.
-    pub(super) evidence: Evidence,
-    pub(super) rare_crashes: Vec<RareCrash>,
+    /// The names of the store's findings that show too seldom for a run of their own. The controls may have them too.
+    pub(super) rare: Vec<String>,
 }
 
 /// A version and configuration of a store, under a load.
@@ -46,99 +36,69 @@ impl Case {
         self.name == name || self.name.rsplit(['#', '/']).next() == Some(name)
     }
 
-    /// How the results show the bug, in one sentence; `None` if they do not.
-    pub(super) fn shown(&self, results: &Results, folder: &Path) -> Option<String> {
-        let (anomaly, _) = anomalies(results).find(|(anomaly, history)| {
-            if self.rare_crash(anomaly).is_some()
-                || !self.shown_by.is_empty() && !self.shown_by.contains(&anomaly.kind)
-            {
-                return false;
-            }
-            let history = history.and_then(|file| History::load(&folder.join(file)).ok());
-            has_marks(&self.evidence, anomaly, history.as_ref().map_or(&[], History::operations))
-        })?;
-        Some(format!("{}: {}", anomaly.kind, anomaly.sentence))
-    }
-
     /// The other finding as which a run for this one was recognised. Either the run has met that bug, or its evidence is not specific.
-    pub(super) fn taken_for<'a>(&self, facts: &'a [Fact]) -> Option<&'a str> {
-        if facts.contains(&Fact::Known { name: self.name.clone() }) {
-            return None;
+    pub(super) fn taken_for<'a>(&self, results: &'a Results) -> Option<&'a str> {
+        if known(results).any(|name| name == self.finding.name) { None } else { known(results).next() }
+    }
+
+    /// A rare finding of the run, if it has found nothing else.
+    pub(super) fn only_rare<'a>(&self, results: &'a Results) -> Option<&'a str> {
+        if known(results).all(|name| self.rare.iter().any(|rare| rare == name)) {
+            known(results).next()
+        } else {
+            None
         }
-        facts.iter().find_map(|fact| if let Fact::Known { name } = fact { Some(&**name) } else { None })
-    }
-
-    /// The issue of a rare crash, if the run found nothing else.
-    pub(super) fn only_rare_crash(&self, results: &Results) -> Option<u32> {
-        anomalies(results).map(|(anomaly, _)| self.rare_crash(anomaly)).collect::<Option<Vec<_>>>()?.pop()
-    }
-
-    fn rare_crash(&self, anomaly: &Anomaly) -> Option<u32> {
-        let crash = self.rare_crashes.iter().find(|crash| anomaly.text.contains(&crash.logged))?;
-        (anomaly.kind == "crash").then_some(crash.issue)
     }
 }
 
-/// All anomalies, each with the history of its workload.
-fn anomalies(results: &Results) -> impl Iterator<Item = (&Anomaly, Option<&Path>)> {
-    let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&*workload.history)));
-    of_workloads.chain([(&results.checks, None)]).flat_map(|(checks, history)| {
-        checks.iter().flat_map(|check| &check.anomalies).map(move |anomaly| (anomaly, history))
-    })
+/// The findings that explain all anomalies of a run, without the name of their store.
+fn known(results: &Results) -> impl Iterator<Item = &str> {
+    results
+        .facts
+        .iter()
+        .filter_map(|fact| if let Fact::Known { name } = fact { name.rsplit('/').next() } else { None })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use judge::Check;
+    use judge::{Anomaly, Check};
+    use std::path::Path;
 
     fn case(issue: &str) -> Case {
         crate::gallery::of_etcd(Path::new("."), false).into_iter().find(|case| case.is_named(issue)).unwrap()
     }
 
-    fn shown(case: &Case, results: &Results) -> Option<String> {
-        case.shown(results, Path::new("."))
+    fn known_as(names: &[&str]) -> Results {
+        let facts = names.iter().map(|name| Fact::Known { name: format!("etcd/{name}") }).collect();
+        Results { facts, ..Results::default() }
     }
 
     #[test]
     fn find_needs_a_matching_anomaly() {
-        let found = |kind: &str| {
+        let shown = |issue, kind: &str| {
             let anomaly = Anomaly { kind: kind.into(), sentence: "it is so".into(), ..Anomaly::default() };
             let check = Check { anomalies: vec![anomaly], ..Check::default() };
-            Results { checks: vec![check], ..Results::default() }
+            let results = Results { checks: vec![check], ..Results::default() };
+            run::runner::anomaly_of(&case(issue).finding, Path::new("."), &results)
         };
-        let watch = case("15271");
-        assert_eq!(shown(&watch, &found("watch-duplicate")).unwrap(), "watch-duplicate: it is so");
-        assert_eq!(shown(&watch, &found("watch-bookmark-broken")), None, "another bug of the same release");
-        let gap = case("18089");
-        assert_eq!(shown(&gap, &found("watch-gap")), None, "the witness has no deletion");
-        let any = case("14685");
-        assert!(shown(&any, &found("divergence")).is_some() && shown(&any, &Results::default()).is_none());
+        assert_eq!(shown("15271", "watch-duplicate").unwrap(), "watch-duplicate: it is so");
+        assert_eq!(shown("15271", "watch-bookmark-broken"), None, "another bug of the same release");
+        assert_eq!(shown("18089", "watch-gap"), None, "the witness has no deletion");
+        assert!(shown("14685", "divergence").is_some());
     }
 
     #[test]
     fn run_that_only_another_finding_explains_is_no_find() {
-        let [own, other] = ["#14685", "other"].map(|name| Fact::Known { name: name.into() });
-        let facts = [Fact::Similar { name: "third".into() }, other, own];
-        assert_eq!(
-            [1, 2, 3].map(|count| case("14685").taken_for(&facts[..count])),
-            [None, Some("other"), None]
-        );
+        for (names, other) in [(&[][..], None), (&["22376"], Some("22376")), (&["22376", "18667"], None)] {
+            assert_eq!(case("18667").taken_for(&known_as(names)), other, "{names:?}");
+        }
     }
 
     #[test]
-    fn rare_crash_is_no_find_and_hides_no_other_anomaly() {
-        let results = |logs: &[&str]| {
-            let crash =
-                |text: &&str| Anomaly { kind: "crash".into(), text: (*text).into(), ..Anomaly::default() };
-            let check = Check { anomalies: logs.iter().map(crash).collect(), ..Check::default() };
-            Results { checks: vec![check], ..Results::default() }
-        };
-        let any = case("14685");
-        let rare = "panic: failed to open snapshot backend\ngoroutine 212";
-        assert_eq!(any.only_rare_crash(&results(&[rare])), Some(18055));
-        assert_eq!(any.only_rare_crash(&results(&[rare, "panic: nil map"])), None);
-        assert_eq!(any.only_rare_crash(&results(&[])), None);
-        assert_eq!(shown(&any, &results(&[rare])), None);
+    fn rare_finding_excuses_no_other() {
+        for (names, rare) in [(&[][..], None), (&["18055"], Some("18055")), (&["18055", "22376"], None)] {
+            assert_eq!(case("14685").only_rare(&known_as(names)), rare, "{names:?}");
+        }
     }
 }

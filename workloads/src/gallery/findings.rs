@@ -25,7 +25,7 @@ pub(crate) fn of_etcd(root: &Path, all_releases: bool) -> Vec<Case> {
 
 /// `select` gives the arguments that choose the store in a release.
 fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> Vec<Case> {
-    let Findings { finding, rare_crash, .. } = Findings::parse(text);
+    let Findings { finding, rare } = Findings::parse(text);
     let case = |finding: ListedFinding| {
         let variant = |release: String, change: String| Variant {
             // Of two equal flags, the later one takes precedence.
@@ -36,18 +36,13 @@ fn read(text: &str, name_prefix: &str, select: &dyn Fn(&str) -> Vec<String>) -> 
             release,
             change,
         };
-        let releases = finding.releases.unwrap_or_else(|| vec![String::new()]);
+        let releases = finding.releases.clone().unwrap_or_else(|| vec![String::new()]);
         Case {
             name: format!("{name_prefix}{}", finding.name),
-            what: finding.what,
-            kind: finding.kind,
-            source: finding.source,
-            script: finding.script,
             affected: releases.into_iter().map(|release| variant(release, String::new())).collect(),
-            control: variant(finding.control_release, finding.control),
-            shown_by: finding.shown_by,
-            evidence: finding.evidence.unwrap_or_default(),
-            rare_crashes: rare_crash.clone(),
+            control: variant(finding.control_release.clone(), finding.control.clone()),
+            rare: rare.iter().map(|rare| rare.name.clone()).collect(),
+            finding,
         }
     };
     finding.into_iter().map(case).collect()
@@ -75,6 +70,7 @@ mod tests {
         use checker::AnomalyKind::*;
         let kinds = [
             Divergence,
+            FailedOpObserved,
             LeaseExpiredEarly,
             LeaseOutlived,
             LostRevision,
@@ -88,7 +84,7 @@ mod tests {
         ];
         let of_runs = ["crash", "permissions-differ"].map(String::from);
         let known: Vec<String> = kinds.iter().map(ToString::to_string).chain(of_runs).collect();
-        for kind in of_etcd(Path::new("."), false).iter().flat_map(|case| &case.shown_by) {
+        for kind in of_etcd(Path::new("."), false).iter().flat_map(|case| &case.finding.shown_by) {
             assert!(known.contains(kind), "{kind}");
         }
     }
@@ -98,14 +94,19 @@ mod tests {
         for store in STORES {
             let mut file = store.system_file();
             for case in of_store(store) {
-                let has_script = store.files.iter().any(|(name, _)| Some(*name) == case.script.as_deref());
+                let has_script =
+                    store.files.iter().any(|(name, _)| Some(*name) == case.finding.script.as_deref());
                 assert!(
-                    has_script || case.has_control() && case.kind != Kind::New,
+                    has_script || case.has_control() && case.finding.kind != Kind::New,
                     "{} is not confirmed",
                     case.name
                 );
-                assert!(!case.shown_by.is_empty() && case.source.starts_with("https://"), "{}", case.name);
-                assert!(!case.what.is_empty(), "{}", case.name);
+                assert!(
+                    !case.finding.shown_by.is_empty() && case.finding.source.starts_with("https://"),
+                    "{}",
+                    case.name
+                );
+                assert!(!case.finding.what.is_empty(), "{}", case.name);
                 for (name, value) in &case.control.request.store.env {
                     assert_eq!(file.set(name, value), Ok(()), "{}", case.name);
                 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use judge::Conclusion;
 use run::failure::Failure;
+use run::runner::anomaly_of;
 use run::trial;
 use run::trial::Trial;
 
@@ -54,10 +55,10 @@ impl Case {
     fn row(&self, variant: &Variant, control: bool) -> Row {
         Row {
             bug: self.name.clone(),
-            what: self.what.clone(),
-            kind: self.kind,
-            source: self.source.clone(),
-            script: self.script.clone(),
+            what: self.finding.what.clone(),
+            kind: self.finding.kind,
+            source: self.finding.source.clone(),
+            script: self.finding.script.clone(),
             release: variant.label(&variant.release),
             control,
             workload: variant.request.load.workload.clone().unwrap_or_default(),
@@ -87,9 +88,9 @@ impl Case {
             };
             since_find += took;
             row.unknown &= results.verdict == Conclusion::Unknown;
-            if let Some(other) = self.taken_for(&results.facts) {
+            if let Some(other) = self.taken_for(&results) {
                 row.said = format!("not found; the evidence of {other} fits the run");
-            } else if let Some(sentence) = self.shown(&results, &folder) {
+            } else if let Some(sentence) = anomaly_of(&self.finding, &folder, &results) {
                 row.found += 1;
                 row.time_to_find_s.push(since_find.as_secs_f64());
                 row.said = sentence;
@@ -111,10 +112,10 @@ impl Case {
         let mut unknown = 0;
         while valid + row.found < effort.controls && unknown < effort.tries {
             let (verdict, reason) = match self.control.run(&mut row, effort.seed, out) {
-                Ok((Trial { results, .. }, _)) => match self.only_rare_crash(&results) {
-                    Some(issue) => {
-                        let release = &self.control.release;
-                        let note = format!("run {} met issue {issue}, which {release} has too", row.tries);
+                Ok((Trial { results, .. }, _)) => match self.only_rare(&results) {
+                    Some(name) => {
+                        let note =
+                            format!("run {} met the rare bug {name}, which the control has too", row.tries);
                         (Conclusion::Unknown, Some(note))
                     }
                     None => (results.verdict, results.reasons.first().cloned()),

@@ -153,6 +153,32 @@ faults! {
 
 impl Fault {
     pub const BACKUP: Fault = Fault::Backup(Use::Restore);
+    pub const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
+    pub const KILL: Fault = Fault::Kill(Target::One);
+    pub const KILL_ALL: Fault = Fault::Kill(Target::All);
+    pub const PARTITION: Fault = Fault::Partition(Shape::One);
+    pub const PAUSE: Fault = Fault::Pause(Target::One);
+    pub const POWER_LOSS: Fault = Fault::Disk(DiskTrouble::PowerLoss);
+    pub const POWER_LOSS_ALL: Fault = Fault::Power(PowerLoss::All);
+
+    /// The faults whose whole effect it has too, the mildest first. A bug that one of them shows does not need this fault.
+    pub fn milder(self) -> &'static [Fault] {
+        match self {
+            Fault::Power(PowerLoss::All) => &[Fault::KILL, Fault::KILL_ALL, Fault::POWER_LOSS],
+            Fault::Power(PowerLoss::TornWrite) => &[Fault::KILL, Fault::POWER_LOSS],
+            Fault::Kill(Target::All | Target::Majority | Target::Lagging)
+            | Fault::KillAt(_)
+            | Fault::Vanish(_)
+            | Fault::Disk(DiskTrouble::PowerLoss)
+            | Fault::PowerLossAt(_)
+            | Fault::File(_) => &[Fault::KILL],
+            // Its peers cannot tell a paused node from one that is cut off.
+            Fault::Pause(Target::Leader | Target::Follower | Target::One | Target::Minority) => {
+                &[Fault::PARTITION]
+            }
+            _ => &[],
+        }
+    }
 
     /// Whether the fault needs a disk for each node.
     pub fn needs_disks(self) -> bool {

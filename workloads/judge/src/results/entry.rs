@@ -42,7 +42,7 @@ impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "# To accept this finding, add these lines to findings.toml beside the system file; see docs/ci.md."
+            "# To accept this finding, add these lines to findings.toml beside the system file; see `assay manual accepted-findings`."
         )?;
         self.objections.iter().try_for_each(|objection| writeln!(f, "# {objection}"))?;
         if self.objections.is_empty() {

@@ -13,6 +13,7 @@ mod signature;
 mod versions;
 mod weigh;
 
+pub(crate) use accepted::MEMBERS;
 pub(crate) use availability::Service;
 pub use availability::{Availability, Impact, load_span, set_impacts};
 pub use doubt::{Doubt, DoubtKind};
@@ -25,5 +26,5 @@ pub use run::{
     Anomaly, Check, Conclusion, Counts, ERASING, FaultResult, LACKING_ON, NodeResult, Results, Run,
     VERSION as RESULTS_VERSION, WorkloadResult,
 };
-pub use signature::{ONLINE, Signature, fault_label};
+pub use signature::{ONLINE, Signature, fault_label, has_effect_of};
 pub use versions::{VersionChange, Versions};

@@ -201,7 +201,15 @@ pub struct Check {
 /// Begins the name of the count of acknowledged writes that one node lacks. The name of the node follows.
 pub const LACKING_ON: &str = "lacking on ";
 
+/// Far below the time limit of a check.
+const QUICK_MS: u64 = 5000;
+
 impl Check {
+    /// Whether it has seen too little. A check that has run out of time would not profit from more.
+    pub fn lacks_evidence(&self) -> bool {
+        self.verdict == Conclusion::Unknown && self.elapsed_ms < QUICK_MS
+    }
+
     /// The nodes that lack writes which are not known to be lost, each with their number.
     pub fn lacking(&self) -> impl Iterator<Item = (&str, u64)> {
         self.counts.iter().filter_map(|(name, count)| Some((name.strip_prefix(LACKING_ON)?, *count)))

@@ -7,7 +7,9 @@ use super::run::{Anomaly, Check, ERASING, FaultResult, Results};
 use checker::Symptom;
 use checker::render::visible;
 use checker::sort::SharedSort;
+use checker::user_model::ACCUSED;
 use checker::verdict::{LOST, PERHAPS_LATE};
+use cluster::faults::Fault;
 use serde::{Deserialize, Deserializer};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -42,6 +44,9 @@ pub struct Signature {
     pub lost: u64,
     /// The same for the recent writes that the final reads lack, and that later reads might have shown.
     pub late: u64,
+    /// The operations that the anomalies of a model concern, since a model tells no loss from another mistake. In an item, the most that
+    /// it accepts.
+    pub operations: u64,
     /// The source file in which a node crashed.
     pub place: String,
     /// The message of a crash, the name of an assertion or the rule of a model, without its numbers. An item may quote a part.
@@ -68,6 +73,8 @@ struct Item {
     #[serde(default)]
     late: u64,
     #[serde(default)]
+    operations: u64,
+    #[serde(default)]
     place: String,
     #[serde(default)]
     logged: String,
@@ -93,6 +100,7 @@ impl From<Item> for Signature {
             symptom,
             lost,
             late,
+            operations,
             place,
             logged,
             faults,
@@ -109,6 +117,7 @@ impl From<Item> for Signature {
             symptom,
             lost,
             late,
+            operations,
             place,
             logged,
             faults,
@@ -129,6 +138,15 @@ pub fn fault_label(name: &str) -> &str {
         return label;
     }
     VICTIMS.iter().find_map(|victim| name.strip_suffix(victim)).unwrap_or(name)
+}
+
+fn milder_than(label: &str) -> &'static [Fault] {
+    label.parse().or_else(|_| format!("{label}-one").parse()).map_or(&[], Fault::milder)
+}
+
+/// Whether the fault with this label is the one with the label `other`, or has its whole effect.
+pub fn has_effect_of(label: &str, other: &str) -> bool {
+    label == other || milder_than(label).iter().any(|fault| fault_label(&fault.to_string()) == other)
 }
 
 fn read_labels<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<String>, D::Error> {
@@ -169,6 +187,18 @@ fn without_numbers(message: &str) -> String {
         words.map(|word| if word.contains(|letter: char| letter.is_ascii_digit()) { "*" } else { word });
     let words: Vec<&str> = words.skip_while(|word| *word == "*").take(LOGGED_WORDS_MAX).collect();
     visible(&words.join(" ")).to_string()
+}
+
+/// The largest number of things in a sentence, as in `17 acknowledged writes` or `17 of 40`. A model may name only examples of them.
+fn largest_count(sentence: &str) -> u64 {
+    let words: Vec<&str> = sentence.split([' ', ',', ':', ';']).filter(|word| !word.is_empty()).collect();
+    let is_plural = |word: &&str| word.len() > 3 && word.trim_end_matches('.').ends_with('s');
+    let count_at = |at: usize| {
+        let next = &words[at + 1..words.len().min(at + 3)];
+        let is_part = matches!(next, ["of", whole] if whole.trim_end_matches('.').parse::<u64>().is_ok());
+        if is_part || next.iter().any(is_plural) { words[at].parse().ok() } else { None }
+    };
+    (0..words.len()).filter_map(count_at).max().unwrap_or(0)
 }
 
 impl Results {
@@ -270,6 +300,7 @@ impl Signature {
                 .iter()
                 .fold(&**sentence, |text, end| text.split(end).next().unwrap_or(text));
             own.logged = without_numbers(clause.trim_end_matches('.'));
+            own.operations = check.counts.get(ACCUSED).copied().unwrap_or(0).max(largest_count(sentence));
         }
         let [from_s, to_s] = span_s.unwrap_or([0.0, f64::INFINITY]);
         let begun = || faults.iter().filter(|fault| fault.is_proved() && fault.act_s() <= to_s);
@@ -342,39 +373,45 @@ impl Signature {
             && has_rule
             && seen.lost <= self.lost
             && seen.late <= self.late.max(self.lost)
+            && seen.operations <= self.operations.max(LOST_MIN)
     }
 
-    /// Whether the run of `seen` had the faults that this one needs. An anomaly without faults would be a part of every other, so it is only
-    /// a part of itself.
-    fn has_its_faults_in(&self, seen: &Signature) -> bool {
+    /// Whether the run of `seen` had the faults that this one needs, where `stands_for` compares one of its faults with one of these. An
+    /// anomaly without faults would be a part of every other, so it is only a part of itself.
+    fn has_its_faults_in(&self, seen: &Signature, stands_for: fn(&str, &str) -> bool) -> bool {
         if !self.has_message() {
-            return self.faults.iter().all(|own| seen.follows(|fault| fault == own))
+            return self.faults.iter().all(|own| seen.follows(|fault| stands_for(fault, own)))
                 && self.faults.is_empty() == seen.faults.is_empty();
         }
         // It has no time, so its faults are those of a whole run. One of them was the cause, and any restart can stand for another.
         let restarts = |fault: &str| ERASING.iter().any(|family| fault.starts_with(family));
         let has_counterpart =
-            |own: &String| seen.follows(|fault| fault == own || restarts(fault) && restarts(own));
+            |own: &String| seen.follows(|fault| stands_for(fault, own) || restarts(fault) && restarts(own));
         self.faults.is_empty() || self.faults.iter().any(has_counterpart)
     }
 
-    /// Whether `seen` has this harm, these faults, settings and activities, and perhaps further ones.
-    pub fn covers(&self, seen: &Signature) -> bool {
+    /// Whether `seen` may be this bug in harsher circumstances: it has this harm and these activities, these faults or harsher ones, and
+    /// a value for each of these settings. An anomaly that needs less is never this bug.
+    pub fn may_explain(&self, seen: &Signature) -> bool {
+        let name = |setting: &String| setting.split('=').next().map(str::to_owned);
         self.has_harm_of(seen)
-            && self.has_its_faults_in(seen)
-            && self.settings.is_subset(&seen.settings)
+            && self.has_its_faults_in(seen, has_effect_of)
+            && self.settings.iter().all(|own| seen.settings.iter().any(|other| name(other) == name(own)))
             && self.activities.is_subset(&seen.activities)
     }
 
     /// The faults around `seen` that this item does not explain. They may have a bug of their own.
-    pub fn further_faults<'a>(&self, seen: &'a Signature) -> impl Iterator<Item = &'a String> {
+    fn further_faults<'a>(&self, seen: &'a Signature) -> impl Iterator<Item = &'a String> {
         let is_explained = |fault: &String| self.faults.contains(fault) || self.beside.contains(fault);
         seen.faults.iter().filter(move |fault| !self.has_message() && !is_explained(fault))
     }
 
     /// Whether this item accepts an anomaly of a run.
     pub fn accepts(&self, seen: &Signature) -> bool {
-        self.covers(seen) && self.further_faults(seen).next().is_none()
+        self.may_explain(seen)
+            && self.has_its_faults_in(seen, |fault, own| fault == own)
+            && self.settings.is_subset(&seen.settings)
+            && self.further_faults(seen).next().is_none()
     }
 
     /// Whether both are the same mistake under the same faults. A later search knows a finding by that.
@@ -388,7 +425,7 @@ impl Signature {
 
     /// Whether one bug could well cause both, although `seen` may be worse.
     pub fn resembles(&self, seen: &Signature) -> bool {
-        let shares_fault = self.faults.iter().any(|own| seen.follows(|fault| fault == own));
+        let shares_fault = self.faults.iter().any(|own| seen.follows(|fault| has_effect_of(fault, own)));
         self.is_same_mistake(seen) && (shares_fault || self.faults.is_empty() || self.has_message())
     }
 
@@ -398,9 +435,17 @@ impl Signature {
         Signature {
             lost: with_margin(self.lost),
             late: with_margin(self.late),
+            operations: with_margin(self.operations),
             earlier: BTreeSet::new(),
             ..self.clone()
         }
+    }
+
+    /// This harm, with the faults, settings and activities of a smaller run.
+    #[must_use]
+    pub fn with_needs_of(&self, small: &Signature) -> Signature {
+        let Signature { faults, settings, activities, .. } = small.clone();
+        Signature { faults, settings, activities, ..self.clone() }
     }
 
     /// The items, without those for which another one stands.
@@ -410,9 +455,9 @@ impl Signature {
     ) -> Vec<Signature> {
         items.shared_sort_by_key(|item| {
             (
-                item.faults.len(),
+                item.harshness(),
                 item.settings.len() + item.activities.len(),
-                Reverse((item.symptom, item.lost, item.late)),
+                Reverse((item.symptom, item.lost, item.late, item.operations)),
             )
         });
         let mut kept: Vec<Signature> = Vec::new();
@@ -423,6 +468,11 @@ impl Signature {
         }
         kept.shared_sort_by_key(|item| Reverse(item.symptom));
         kept
+    }
+
+    /// Less for fewer and milder faults.
+    pub fn harshness(&self) -> (usize, usize) {
+        (self.faults.len(), self.faults.iter().map(|label| milder_than(label).len()).sum())
     }
 
     /// The symptom, or else the kind.
@@ -455,6 +505,7 @@ impl fmt::Display for Signature {
             symptom,
             lost,
             late,
+            operations,
             place,
             logged,
             faults,
@@ -468,7 +519,7 @@ impl fmt::Display for Signature {
         if let Some(symptom) = symptom {
             write!(f, ", symptom = \"{symptom}\"")?;
         }
-        for (key, count) in [("lost", lost), ("late", late)] {
+        for (key, count) in [("lost", lost), ("late", late), ("operations", operations)] {
             if *count > 0 {
                 write!(f, ", {key} = {count}")?;
             }

@@ -209,17 +209,6 @@ fn broken_promise_is_an_anomaly_unless_something_explains_it() {
 }
 
 #[test]
-fn known_bug_of_etcd_is_an_anomaly_with_a_name() {
-    let mut run = Run::sound();
-    run.family = "pause";
-    run.checked = Some(Conclusion::Anomaly);
-    run.terms().store.is_etcd = true;
-    let results = run.judged();
-    assert_eq!(results.verdict, Conclusion::Anomaly);
-    assert!(results.notes.iter().any(|note| note.contains("etcd/16822")), "{results:?}");
-}
-
-#[test]
 fn unmet_promise_rules_out_valid_but_hides_no_anomaly() {
     let mut run = Run::sound();
     run.terms().unmet_promise = Some("partition left out".to_owned());

@@ -159,3 +159,50 @@ fn shrinking_does_not_trade_a_loss_for_a_stale_read() {
         [true, true, false]
     );
 }
+
+/// An anomaly of a model's function `judge`, whose anomalies name so many operations.
+fn of_model(sentence: &str, named: u64) -> Signature {
+    let anomaly = Anomaly { kind: "wrong-answer".into(), sentence: sentence.into(), ..Anomaly::default() };
+    let mut results = run(vec![anomaly], "kill-one", &[(checker::user_model::ACCUSED, named)]);
+    results.checks[0].name = "judge".into();
+    results.signatures().remove(0)
+}
+
+#[test]
+fn item_holds_the_rule_of_a_model() {
+    let item =
+        printed(&of_model("Key 7 has lost its value 12. It was written twice (at 2.5 s, n1 killed)", 2));
+    assert_eq!(item.logged, "Key * has lost its value *");
+    assert!(item.accepts(&of_model("Key 431 has lost its value 9 (at 8.1 s, no fault active)", 2)));
+    assert!(!item.accepts(&of_model("Key 7 has the value 12, which no holder had written.", 2)));
+}
+
+#[test]
+fn item_of_a_model_accepts_no_larger_harm() {
+    let item = printed(&of_model("5 acknowledged writes are missing", 2));
+    assert_eq!(item.operations, 20);
+    for (count, named, is_accepted) in [(20, 2, true), (21, 2, false), (1, 21, false)] {
+        let seen = of_model(&format!("{count} acknowledged writes are missing"), named);
+        assert_eq!(item.accepts(&seen), is_accepted, "{count} {named}");
+    }
+    assert_eq!(of_model("the store lost 27 of 124.", 1).operations, 27);
+}
+
+#[test]
+fn item_may_explain_only_an_anomaly_that_had_at_least_its_needs() {
+    let item = |faults: &str, settings: &str| {
+        Signature::parse(&format!("{{ anomaly = 'x', faults = [{faults}], settings = [{settings}] }}"))
+            .unwrap()
+    };
+    for (own, seen, expected) in [
+        (item("'kill'", ""), item("'disk-power-loss-all', 'pause'", "'A=1'"), true),
+        (item("'partition'", ""), item("'pause'", ""), true),
+        (item("'kill'", "'A=1'"), item("'kill'", "'A=2'"), true),
+        (item("'disk-power-loss'", ""), item("'kill'", ""), false),
+        (item("'kill-all'", ""), item("'kill'", ""), false),
+        (item("'kill'", ""), item("'partition'", ""), false),
+        (item("'kill'", "'A=1'"), item("'kill'", "'B=1'"), false),
+    ] {
+        assert_eq!([own.may_explain(&seen), own.accepts(&seen)], [expected, false], "{own} {seen}");
+    }
+}

@@ -12,7 +12,6 @@ pub struct Findings {
     pub finding: Vec<ListedFinding>,
     /// These show too seldom for `assay gallery`, so they have no run.
     pub rare: Vec<ListedFinding>,
-    pub rare_crash: Vec<RareCrash>,
 }
 
 impl Findings {
@@ -39,6 +38,8 @@ pub struct ListedFinding {
     pub shown_by: Vec<String>,
     /// A finding without it is never recognised.
     pub evidence: Option<Evidence>,
+    /// The workload whose data the bug damages. Once it has shown, it explains each further anomaly of that workload.
+    pub(crate) damages: Option<String>,
     /// In the user's file: the link to the ticket of a bug, and the cases that do not fail a gate meanwhile.
     pub(crate) ticket: String,
     pub(crate) accepts: Vec<Signature>,
@@ -82,13 +83,6 @@ pub enum Kind {
     New,
 }
 
-/// A bug that the controls have too. It is neither a find nor a false alarm.
-#[derive(Clone, Debug, Deserialize)]
-pub struct RareCrash {
-    pub issue: u32,
-    pub logged: String,
-}
-
 /// All conditions must hold.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
@@ -101,6 +95,8 @@ pub struct Evidence {
     pub faults: Vec<String>,
     /// The longest time from the end of that fault to this operation, in seconds.
     pub(crate) within_s: Option<f64>,
+    /// That fault hit the leader.
+    pub(crate) on_leader: bool,
     /// The anomaly quotes this text.
     pub logged: String,
     /// The log of a node has this text.
@@ -120,6 +116,10 @@ pub struct Evidence {
 impl Evidence {
     /// Whether it has a mark of the bug itself, without which it names no finding. Any bug of the store may need the same settings, faults and requests.
     pub(crate) fn is_specific(&self) -> bool {
-        !self.logged.is_empty() || self.in_logs.is_some() || self.refused.is_some() || self.vanished
+        !self.logged.is_empty()
+            || self.in_logs.is_some()
+            || self.refused.is_some()
+            || self.vanished
+            || self.on_leader
     }
 }

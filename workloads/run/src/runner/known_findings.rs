@@ -1,9 +1,9 @@
-//! Recognises the catalogued findings of a ready store by their evidence. The kind of an anomaly says little, since a broken adapter causes
+//! Recognises the catalogued findings of etcd and the ready stores by their evidence. The kind of an anomaly says little, since a broken adapter causes
 //! the same kinds.
 
 use super::marks::has_marks;
-use crate::ready_stores::Entry;
 use crate::ready_stores::findings::{Evidence, Findings, ListedFinding};
+use crate::ready_stores::{ETCD_FINDINGS, Entry};
 use checker::history::{Operation, Outcome};
 use checker::{History, Symptom};
 use judge::{Anomaly, Fact, FaultResult, ONLINE, Results, Signature, fault_label};
@@ -19,6 +19,8 @@ const BUILD: [&str; 3] = ["VERSION", "SUITE", "PROGRAMS"];
 struct Case<'a> {
     anomaly: &'a Anomaly,
     signature: Signature,
+    /// Empty for an anomaly of the run as a whole.
+    workload: &'a str,
     /// All of its workload.
     operations: &'a [Operation],
     results: &'a Results,
@@ -30,6 +32,13 @@ struct Case<'a> {
 pub(super) fn recognise(store: &Entry, folder: &Path, results: &mut Results) {
     let is_same_build = has_default_build(store, results);
     state(&Findings::parse(store.findings), &format!("{}/", store.name), is_same_build, folder, results);
+}
+
+/// The same for etcd, whose catalogue spans its releases.
+pub(super) fn recognise_of_etcd(folder: &Path, results: &mut Results) {
+    if results.anomalies().next().is_some() {
+        state(&Findings::parse(ETCD_FINDINGS), "etcd/", true, folder, results);
+    }
 }
 
 /// The same for the catalogue of the user's own store, which describes today's build.
@@ -62,13 +71,34 @@ pub(super) fn settings(results: &Results) -> impl Iterator<Item = &String> {
     })
 }
 
-/// Returns the name of each finding.
+/// The first anomaly of the run in `folder` that fits this finding, as its kind and its sentence.
+pub fn anomaly_of(known: &ListedFinding, folder: &Path, results: &Results) -> Option<String> {
+    let describe = |case: &Case<'_>| {
+        case.fits(known).then(|| format!("{}: {}", case.anomaly.kind, case.anomaly.sentence))
+    };
+    map_cases(folder, results, describe)?.into_iter().flatten().next()
+}
+
+/// Returns the name of each finding; `None` if an anomaly fits none.
 fn explain(catalogue: &Findings, folder: &Path, results: &Results) -> Option<BTreeSet<String>> {
-    let Findings { finding, rare, .. } = catalogue;
-    let of_workloads = results.workloads.iter().map(|workload| (&workload.checks, Some(&workload.history)));
-    let mut names = BTreeSet::new();
+    let all = catalogue.finding.iter().chain(&catalogue.rare);
+    let specific = all.filter(|known| known.evidence.as_ref().is_some_and(Evidence::is_specific));
+    let recognise =
+        |case: &Case<'_>| (case.workload.to_owned(), specific.clone().find(|known| case.fits(known)));
+    let recognised = map_cases(folder, results, recognise)?;
+    let shown = || recognised.iter().filter_map(|(_, known)| *known);
+    let is_damaged = |workload: &String| shown().any(|known| known.damages.as_ref() == Some(workload));
+    let are_all_explained =
+        recognised.iter().all(|(workload, known)| known.is_some() || is_damaged(workload));
+    are_all_explained.then(|| shown().map(|known| known.name.clone()).collect())
+}
+
+/// Applies `judge` to each anomaly, with one history in memory at a time. `None` if a history cannot be read.
+fn map_cases<T>(folder: &Path, results: &Results, judge: impl Fn(&Case<'_>) -> T) -> Option<Vec<T>> {
+    let of_workloads = results.workloads.iter().map(|one| (&*one.name, &one.checks, Some(&one.history)));
+    let mut judged = Vec::new();
     let mut signatures = results.signatures().into_iter();
-    for (checks, history) in of_workloads.chain([(&results.checks, None)]) {
+    for (workload, checks, history) in of_workloads.chain([("", &results.checks, None)]) {
         let anomalies = checks.iter().flat_map(|check| check.anomalies.iter().map(move |one| (check, one)));
         let mut failed: Vec<_> = anomalies.zip(&mut signatures).collect();
         if failed.is_empty() {
@@ -81,11 +111,10 @@ fn explain(catalogue: &Findings, folder: &Path, results: &Results) -> Option<BTr
         let history = history.map(|file| History::load(&folder.join(file))).transpose().ok()?;
         let operations = history.as_ref().map_or(&[][..], History::operations);
         for ((_, anomaly), signature) in failed {
-            let case = Case { anomaly, signature, operations, results, folder };
-            names.insert(finding.iter().chain(rare).find(|known| case.shows(known))?.name.clone());
+            judged.push(judge(&Case { anomaly, signature, workload, operations, results, folder }));
         }
     }
-    Some(names)
+    Some(judged)
 }
 
 impl Case<'_> {
@@ -93,8 +122,9 @@ impl Case<'_> {
         self.anomaly.operations.iter().filter_map(|id| self.operations.get(*id as usize))
     }
 
-    fn shows(&self, known: &ListedFinding) -> bool {
-        let Some(evidence) = &known.evidence else { return false };
+    /// A finding without kinds has any kind.
+    fn fits(&self, known: &ListedFinding) -> bool {
+        let evidence = &known.evidence.clone().unwrap_or_default();
         let Evidence {
             symptom, settings, faults, within_s, in_logs, request, refused, absent, vanished, ..
         } = evidence;
@@ -106,8 +136,13 @@ impl Case<'_> {
         let lost = if symptom.is_none_or(|symptom| symptom == Symptom::LostWrite) { u64::MAX } else { 0 };
         let listed =
             Signature { symptom: symptom.or(self.signature.symptom), lost, ..self.signature.clone() };
-        evidence.is_specific()
-            && known.shown_by.contains(&self.signature.anomaly)
+        let hit_leader = |fault: &FaultResult| {
+            is_cause(fault.label())
+                && fault.value["nodes"].as_array().is_some_and(|nodes| nodes.contains(&fault.value["leader"]))
+                && self.follows(fault, f64::INFINITY)
+        };
+        (known.shown_by.is_empty() || known.shown_by.contains(&self.signature.anomaly))
+            && (!evidence.on_leader || self.results.faults.iter().any(hit_leader))
             && listed.has_harm_of(&self.signature)
             && (settings.is_empty() || settings.iter().any(|setting| self.has_setting(setting)))
             && (faults.is_empty() || self.signature.follows(is_cause))
@@ -308,6 +343,56 @@ mod tests {
             results.add_check(Check { anomalies: vec![anomaly], ..Check::default() });
             recognise_own(&Findings::parse(text), Path::new("."), &mut results);
             assert_eq!(results.facts.len(), count, "{symptom}");
+        }
+    }
+
+    #[test]
+    fn bug_of_etcd_needs_its_own_evidence_and_must_explain_everything() {
+        const FAILED: (&str, &str) =
+            ("failed-op-observed", "etcdserver: mvcc: required revision has been compacted");
+        const OTHER: (&str, &str) = ("failed-op-observed", "no leader");
+        const EARLY: (&str, &str) = ("lease-expired-early", "");
+        const PANIC: (&str, &str) = ("crash", "range failed to find revision pair");
+        let folder = tempfile::tempdir().unwrap();
+        let header =
+            json!({"v": 1, "seed": 1, "scenario": "s", "system": "s", "nodes": 1, "clock": "monotonic_ns"});
+        fs::write(folder.path().join("h"), format!("{header}\n")).unwrap();
+        let checks = |found: &[(&str, &str)]| {
+            let anomaly = |(kind, text): &(&str, &str)| Anomaly {
+                kind: (*kind).into(),
+                text: (*text).into(),
+                ..Anomaly::default()
+            };
+            vec![Check { anomalies: found.iter().map(anomaly).collect(), ..Check::default() }]
+        };
+        let workload = |name: &str, found| WorkloadResult {
+            name: name.into(),
+            history: "h".into(),
+            checks: checks(found),
+            ..WorkloadResult::default()
+        };
+        for (of_kv, of_lease, of_run, paused, name) in [
+            (&[FAILED, OTHER][..], &[][..], &[][..], "n1", Some("etcd/18667")),
+            (&[OTHER], &[], &[], "n1", None),
+            (&[FAILED], &[OTHER], &[], "n1", None),
+            (&[OTHER], &[], &[PANIC], "n1", Some("etcd/22376")),
+            (&[], &[], &[PANIC, ("crash", "out of range")], "n1", None),
+            (&[], &[EARLY], &[], "n1", Some("etcd/16822")),
+            (&[], &[EARLY], &[], "n2", None),
+        ] {
+            let value = json!({"fault": "pause-one", "leader": "n1", "nodes": [paused]});
+            let mut results = Results {
+                workloads: vec![workload("kv", of_kv), workload("lease", of_lease)],
+                checks: checks(of_run),
+                faults: vec![FaultResult { value, proof: "seen".into(), ..FaultResult::default() }],
+                ..Results::default()
+            };
+            recognise_of_etcd(folder.path(), &mut results);
+            assert_eq!(
+                results.facts.pop(),
+                name.map(|name| Fact::Known { name: name.into() }),
+                "{results:?}"
+            );
         }
     }
 

@@ -6,7 +6,7 @@ use checker::watch::{Change, EventKind, Watch, WatchOutcome, WatchRequest};
 use judge::Anomaly;
 
 /// Checks the part of the evidence that does not depend on the run's settings and faults. `all` are the operations of the anomaly's workload.
-pub fn has_marks(evidence: &Evidence, anomaly: &Anomaly, all: &[Operation]) -> bool {
+pub(super) fn has_marks(evidence: &Evidence, anomaly: &Anomaly, all: &[Operation]) -> bool {
     let witness = || anomaly.operations.iter().filter_map(|id| all.get(*id as usize));
     let skips_compacted_deletion = |watch| {
         let mut skipped = witness().filter_map(|write| skipped_first_deletion(watch, write));

@@ -145,9 +145,16 @@ impl OwnFindings {
                 return entry.lapse(&self.today);
             }
             let name = &entry.name;
+            if (Signature { settings: BTreeSet::new(), ..item.clone() }).accepts(seen) {
+                let lacking: Vec<&str> = item.settings.difference(&seen.settings).map(String::as_str).collect();
+                let lacking = lacking.join(" and ");
+                return Some(format!("The entry {name:?} demands {lacking}. If this is the same bug, take that out of its `settings`."));
+            }
             let with_any_loss = Signature { lost: u64::MAX, ..item.clone() };
             let harm = if with_any_loss.accepts(seen) {
                 format!("no loss of {} writes", seen.lost.max(seen.late))
+            } else if (Signature { operations: u64::MAX, ..item.clone() }).accepts(seen) {
+                format!("no anomalies of {} operations", seen.operations)
             } else {
                 let symptom = seen.symptom?;
                 if !(Signature { symptom: Some(symptom), ..with_any_loss }).accepts(seen) {

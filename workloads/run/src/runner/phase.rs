@@ -153,7 +153,12 @@ impl Phases<'_> {
         let mut waits = harness::Waits::default();
         waits.for_data = true;
         waits.for_service = self.spec.must_recover && self.spec.final_reads.is_none();
+        let is_watched = self.spec.is_round && self.spec.schedule.is_none();
+        let marker = is_watched.then(|| self.spec.out.join(wind_up::WAITED));
         waits.show = Some(Arc::new(move |Waiting { lack, left }| {
+            if let Some(Err(error)) = marker.as_ref().map(fs::File::create) {
+                tracing::warn!(%error, "the search does not learn of this wait");
+            }
             progress.update(format!(
                 "waiting up to {} s more, unless the store makes progress: {}",
                 left.as_secs(),

@@ -29,7 +29,7 @@ pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel
             write_early(&spec.out, early);
         }
     }
-    judge.conclude(results);
+    conclude(judge, observed, &spec.out, results);
     steps::write_misses(observed, &results.faults, &spec.out);
     state_caveats(spec, results);
     spec.ready_store.into_iter().for_each(|store| known_findings::recognise(store, &spec.out, results));
@@ -61,8 +61,15 @@ pub fn judge_folder(
         });
     }
     let mut results = Results::default();
-    judge.conclude(&mut results);
+    conclude(judge, observed, folder, &mut results);
     results
+}
+
+fn conclude(judge: Judge<'_>, observed: &Observations, folder: &Path, results: &mut Results) {
+    judge.conclude(results);
+    if observed.terms.store.is_etcd {
+        known_findings::recognise_of_etcd(folder, results);
+    }
 }
 
 fn examine(

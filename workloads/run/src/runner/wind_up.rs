@@ -9,6 +9,8 @@ use tokio::time::{Instant, sleep};
 
 /// The search creates this file in the folder of a round whose time is over.
 pub(crate) const WIND_UP: &str = ".wind-up";
+/// A round creates this file once it has had to wait for its store after healing.
+pub(crate) const WAITED: &str = ".waited";
 const POLL: Duration = Duration::from_millis(250);
 /// The pause between two checks of the answers: at least this, and so many times the duration of the last check.
 const CHECK_PAUSE_MIN: Duration = Duration::from_secs(2);

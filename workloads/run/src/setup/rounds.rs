@@ -123,8 +123,6 @@ impl Workload {
 #[derive(Clone, Copy, Debug)]
 pub struct Draw<'a> {
     pub seed: u64,
-    /// A seed has several rounds of one workload, so that a search can choose among them.
-    pub candidate: u64,
     /// With each step, faults are rarer and the load is longer.
     pub ease: u32,
     /// Maximum time of the load, before it is eased.
@@ -135,7 +133,7 @@ pub struct Draw<'a> {
 
 impl Draw<'_> {
     pub fn of(seed: u64) -> Draw<'static> {
-        Draw { seed, candidate: 0, ease: 0, longest: Duration::MAX, due: &[] }
+        Draw { seed, ease: 0, longest: Duration::MAX, due: &[] }
     }
 }
 
@@ -202,8 +200,8 @@ pub fn drawn_load(round: &Request, workload: &Workload, run: &mut Request) {
 }
 
 impl Space {
-    pub fn allows(&self, fault: &str) -> bool {
-        self.faults.contains(fault.parse().expect("it is in the catalogue"))
+    pub fn allows(&self, fault: Fault) -> bool {
+        self.faults.contains(fault)
     }
 
     /// At most the rate that the store has been seen to serve.
@@ -275,9 +273,9 @@ impl Space {
     }
 
     /// The request of a round.
-    pub fn draw(&self, user: &Request, Draw { seed, candidate, ease, longest, due }: Draw<'_>) -> Request {
+    pub fn draw(&self, user: &Request, Draw { seed, ease, longest, due }: Draw<'_>) -> Request {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(STREAM + candidate);
+        rng.set_stream(STREAM);
         // In turn, so that a short search has each.
         let workload = &self.workloads[(seed % self.workloads.len() as u64) as usize];
         let mut size = self.sizes.choose(rng).copied();

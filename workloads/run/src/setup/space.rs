@@ -10,7 +10,7 @@ use crate::setup::promise;
 use crate::setup::rounds::{Choice, Space};
 use crate::trial::Width;
 use cluster::Lack;
-use cluster::faults::{DiskTrouble, Effect, Family, Fault, FaultSet};
+use cluster::faults::{Effect, Family, Fault, FaultSet};
 use cluster::testbed::Need;
 use external::SystemFile;
 use std::collections::BTreeSet;
@@ -21,7 +21,6 @@ const GAPS_OF_SERVERS: [u64; 3] = [600, 1200, 2500];
 const DEADLINES_MS: [u64; 3] = [500, 1000, 3000];
 const NO_VARIABLES: &str = "--vary is for the variables of a --program, a --system-file or a ready store";
 const OVERLAP_MAX: usize = 3;
-const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
 const WITHOUT: &str = "left out by --without";
 /// Memory of a node that does not state its need, and of the harness.
 const PROCESS_BYTES: u64 = 100 << 20;
@@ -191,9 +190,9 @@ fn add_faults(
     };
     space.virtual_faults = lacking.iter().filter(needs_virtual_time).map(|(fault, _)| *fault).collect();
     // A node with a full disk may crash, so the store must survive a kill. The flag --faults says exactly what the user wants.
-    space.may_fill_disk = possible.contains(FULL_DISK)
-        && space.allows("kill-one")
-        && (request.faults.names.is_none() || promised.contains(FULL_DISK));
+    space.may_fill_disk = possible.contains(Fault::FULL_DISK)
+        && space.allows(Fault::KILL)
+        && (request.faults.names.is_none() || promised.contains(Fault::FULL_DISK));
     if space.overlap_max == 1 && space.faults.families().len() > 1 {
         space.leave_out(
             "simultaneous faults",
@@ -242,7 +241,8 @@ fn add_faults(
     let lacking =
         lacking.map(|(fault, lack)| (*fault, explain(request, tested, *fault, lack))).collect::<Vec<_>>();
     let lacking = lacking.iter().map(|(fault, why)| (*fault, why.as_str()));
-    let is_tested = |fault: Fault| promised.contains(fault) || fault == FULL_DISK && space.may_fill_disk;
+    let is_tested =
+        |fault: Fault| promised.contains(fault) || fault == Fault::FULL_DISK && space.may_fill_disk;
     let unpromised = possible.iter().filter(|fault| !is_tested(*fault));
     let left_out: Vec<(Fault, &str)> = unpromised.map(|fault| (fault, beyond)).chain(lacking).collect();
     let is_whole = |family: Family, why| {
@@ -270,13 +270,18 @@ fn remove_faults(names: &str, tested: &dyn StoreKind, space: &mut Space) -> Resu
     let is_of_named_family =
         |fault: &Fault| names.split(',').any(|name| name.trim() == fault.family().to_string());
     unwanted.extend(
-        space.faults.iter().chain(space.virtual_faults.iter()).chain([FULL_DISK]).filter(is_of_named_family),
+        space
+            .faults
+            .iter()
+            .chain(space.virtual_faults.iter())
+            .chain([Fault::FULL_DISK])
+            .filter(is_of_named_family),
     );
     space.remove_faults(|fault| unwanted.contains(&fault), WITHOUT);
     space.virtual_faults = space.virtual_faults.iter().filter(|fault| !unwanted.contains(fault)).collect();
-    if space.may_fill_disk && (unwanted.contains(&FULL_DISK) || !space.allows("kill-one")) {
+    if space.may_fill_disk && (unwanted.contains(&Fault::FULL_DISK) || !space.allows(Fault::KILL)) {
         space.may_fill_disk = false;
-        space.leave_out(FULL_DISK, WITHOUT);
+        space.leave_out(Fault::FULL_DISK, WITHOUT);
     }
     space.named_faults.retain(|_, named| !named.iter().all(|fault| unwanted.contains(&fault)));
     Ok(())

@@ -8,7 +8,7 @@ use crate::code_reach::Probes;
 use crate::failure::{Failure, USAGE};
 use crate::folder::RunFolder;
 use crate::request::Request;
-use crate::runner::WIND_UP;
+use crate::runner::{WAITED, WIND_UP};
 use cluster::faults::PlanFile;
 use cluster::netns;
 use judge::Results;
@@ -173,6 +173,9 @@ impl Child {
         if self.is_wound_up {
             let _ = fs::remove_file(self.out.join(WIND_UP));
         }
+        if !self.is_interrupted {
+            let _ = fs::remove_file(self.out.join(WAITED));
+        }
         // The results of a failed start say less than its exit status: the user must mend the request.
         let is_refused = status.code() == Some(USAGE.into());
         let results = if is_refused {
@@ -199,6 +202,11 @@ impl Child {
 /// Whether the cluster of a run is up. The run writes its plan then.
 pub fn has_started(out: &Path) -> bool {
     out.join(PlanFile::NAME).exists()
+}
+
+/// Whether a round that is still running, or was interrupted, has had to wait for its store after healing.
+pub fn has_waited(out: &Path) -> bool {
+    out.join(WAITED).exists()
 }
 
 /// `with_extension` would cut names with dots, such as versions.

@@ -13,7 +13,7 @@ use crate::failure::Failure;
 use crate::request::Request;
 use crate::runner::Stop;
 use child::{Child, THIS_PROGRAM};
-pub use child::{SUBCOMMAND, end_with_this_thread, has_started, remove};
+pub use child::{SUBCOMMAND, end_with_this_thread, has_started, has_waited, remove};
 use cpu::Processes;
 pub use interruption::{GRACE, Interruption};
 use machine::Machine;
@@ -77,6 +77,8 @@ pub struct Pool<T> {
     stop: Stop,
     shows_progress: bool,
     end: Option<Instant>,
+    /// The further time of the runs that wait for their store.
+    patience: Duration,
     wind_up: Option<Instant>,
     may_wind_up: fn(&T) -> bool,
 }
@@ -93,6 +95,7 @@ impl<T> Pool<T> {
             stop: stop.clone(),
             shows_progress: false,
             end: None,
+            patience: Duration::ZERO,
             wind_up: None,
             may_wind_up: |_| false,
         }
@@ -108,6 +111,11 @@ impl<T> Pool<T> {
     /// From this time on, the pool behaves as after a stop.
     pub fn end_at(&mut self, end: Instant) {
         self.end = Some(end);
+    }
+
+    /// Lets the rounds that [wait for their store](has_waited) go on for so long after the end, since such a wait may become a finding.
+    pub fn spare_waiting_rounds(&mut self, patience: Duration) {
+        self.patience = patience;
     }
 
     /// Lets some runs of a search reach a verdict after their time limit: they end their faults and their load, and go on to their final
@@ -232,7 +240,10 @@ impl<T> Pool<T> {
 
     fn enforce_limits(&mut self, is_stopped: bool) {
         let must_interrupt = self.must_interrupt();
+        let is_patient = !self.stop.is_stopped() && self.end.is_some_and(|end| end.elapsed() < self.patience);
         for (child, order) in &mut self.running {
+            let must_interrupt =
+                must_interrupt && !(is_patient && order.as_ref().is_some_and(|order| has_waited(&order.out)));
             let Some(Order { request, limit, tag, .. }) =
                 (if must_interrupt { None } else { order.as_ref() })
             else {

@@ -193,17 +193,6 @@ pub(crate) struct Act {
     pub(crate) late: Late,
 }
 
-/// A field of an act.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Part {
-    Company(Company),
-    Mishap(Mishap),
-    Takeover(Takeover),
-    Work(Work),
-    Stop(Stop),
-    Late(Late),
-}
-
 impl Act {
     pub(crate) fn new(side: Side, company: Company, work: Work) -> Act {
         Act { side, company, work, ..Act::default() }
@@ -223,27 +212,5 @@ impl Act {
 
     pub(crate) fn releasing(self, late: Late) -> Act {
         Act { late, ..self }
-    }
-
-    pub(crate) fn set(&mut self, part: Part) {
-        match part {
-            Part::Company(company) => self.company = company,
-            Part::Mishap(mishap) => self.mishap = mishap,
-            Part::Takeover(takeover) => self.takeover = takeover,
-            Part::Work(work) => self.work = work,
-            Part::Stop(stop) => self.stop = stop,
-            Part::Late(late) => self.late = late,
-        }
-    }
-
-    pub(crate) fn parts(&self) -> [Part; 6] {
-        [
-            Part::Company(self.company),
-            Part::Mishap(self.mishap),
-            Part::Takeover(self.takeover),
-            Part::Work(self.work),
-            Part::Stop(self.stop.clone()),
-            Part::Late(self.late),
-        ]
     }
 }

@@ -11,5 +11,5 @@ mod write;
 
 pub(super) use act::{Act, Company, Direction, Late, Messages, Mishap, Side, Stop, Takeover, Victim, Work};
 pub(super) use stage::Stage;
-pub(super) use vary::Variations;
+pub(super) use vary::vary;
 pub(super) use write::steps;

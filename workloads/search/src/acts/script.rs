@@ -2,6 +2,7 @@
 
 use super::stage::Stage;
 use crate::episodes::Episode;
+use cluster::faults::{Family, Fault, Shape};
 use cluster::testbed::gate::Handling;
 use harness::scenario::{Break, Step};
 use std::collections::VecDeque;
@@ -62,9 +63,9 @@ impl<'a> Script<'a> {
     }
 
     /// Prepares for a step with this fault of the catalogue.
-    pub(super) fn admit(&mut self, fault: &str) -> Written {
-        let of_messages = fault.starts_with("message-");
-        let in_force = self.faults_in_force(fault.starts_with("partition-") || of_messages);
+    pub(super) fn admit(&mut self, fault: Fault) -> Written {
+        let of_messages = fault.family() == Family::Message;
+        let in_force = self.faults_in_force(fault.family() == Family::Partition || of_messages);
         let is_beyond = if self.may_overlap() {
             !of_messages && in_force >= self.stage.space.overlap_max
         } else {
@@ -121,7 +122,7 @@ impl<'a> Script<'a> {
         }
         if let Some([from, to]) = spared {
             // A cut of this link would also stop the held bytes when they are released.
-            self.admit("partition-bridge")?;
+            self.admit(Fault::Partition(Shape::Bridge))?;
             self.step(Break::cut(nodes.clone(), vec![format!("!{from}"), format!("!{to}")]).named(CUT));
             self.step(Break::intercept(Handling::Hold, None, &*to, &*from).named(MUTED).optional());
             self.is_cut_by_links = true;
@@ -129,7 +130,7 @@ impl<'a> Script<'a> {
             if self.stage.members.len() < 3 {
                 return Err(BeyondPromise);
             }
-            self.admit(if nodes.len() > 1 { "partition-minority" } else { "partition-one" })?;
+            self.admit(if nodes.len() > 1 { Fault::Partition(Shape::Minority) } else { Fault::PARTITION })?;
             self.step(Break::isolate(nodes.clone()).named(CUT));
         }
         self.isolated = nodes;
@@ -142,7 +143,7 @@ impl<'a> Script<'a> {
 
     pub(super) fn pause(&mut self, node: &str) -> Written {
         if !self.has_paused(node) {
-            self.admit("pause-one")?;
+            self.admit(Fault::PAUSE)?;
             self.step(Break::pause(node));
             self.paused.push(node.to_owned());
         }
@@ -163,7 +164,7 @@ impl<'a> Script<'a> {
     /// Kills a node, which stays down until [`Script::start`].
     pub(super) fn take_down(&mut self, node: &str) -> Written {
         if !self.is_down {
-            self.admit("kill-one")?;
+            self.admit(Fault::KILL)?;
             self.step(Break::kill(node).named(DOWN));
             self.is_down = true;
         }
@@ -180,13 +181,17 @@ impl<'a> Script<'a> {
 
     /// Holds the bytes of one link of a server until one [`Script::release`].
     pub(super) fn hold_link(&mut self, from: &str, to: &str) -> Written {
-        self.keep("partition-one-way", vec![Break::intercept(Handling::Hold, None, from, to)], true)?;
+        self.keep(
+            Fault::Partition(Shape::OneWay),
+            vec![Break::intercept(Handling::Hold, None, from, to)],
+            true,
+        )?;
         self.held_link = Some([from, to].map(String::from));
         Ok(())
     }
 
     /// Adds steps that keep messages until one [`Script::release`].
-    pub(super) fn keep(&mut self, fault: &str, steps: Vec<Break>, is_obstacle: bool) -> Written {
+    pub(super) fn keep(&mut self, fault: Fault, steps: Vec<Break>, is_obstacle: bool) -> Written {
         self.admit(fault)?;
         self.labels += 1;
         let label = format!("late{}", self.labels);

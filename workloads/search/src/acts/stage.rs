@@ -5,7 +5,7 @@ use crate::calibration::{Cause, Causes};
 use crate::election::Election;
 use crate::message_profile::MessageProfile;
 use crate::point::Point;
-use cluster::faults::{Family, Fault};
+use cluster::faults::{Family, Fault, Shape};
 use harness::scenario::{Nodes, Request};
 use run::setup::rounds::Space;
 use std::collections::BTreeSet;
@@ -23,8 +23,6 @@ const ELECTION_GUESS: Duration = Duration::from_secs(4);
 
 pub(crate) struct Stage<'a> {
     pub(crate) space: &'a Space,
-    /// The names of its faults. A round asks for them for each of thousands of situations.
-    pub(crate) promised: BTreeSet<String>,
     pub(crate) election: Option<&'a Election>,
     pub(crate) causes: &'a Causes,
     /// The types of a program's messages.
@@ -47,7 +45,6 @@ impl<'a> Stage<'a> {
     ) -> Stage<'a> {
         Stage {
             space,
-            promised: space.faults.names().into_iter().collect(),
             election: profile.election.as_ref(),
             causes: &profile.causes,
             message_types: &profile.message_types,
@@ -58,8 +55,8 @@ impl<'a> Stage<'a> {
         }
     }
 
-    pub(crate) fn allows(&self, fault: &str) -> bool {
-        self.promised.contains(fault)
+    pub(crate) fn allows(&self, fault: Fault) -> bool {
+        self.space.allows(fault)
     }
 
     pub(crate) fn has_leader(&self) -> bool {
@@ -71,17 +68,21 @@ impl<'a> Stage<'a> {
         self.members.len() >= 3
             && self.has_failover
             && self.space.overlap_max > 1
-            && self.allows("partition-one")
+            && self.allows(Fault::PARTITION)
     }
 
     /// The number of nodes on each side.
     pub(crate) fn minority(&self) -> usize {
-        if self.allows("partition-minority") { (self.members.len().saturating_sub(1) / 2).max(1) } else { 1 }
+        if self.allows(Fault::Partition(Shape::Minority)) {
+            (self.members.len().saturating_sub(1) / 2).max(1)
+        } else {
+            1
+        }
     }
 
     /// The harshest crash that the store must survive.
     pub(crate) fn crash(&self, victim: Victim) -> Mishap {
-        let power_loss = if victim == Victim::All { "disk-power-loss-all" } else { "disk-power-loss" };
+        let power_loss = if victim == Victim::All { Fault::POWER_LOSS_ALL } else { Fault::POWER_LOSS };
         if self.allows(power_loss) { Mishap::PowerLoss(victim) } else { Mishap::Restart(victim) }
     }
 

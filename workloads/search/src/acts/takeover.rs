@@ -22,8 +22,9 @@ impl Writer<'_> {
     }
 
     pub(super) fn possible_takeover(&self, act: &Act) -> Takeover {
-        let can_force =
-            self.stage.election.is_some() && self.stage.allows("message-drop") && self.script.may_overlap();
+        let can_force = self.stage.election.is_some()
+            && self.stage.allows(Handling::Drop.fault())
+            && self.script.may_overlap();
         match act.takeover {
             _ if !self.stage.has_leader() => Takeover::None,
             _ if act.stop.event().is_some_and(|event| event.is_electoral) => Takeover::None,
@@ -93,9 +94,9 @@ impl Writer<'_> {
         let majority = self.cast.company(act.side, Company::Majority);
         let step = |handling| Break::intercept(handling, Some(&name), majority.clone(), majority.clone());
         match act.stop {
-            Stop::Hold(_) => self.script.keep("message-hold", vec![step(Handling::Hold)], true)?,
+            Stop::Hold(_) => self.script.keep(Handling::Hold.fault(), vec![step(Handling::Hold)], true)?,
             Stop::Copy(_) => {
-                self.script.keep("message-repeat", vec![step(Handling::Copy).only_first(1)], false)?
+                self.script.keep(Handling::Copy.fault(), vec![step(Handling::Copy).only_first(1)], false)?
             }
             Stop::Before(_) | Stop::After(_) => {}
             _ => return Err(BeyondPromise),
@@ -123,7 +124,7 @@ impl Writer<'_> {
         if self.stage.is_campaign(act) {
             self.intercept(act)?;
         }
-        self.script.admit("message-drop")?;
+        self.script.admit(Handling::Drop.fault())?;
         let mut rivals = vec![format!("!{actor}")];
         // The majority keeps its leader. Its rising terms would depose an actor that has wrongly won in a minority.
         if self.stage.is_campaign(act) && is_minority(act.company) && self.stage.minority() > 1 {

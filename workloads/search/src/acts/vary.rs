@@ -1,87 +1,31 @@
-//! Draws variations of cells and chains of disturbances, and prefers the combinations of parts that none has had.
+//! Draws situations that no list has: variations of cells, and chains of disturbances.
 
-use super::act::{Act, Company, Late, Mishap, Part, Side, Stop, Takeover, Victim, Work};
+use super::act::{Act, Company, Late, Mishap, Side, Stop, Takeover, Victim, Work};
 use super::stage::Stage;
 use crate::point::Event;
 use rand::RngExt;
 use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand_chacha::ChaCha8Rng;
-use std::collections::{BTreeMap, BTreeSet};
 
-const CANDIDATES: usize = 3;
 /// The share of the situations that are no variation of a cell.
 const FREE_SHARE: f64 = 0.25;
-/// An end of an act that the store has missed so often, and never reached, stays among the candidates only with this probability.
-const MISSES_MAX: u32 = 3;
-const FUTILE_SHARE: f64 = 0.1;
 /// Numbers of changed parts in a variation. With none, only the state of the store and the ranges of the steps differ.
 const CHANGES: [usize; 6] = [0, 0, 1, 1, 2, 3];
 
-/// The pairs of parts that have met in one act, or in two consecutive ones.
-#[derive(Default)]
-pub(crate) struct Variations {
-    pairs: BTreeSet<[Part; 2]>,
-    /// For each end of an act, the number of its situations that have waited in vain; `None` once one has reached all its events.
-    misses: BTreeMap<Stop, Option<u32>>,
-}
-
-fn pairs(situation: &[Act]) -> BTreeSet<[Part; 2]> {
-    let mut pairs = BTreeSet::new();
-    for (at, act) in situation.iter().enumerate() {
-        for later in situation[at..].iter().take(2).flat_map(Act::parts) {
-            pairs.extend(act.parts().map(|part| [part, later.clone()]));
-        }
-    }
-    pairs
-}
-
-impl Variations {
-    pub(crate) fn add(&mut self, situation: &[Act]) {
-        self.pairs.extend(pairs(situation));
-    }
-
-    pub(crate) fn note_play(&mut self, situation: &[Act], is_reached: bool) {
-        for act in situation.iter().filter(|act| act.stop != Stop::AtEnd) {
-            let misses = self.misses.entry(act.stop.clone()).or_insert(Some(0));
-            *misses = if is_reached { None } else { misses.map(|count| count + 1) };
-        }
-    }
-
-    fn is_futile(&self, situation: &[Act]) -> bool {
-        situation.iter().any(|act| self.misses.get(&act.stop).copied().flatten() >= Some(MISSES_MAX))
-    }
-
-    /// Returns some candidates, the one with the most new pairs last. `events` are those that the store has shown.
-    pub(crate) fn candidates(
-        &self,
-        stage: &Stage<'_>,
-        base: &[Act],
-        events: &[Event],
-        rng: &mut ChaCha8Rng,
-    ) -> Vec<Vec<Act>> {
-        let is_free = rng.random_bool(FREE_SHARE);
-        let changes = choose(&CHANGES, rng);
-        let draw = |_| {
-            if is_free { chain(stage, events, rng) } else { vary(stage, events, base.to_vec(), changes, rng) }
-        };
-        let mut candidates: Vec<Vec<Act>> = (0..CANDIDATES).map(draw).collect();
-        candidates.retain(|situation| !self.is_futile(situation) || rng.random_bool(FUTILE_SHARE));
-        candidates.sort_by_cached_key(|situation| pairs(situation).difference(&self.pairs).count());
-        candidates
-    }
-}
-
-fn vary(
+/// `events` are those that the store has shown.
+pub(crate) fn vary(
     stage: &Stage<'_>,
+    mut base: Vec<Act>,
     events: &[Event],
-    mut situation: Vec<Act>,
-    changes: usize,
     rng: &mut ChaCha8Rng,
 ) -> Vec<Act> {
-    for _ in 0..changes {
-        situation.choose_mut(rng).expect("a situation has acts").set(part(stage, events, rng));
+    if rng.random_bool(FREE_SHARE) {
+        return chain(stage, events, rng);
     }
-    situation
+    for _ in 0..choose(&CHANGES, rng) {
+        change(base.choose_mut(rng).expect("a situation has acts"), stage, events, rng);
+    }
+    base
 }
 
 /// The sides mostly act in turn, and each act is stopped somewhere.
@@ -98,7 +42,7 @@ fn chain(stage: &Stage<'_>, events: &[Event], rng: &mut ChaCha8Rng) -> Vec<Act> 
         if before.side != side {
             act.takeover = choose(&[Takeover::Elected, Takeover::Elected, Takeover::Forced], rng);
         }
-        act.set(part(stage, events, rng));
+        change(&mut act, stage, events, rng);
         situation.push(act);
         if rng.random_bool(0.7) {
             side = side.other();
@@ -107,18 +51,18 @@ fn chain(stage: &Stage<'_>, events: &[Event], rng: &mut ChaCha8Rng) -> Vec<Act> 
     situation
 }
 
-fn part(stage: &Stage<'_>, events: &[Event], rng: &mut ChaCha8Rng) -> Part {
+fn change(act: &mut Act, stage: &Stage<'_>, events: &[Event], rng: &mut ChaCha8Rng) {
     use Company::{All, Majority, Minority, OtherMajority, OtherMinority};
     match rng.random_range(0..if stage.has_leader() { 8 } else { 7 }) {
-        0 => Part::Company(choose(&[All, Majority, OtherMajority, Minority, OtherMinority], rng)),
-        1 | 2 => Part::Mishap(mishap(stage, rng)),
-        3 => Part::Work(work(rng)),
-        4 | 5 => Part::Stop(stop(stage, events, rng)),
-        6 => Part::Late(choose(&[Late::NotYet, Late::BeforeWork, Late::AfterWork], rng)),
-        _ => Part::Takeover(choose(
-            &[Takeover::None, Takeover::Elected, Takeover::Forced, Takeover::CaughtUp],
-            rng,
-        )),
+        0 => act.company = choose(&[All, Majority, OtherMajority, Minority, OtherMinority], rng),
+        1 | 2 => act.mishap = mishap(stage, rng),
+        3 => act.work = work(rng),
+        4 | 5 => act.stop = stop(stage, events, rng),
+        6 => act.late = choose(&[Late::NotYet, Late::BeforeWork, Late::AfterWork], rng),
+        _ => {
+            act.takeover =
+                choose(&[Takeover::None, Takeover::Elected, Takeover::Forced, Takeover::CaughtUp], rng)
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use super::script::{BeyondPromise, Written};
 use super::write::{OPEN_MS, Writer, company_at_work, is_minority};
 use crate::calibration::Cause;
 use crate::point::{self, Role};
+use cluster::faults::Fault;
 use cluster::testbed::gate::{Handling, Point};
 use harness::scenario::{Await, Break, Nodes, Request, Step};
 use std::time::Duration;
@@ -41,7 +42,7 @@ impl Writer<'_> {
             // A further cut would leave no majority.
             Some(Cause::Lag) if !has_lag => Err(BeyondPromise),
             Some(Cause::Restart) => {
-                self.script.admit("kill-one")?;
+                self.script.admit(Fault::KILL)?;
                 self.script.step(Break::kill(&*neighbour).named(RESTARTED));
                 self.script.step(Step::start(RESTARTED));
                 Ok(())
@@ -66,9 +67,9 @@ impl Writer<'_> {
     }
 
     pub(super) fn intercept(&mut self, act: &Act) -> Written {
-        let (handling, fault, Messages { name, direction, .. }) = match &act.stop {
-            Stop::Hold(messages) => (Handling::Hold, "message-hold", messages),
-            Stop::Copy(messages) => (Handling::Copy, "message-repeat", messages),
+        let (handling, Messages { name, direction, .. }) = match &act.stop {
+            Stop::Hold(messages) => (Handling::Hold, messages),
+            Stop::Copy(messages) => (Handling::Copy, messages),
             _ => return Ok(()),
         };
         if self.stage.members.len() < 3 {
@@ -99,7 +100,7 @@ impl Writer<'_> {
             // The copy of a later message would repair the harm of an earlier one.
             if handling == Handling::Copy { step.only_first(1) } else { step }
         };
-        self.script.keep(fault, links.into_iter().map(step).collect(), handling == Handling::Hold)
+        self.script.keep(handling.fault(), links.into_iter().map(step).collect(), handling == Handling::Hold)
     }
 
     pub(super) fn read(&self, to: impl Into<Nodes>) -> Request {

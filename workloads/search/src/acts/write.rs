@@ -6,7 +6,7 @@ use super::script::{BeyondPromise, Script, Written};
 use super::stage::Stage;
 use crate::episodes::Episode;
 use cluster::events::DiskCall;
-use cluster::faults::{DiskTrouble, Fault, PowerLoss};
+use cluster::faults::Fault;
 use harness::activity::SEED_MAX;
 use harness::scenario::{Activity, Await, Break, Step};
 use rand::RngExt;
@@ -146,22 +146,17 @@ impl Writer<'_> {
             self.script.resume("all");
             self.leader = None;
         }
-        let (fault, step) = match act.mishap {
+        let (fault, victim) = match act.mishap {
             Mishap::None => return Ok(()),
             Mishap::Pause => return self.script.pause(node(Victim::Rival)),
             Mishap::Silence => {
                 self.script.step(Step::sleep_ms(self.stage.silence_ms()));
                 return Ok(());
             }
-            Mishap::Damage(fault) => {
-                self.script.admit(&fault.to_string())?;
-                self.script
-                    .step(Break::fault(fault, Some(node(Victim::Shared).into()), None).for_ms(RESTART_MS));
-                return Ok(());
-            }
+            Mishap::Damage(fault) => (fault, Some(Victim::Shared)),
             Mishap::Activities { at_next_sync } => {
                 self.disturb(node(Victim::Stopped), at_next_sync);
-                ("kill-one", Break::kill(node(Victim::Stopped)))
+                (Fault::KILL, Some(Victim::Stopped))
             }
             // The wait for a start may outlast the election.
             Mishap::Restart(victim) if victim != Victim::All && self.stage.is_campaign(act) => {
@@ -169,18 +164,14 @@ impl Writer<'_> {
                 self.script.start();
                 return Ok(());
             }
-            Mishap::Restart(Victim::All) => ("kill-all", Break::kill("all")),
-            Mishap::Restart(victim) => ("kill-one", Break::kill(node(victim))),
-            Mishap::PowerLoss(Victim::All) => {
-                ("disk-power-loss-all", Break::fault(Fault::Power(PowerLoss::All), None, None))
-            }
-            Mishap::PowerLoss(victim) => (
-                "disk-power-loss",
-                Break::fault(Fault::Disk(DiskTrouble::PowerLoss), Some(node(victim).into()), None),
-            ),
+            Mishap::Restart(Victim::All) => (Fault::KILL_ALL, None),
+            Mishap::Restart(victim) => (Fault::KILL, Some(victim)),
+            Mishap::PowerLoss(Victim::All) => (Fault::POWER_LOSS_ALL, None),
+            Mishap::PowerLoss(victim) => (Fault::POWER_LOSS, Some(victim)),
         };
         self.script.admit(fault)?;
-        self.script.step(step.for_ms(RESTART_MS));
+        self.script
+            .step(Break::fault(fault, victim.map(|victim| node(victim).into()), None).for_ms(RESTART_MS));
         Ok(())
     }
 
@@ -216,7 +207,7 @@ impl Writer<'_> {
             }
         } else if self.stage.space.shows_messages
             && self.stage.members.len() >= 3
-            && self.stage.allows("partition-one")
+            && self.stage.allows(Fault::PARTITION)
         {
             let mut majorities = [
                 (Side::First, Company::Majority),

@@ -61,7 +61,7 @@ impl Cells {
                     let virtual_time =
                         if template.needs_virtual_time() { ", it lacked virtual time" } else { "" };
                     format!(
-                        "it had no turn{virtual_time}, or one of its steps was not reached; try it with `assay run --scenario`, or raise --time-limit"
+                        "it was not tested{virtual_time}, or one of its steps was not reached; try it with `assay run --scenario`, or raise --time-limit"
                     )
                 }
                 Some(Err(mistake)) => mistake.to_string(),
@@ -87,7 +87,7 @@ impl Cells {
                 let is_virtual =
                     instance.faults_of_steps.iter().any(|fault| space.virtual_faults.contains(fault));
                 let situation = Situation::Own(Arc::new(instance));
-                let claim = self.standing(&situation, &setup.name(), &stage, order.each).claim();
+                let claim = self.standing(&situation, &setup.name(), order.each).claim();
                 if order.may_use_virtual_time || !is_virtual {
                     candidates.push((claim, situation, template, setup.clone(), is_virtual));
                 }

@@ -5,6 +5,7 @@ use crate::acts::Side::{First, Second};
 use crate::acts::{Act, Direction, Late, Messages, Mishap, Side, Stage, Stop, Takeover, Victim, Work};
 use crate::calibration::Cause;
 use crate::point::{Event, Role};
+use cluster::faults::Fault;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -219,7 +220,7 @@ impl Episode {
 fn catch_up(stage: &Stage<'_>, missed: Work) -> Option<Vec<Act>> {
     if stage.members.len() < 3 || !stage.has_failover {
         None
-    } else if !stage.space.shows_messages && stage.allows("kill-one") {
+    } else if !stage.space.shows_messages && stage.allows(Fault::KILL) {
         Some(vec![opening(), Act::new(First, Survivors, missed), Act::new(First, All, Work::Recovery)])
     } else {
         // Some protocols notice a gap only at the next write.

@@ -6,7 +6,7 @@ use super::priority::Standing;
 use super::settings::Settings;
 use super::situation::{Events, Situation};
 use super::turns::{Cells, Entry, Playing, Setup, has_keys};
-use crate::acts::Stage;
+use crate::acts::{Stage, vary};
 use crate::doubt::LIGHT_RATE;
 use crate::episodes::set_episodes;
 use crate::message_profile::MessageProfile;
@@ -32,14 +32,11 @@ const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
 const WATCHING_MAX: Duration = Duration::from_secs(15);
 /// The tries to watch an episode that does not arise.
 const WATCHES_MAX: u32 = 2;
-/// The first try of a situation that [may tear](Situation::may_tear) a write is a series of this length. A node's first power loss
-/// erases all unsynced bytes, and about one in seven of the later ones ends a file within a record.
-const TEARS: usize = 10;
 const SITUATIONS_MAX: usize = 60;
 /// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
 const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
 /// A narrow promise rules out most variations.
-const DRAWS_MAX: usize = 8;
+const DRAWS_MAX: usize = 16;
 const RATE: u64 = 30;
 const BACKUP_RATE: u64 = 200;
 /// Some rounds have long values, so that a catch-up takes several messages.
@@ -64,7 +61,6 @@ pub(crate) struct Order<'a> {
 }
 
 /// A situation that waits for its place in a round.
-#[derive(Clone)]
 struct Queued {
     situation: Situation,
     is_untried: bool,
@@ -126,7 +122,7 @@ impl Cells {
         let Playing { setup, entries } = self.playing.get(&seed)?;
         Some(format!(
             "{} of {}, {}, from \"{}\"",
-            counted(entries.len(), "cell"),
+            counted(entries.len(), "situation"),
             setup.workload,
             setup.turn,
             entries[0].name
@@ -191,7 +187,7 @@ impl Cells {
         let stage = self.stage(order.space, order.profile, setup, &events);
         let queue = self.queue(order, setup, &stage, &events);
         let basics: Vec<&Situation> =
-            queue.iter().map(|queued| &queued.situation).filter(|one| one.is_basic(&stage)).collect();
+            queue.iter().map(|queued| &queued.situation).filter(|one| one.is_first()).collect();
         let mut varied_share = VARIED_SHARE[usize::from(order.space.shows_messages)];
         let mut entries: Vec<Entry> = Vec::new();
         let mut took = Duration::ZERO;
@@ -215,9 +211,7 @@ impl Cells {
             let is_awaited = entries.iter().any(|entry| entry.is_first_watch)
                 && took - of_turns >= WATCHING_MAX.max(order.space.start_up * 3);
             let is_long = is_awaited || took - of_turns + takes > order.length[0];
-            let continues_series =
-                entries.last().is_some_and(|last| last.situation.as_ref() == Some(situation));
-            let is_full = (took + takes > order.length[1] || is_long && !is_needed) && !continues_series;
+            let is_full = took + takes > order.length[1] || is_long && !is_needed;
             if entries.len() == SITUATIONS_MAX || bytes > ROUND_BYTES || is_full && takes == order.each {
                 do_basics_wait = *is_urgent;
                 break;
@@ -229,7 +223,7 @@ impl Cells {
             };
             entry.is_first_watch = *is_urgent && situation.watches().is_some();
             if !is_urgent && order.topic == Topic::Core && rng.random_bool(varied_share) {
-                match self.variation(&stage, &basics, &events, &key, rng) {
+                match variation(&stage, &basics, &events, &key, rng) {
                     Some(varied) => entry = varied,
                     None => varied_share /= 4.0,
                 }
@@ -243,7 +237,6 @@ impl Cells {
             if *gives_turn && order.topic == Topic::Core {
                 of_turns += takes;
             }
-            self.variations.add(&entry.acts);
             entries.push(entry);
         }
         if order.topic == Topic::Core && !is_large {
@@ -271,7 +264,7 @@ impl Cells {
                 && situation
                     .instance()
                     .is_some_and(|one| one.has_all_activities && one.topic == Topic::Activities)
-                && self.standing(situation, &setup_name, stage, order.each).tries() == 0
+                && self.standing(situation, &setup_name, order.each).tries() == 0
         };
         all.retain(|situation| {
             situation.topic() == order.topic
@@ -280,21 +273,17 @@ impl Cells {
         });
         let mut scored = Vec::new();
         for situation in all {
-            let standing = self.standing(&situation, &setup_name, stage, order.each);
+            let standing = self.standing(&situation, &setup_name, order.each);
             let is_untried = standing.tries() == 0;
             let lacks_events = self.must_watch(&situation, setup);
-            let is_urgent = standing.is_basic && is_untried || lacks_events;
+            let is_urgent = standing.is_first && is_untried || lacks_events;
             let is_new_of_user = is_urgent && matches!(situation, Situation::Own(_)) || is_hosted(&situation);
             let score = if lacks_events || is_new_of_user { 0.0 } else { standing.claim().score() };
             let is_guest = situation.topic() != order.topic && !is_hosted(&situation);
             scored.push((is_guest, score, Queued { situation, is_untried, is_urgent, gives_turn: false }));
         }
         scored.shared_sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
-        let mut queue: Vec<Queued> = Vec::new();
-        for (.., queued) in scored {
-            let tries = if queued.is_urgent && queued.situation.may_tear(stage) { TEARS } else { 1 };
-            queue.extend(std::iter::repeat_n(queued, tries));
-        }
+        let mut queue: Vec<Queued> = scored.into_iter().map(|(.., queued)| queued).collect();
 
         let mut front = 0;
         let due = order.due.iter().map(|faults| (faults, true));
@@ -362,13 +351,7 @@ impl Cells {
         situations.any(|situation| situation.watches() == Some(episode))
     }
 
-    pub(super) fn standing(
-        &self,
-        situation: &Situation,
-        setup: &str,
-        stage: &Stage<'_>,
-        usual: Duration,
-    ) -> Standing {
+    pub(super) fn standing(&self, situation: &Situation, setup: &str, usual: Duration) -> Standing {
         let name = situation.to_string();
         let mut tallies = self.ledger.tallies(&name, setup);
         for round in
@@ -386,7 +369,7 @@ impl Cells {
         (self.seed, &name).hash(&mut hasher);
         let of_row = self.of_rows.get(&situation.place()[0]).copied().unwrap_or_default();
         Standing {
-            is_basic: situation.is_basic(stage),
+            is_first: situation.is_first(),
             lot: if matches!(situation, Situation::Own(_))
                 || situation.instance().is_some_and(|one| one.has_all_activities)
             {
@@ -400,26 +383,24 @@ impl Cells {
             usual_ms: usual.as_secs_f64() * 1e3,
         }
     }
+}
 
-    /// A basic situation with up to three other parts, or a new chain of disturbances.
-    fn variation(
-        &self,
-        stage: &Stage<'_>,
-        basics: &[&Situation],
-        events: &Events,
-        key: &str,
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Entry> {
-        let of_messages =
-            stage.message_types.iter().map(|name| Event::anywhere(Point::Send(Some(name.clone()))));
-        let watched = events.values().flatten().cloned();
-        let events: Vec<Event> = watched.chain(of_messages).collect::<BTreeSet<_>>().into_iter().collect();
-        (0..DRAWS_MAX).find_map(|_| {
-            let base = basics.choose(rng).filter(|base| base.watches().is_none())?;
-            let Situation::Protocol(base) = base else { return None };
-            let mut candidates =
-                self.variations.candidates(stage, &base.acts(stage)?, &events, rng).into_iter().rev();
-            candidates.find_map(|acts| Entry::of_acts(acts, stage, key, rng).filter(has_fault))
-        })
-    }
+/// A basic situation with up to three other parts, or a new chain of disturbances.
+fn variation(
+    stage: &Stage<'_>,
+    basics: &[&Situation],
+    events: &Events,
+    key: &str,
+    rng: &mut ChaCha8Rng,
+) -> Option<Entry> {
+    let of_messages = stage.message_types.iter().map(|name| Event::anywhere(Point::Send(Some(name.clone()))));
+    let watched = events.values().flatten().cloned();
+    let events: Vec<Event> = watched.chain(of_messages).collect::<BTreeSet<_>>().into_iter().collect();
+    (0..DRAWS_MAX).find_map(|_| {
+        let Situation::Protocol(base) = basics.choose(rng).filter(|base| base.watches().is_none())? else {
+            return None;
+        };
+        let acts = vary(stage, base.acts(stage)?, &events, rng);
+        Entry::of_acts(&acts, stage, key, rng).filter(has_fault)
+    })
 }

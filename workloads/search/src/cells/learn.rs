@@ -7,7 +7,7 @@ use super::watched::events_of;
 use crate::episode_run::EpisodeRun;
 use crate::message_profile::MessageProfile;
 use crate::situations::takeover;
-use cluster::faults::{DiskTrouble, Fault};
+use cluster::faults::Fault;
 use harness::scenario::{Reach, Step, shrink};
 use judge::{Fact, Results};
 use run::request::Request;
@@ -42,7 +42,7 @@ impl Cells {
     pub(crate) fn fills_disk(&self, seed: u64) -> bool {
         let entries = self.playing.get(&seed).into_iter().flat_map(|round| &round.entries);
         let mut steps = entries.flat_map(|entry| entry.steps.steps());
-        steps.any(|step| step.named_fault() == Some(Fault::Disk(DiskTrouble::Full)))
+        steps.any(|step| step.named_fault() == Some(Fault::FULL_DISK))
     }
 
     /// Takes note of a round whose lack of a verdict says nothing against the store.
@@ -106,7 +106,6 @@ impl Cells {
                 entry,
                 Tally { tries: 1, arose: arose.into(), findings: is_finding.into(), took_ms },
             );
-            self.variations.note_play(&entry.acts, arose);
             lesson.played += 1;
             lesson.arose += u64::from(arose);
             if is_finding {

@@ -9,6 +9,7 @@ mod disturbance;
 mod episode;
 mod exposure;
 mod fill;
+mod first;
 mod learn;
 mod ledger;
 mod map;

@@ -18,7 +18,7 @@ const FINDING: f64 = 10.0;
 const SUSPICION: f64 = 5.0;
 
 pub(super) struct Standing {
-    pub(super) is_basic: bool,
+    pub(super) is_first: bool,
     /// From 0 to 1, and the same for a situation throughout a search.
     pub(super) lot: f64,
     /// Rounds in progress count as tries in which it arose.
@@ -39,7 +39,7 @@ impl Standing {
         let of_tries = |tally: Tally| {
             f64::from(tally.arose) + f64::from(tally.tries.saturating_sub(tally.arose)) * IN_VAIN
         };
-        let [least, most] = if self.is_basic { BASIC } else { OTHERS };
+        let [least, most] = if self.is_first { BASIC } else { OTHERS };
         let mut all = self.here;
         all.add(self.elsewhere);
         let is_futile = self.here.arose == 0 && self.here.tries >= TRIES_MAX;
@@ -59,10 +59,10 @@ mod tests {
 
     #[test]
     fn untried_basics_come_first_and_cells_with_findings_last() {
-        let score = |is_basic, [tries, arose, findings]: [u32; 3]| {
+        let score = |is_first, [tries, arose, findings]: [u32; 3]| {
             let here = Tally { tries, arose, findings, took_ms: tries * 1000 };
             Standing {
-                is_basic,
+                is_first,
                 lot: 0.5,
                 here,
                 elsewhere: Tally::default(),

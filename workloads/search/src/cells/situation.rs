@@ -1,13 +1,13 @@
-//! The product of episodes, moments, disturbances and exposures, and the order in which a search first plays it.
+//! The product of episodes, moments, disturbances and exposures.
 
 use super::disturbance::{Disturbance, Moment};
 use super::episode::Episode;
 use super::exposure::Exposure;
-use crate::acts::{Act, Direction, Messages, Mishap, Stage, Victim};
-use crate::point::{Event, Point, Role};
-use crate::situations::{CELLS, Instance, Template};
+use crate::acts::{Act, Mishap, Stage, Victim};
+use crate::point::{Event, Point};
+use crate::situations::{CELLS, Instance, Scope, Template};
 use crate::topics::Topic;
-use cluster::faults::{DiskTrouble, Fault, PowerLoss, Target};
+use cluster::faults::Fault;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -31,8 +31,7 @@ pub(super) struct Protocol {
     pub(super) moment: Moment,
     pub(super) disturbance: Disturbance,
     pub(super) exposure: Exposure,
-    /// Whether a plain write lacks its event.
-    is_special: bool,
+    is_first: bool,
 }
 
 impl Situation {
@@ -63,21 +62,24 @@ impl Situation {
     pub(super) fn of_protocol(stage: &Stage<'_>, events: &Events) -> Vec<Situation> {
         let mut all = Vec::new();
         let of_write = events.get(&Episode::Write).map_or(&[][..], Vec::as_slice);
+        let scope = Scope::of(stage);
         for episode in Episode::ALL {
-            let mut add = |moment: &Moment, disturbance, exposure| {
+            let mut add = |moment: &Moment, disturbance, exposures: Vec<Exposure>| {
                 let is_usual = |event: &Event| of_write.iter().any(|usual| usual.point == event.point);
-                let is_special = !moment.event().is_some_and(is_usual);
-                let moment = moment.clone();
-                all.push(Situation::Protocol(Protocol {
+                let plain = Protocol {
                     episode,
-                    moment,
+                    moment: moment.clone(),
                     disturbance,
-                    exposure,
-                    is_special,
-                }));
+                    exposure: Exposure::Reads,
+                    is_first: false,
+                };
+                let firsts = plain.first_exposures(!moment.event().is_some_and(is_usual), stage, &scope);
+                let exposed =
+                    |exposure| Protocol { exposure, is_first: firsts.contains(&exposure), ..plain.clone() };
+                all.extend(exposures.into_iter().map(exposed).map(Situation::Protocol));
             };
             if episode.watched_as() == Some(episode) && stage.space.shows_calls {
-                add(&Moment::End, Disturbance::Watch, Exposure::Reads);
+                add(&Moment::End, Disturbance::Watch, vec![Exposure::Reads]);
             }
             for moment in moments(episode, stage, events) {
                 let mut disturbances = moment.disturbances(stage);
@@ -85,9 +87,11 @@ impl Situation {
                     disturbances.push(Disturbance::Crash(Victim::Rival));
                 }
                 for disturbance in disturbances {
-                    for exposure in Exposure::ALL.into_iter().filter(|one| one.fits(disturbance, stage)) {
-                        add(&moment, disturbance, exposure);
-                    }
+                    add(
+                        &moment,
+                        disturbance,
+                        Exposure::ALL.into_iter().filter(|one| one.fits(disturbance, stage)).collect(),
+                    );
                 }
             }
         }
@@ -95,20 +99,11 @@ impl Situation {
     }
 
     /// Whether it is among the first that a search plays.
-    pub(super) fn is_basic(&self, stage: &Stage<'_>) -> bool {
+    pub(super) fn is_first(&self) -> bool {
         match self {
-            Situation::Protocol(protocol) => protocol.is_basic(stage),
+            Situation::Protocol(protocol) => protocol.is_first,
             Situation::BuiltIn(instance) | Situation::Own(instance) => instance.is_first,
         }
-    }
-
-    /// Whether its power loss may tear a write of a program. A node that catches up writes many sectors at once.
-    pub(super) fn may_tear(&self, stage: &Stage<'_>) -> bool {
-        let Situation::Protocol(Protocol { episode, moment, disturbance, .. }) = self else { return false };
-        stage.space.shows_messages
-            && *episode == Episode::CatchUpByLog
-            && matches!(moment, Moment::Before(event) if event.point.is_call(&["sync"]))
-            && disturbance.mishap(stage) == Mishap::PowerLoss(Victim::Stopped)
     }
 
     /// The fault under whose name a run records the crash at the end of its episode.
@@ -117,11 +112,12 @@ impl Situation {
             return None;
         };
         match disturbance.mishap(stage) {
-            Mishap::PowerLoss(Victim::All) => Some(Fault::Power(PowerLoss::All)),
-            Mishap::PowerLoss(_) => Some(Fault::Disk(DiskTrouble::PowerLoss)),
-            Mishap::Restart(_) => Some(Fault::Kill(Target::One)),
-            Mishap::Damage(fault) => Some(fault),
             Mishap::None | Mishap::Pause | Mishap::Silence | Mishap::Activities { .. } => None,
+            Mishap::PowerLoss(Victim::All) => Some(Fault::POWER_LOSS_ALL),
+            Mishap::PowerLoss(_) => Some(Fault::POWER_LOSS),
+            Mishap::Restart(Victim::All) => Some(Fault::KILL_ALL),
+            Mishap::Restart(_) => Some(Fault::KILL),
+            Mishap::Damage(fault) => Some(fault),
         }
     }
 
@@ -198,151 +194,6 @@ impl Protocol {
             acts.extend(self.exposure.acts(stage, self.episode, leader, self.disturbance));
         }
         Some(acts)
-    }
-
-    fn is_basic(&self, stage: &Stage<'_>) -> bool {
-        // The larger cluster adds only what a minority of two can do.
-        if stage.minority() > 1 && stage.space.sizes.contains(&3) && self.episode != Episode::StrandedRequests
-        {
-            return false;
-        }
-        match &self.moment {
-            Moment::End | Moment::Answers(_) => self.is_basic_at_end(stage),
-            Moment::Before(event) | Moment::After(event) => self.is_basic_at(event, stage),
-            Moment::Messages(messages) => self.is_basic_delay(messages, stage),
-        }
-    }
-
-    /// Whether it has this exposure, or the next best where the store allows no chosen candidate or no single witness.
-    fn is_exposed_by(&self, exposure: Exposure, stage: &Stage<'_>) -> bool {
-        // A majority of the stale node and the witness may elect either.
-        if exposure == Exposure::StaleCandidate && !exposure.fits(self.disturbance, stage) {
-            return self.is_exposed_by(Exposure::Witness, stage);
-        }
-        let needs_witness = matches!(exposure, Exposure::Witness | Exposure::LeadsNext);
-        let has_crash = self.disturbance.mishap(stage) != Mishap::None;
-        self.exposure
-            == if needs_witness && has_crash && !stage.has_witnesses() { Exposure::Reads } else { exposure }
-    }
-
-    fn is_basic_at_end(&self, stage: &Stage<'_>) -> bool {
-        use Disturbance::{Crash, Damage, Kill, None, Watch};
-        use Victim::{Actor, All, Rival, Shared};
-        let exposures: &[Exposure] = match (self.episode, self.disturbance) {
-            (_, Watch) | (Episode::Race, None) => &[Exposure::Reads],
-            (Episode::Write, None) => &[Exposure::Witness, Exposure::Deposed, Exposure::Woken],
-            (Episode::Write, Crash(Shared) | Kill(Shared) | Damage(_)) => &[Exposure::Witness],
-            (Episode::Write, Crash(All | Actor) | Kill(All)) => &[Exposure::Reads],
-            (Episode::ManyWrites, None) => &[Exposure::Witness, Exposure::StaleCandidate],
-            (Episode::ManyWrites, Crash(All | Actor)) => &[Exposure::RestartsAgain],
-            (Episode::StrandedRequests, None) => &[Exposure::Deposed, Exposure::Woken],
-            (Episode::CatchUpByLog, None) => &[Exposure::Witness],
-            (Episode::CatchUpBySnapshot, None | Crash(Shared)) => &[Exposure::LeadsNext],
-            (Episode::EarlyReturn, None | Crash(Rival)) if stage.space.shows_messages => {
-                &[Exposure::CaughtUpCandidate, Exposure::StaleCandidate]
-            }
-            (Episode::Return, None) if stage.space.shows_messages => {
-                &[Exposure::Reads, Exposure::CaughtUpCandidate]
-            }
-            (Episode::Return, _) if stage.space.shows_messages => &[],
-            (Episode::Return, None) => {
-                &[Exposure::Reads, Exposure::CaughtUpCandidate, Exposure::StaleCandidate]
-            }
-            (Episode::Return, Crash(Rival)) => &[Exposure::CaughtUpCandidate, Exposure::StaleCandidate],
-            (Episode::SecondReign, None) if self.moment != Moment::End => &[Exposure::Deposed],
-            _ => &[],
-        };
-        exposures.iter().any(|exposure| self.is_exposed_by(*exposure, stage))
-    }
-
-    fn is_basic_at(&self, event: &Event, stage: &Stage<'_>) -> bool {
-        let point = &event.point;
-        // A node that installs a snapshot replaces the files on which activities work.
-        if let Disturbance::Activities { at_next_sync } = self.disturbance {
-            return at_next_sync && self.episode == Episode::CatchUpBySnapshot && event.at == Role::Shared;
-        }
-        // A rename or a send has published something, while the other calls have not happened yet.
-        let is_after = point.is_call(&["rename"]) || *point == Point::Send(None);
-        let is_telling = matches!(self.moment, Moment::After(_)) == is_after;
-        // A kill keeps all that was written, which is the harder case unless a sync is missing.
-        let has_power_loss = stage.crash(Victim::Stopped) != Mishap::Restart(Victim::Stopped);
-        let is_kill = has_power_loss && stage.allows("kill-one") && !point.is_call(&["sync", "write"]);
-        let crash =
-            if is_kill { Disturbance::Kill(Victim::Stopped) } else { Disturbance::Crash(Victim::Stopped) };
-        let is_crash = self.disturbance == crash;
-        let is_cut = self.disturbance == Disturbance::None;
-        let replaces_files = self.is_special && point.is_call(&["rename", "unlink", "truncate", "sync"]);
-        let is_sync = point.is_call(&["sync"]);
-        let exposure = match self.episode {
-            Episode::Rivals => {
-                return self.disturbance == Disturbance::Pause { has_crash: true }
-                    && event.at == Role::Shared
-                    && point.is_call(&["write"])
-                    && self.exposure == Exposure::Overtaken;
-            }
-            _ if !is_telling => return false,
-            Episode::Write if is_sync && self.disturbance == Disturbance::Stall => Exposure::Witness,
-            Episode::Write if is_crash && (point.is_of_disk() || !stage.space.shows_messages) => {
-                Exposure::Witness
-            }
-            Episode::ConditionalWrite if is_sync && event.at == Role::Actor && (is_cut || is_crash) => {
-                Exposure::Witness
-            }
-            Episode::Requests if is_crash && !stage.has_leader() => Exposure::Reads,
-            Episode::ManyWrites
-                if replaces_files && event.at == Role::Shared && (is_crash || is_cut && is_after) =>
-            {
-                Exposure::Witness
-            }
-            Episode::Election if replaces_files && is_after && is_crash => Exposure::Reads,
-            Episode::CatchUpByLog if is_cut && matches!(point, Point::Send(Some(_))) => Exposure::Witness,
-            Episode::CatchUpByLog if is_crash && is_sync && event.at == Role::Shared => {
-                Exposure::RestartsAgain
-            }
-            Episode::CatchUpBySnapshot
-                if is_crash && event.at == Role::Shared && (replaces_files || is_after) =>
-            {
-                Exposure::RestartsAgain
-            }
-            Episode::Restart | Episode::Return if is_crash && replaces_files => Exposure::RestartsAgain,
-            _ => return false,
-        };
-        self.is_exposed_by(exposure, stage)
-    }
-
-    fn is_basic_delay(&self, messages: &Messages, stage: &Stage<'_>) -> bool {
-        use Disturbance::{Copy, Hold, Switch};
-        let shows_messages = stage.space.shows_messages;
-        let exposures: &[Exposure] = match (self.episode, self.disturbance) {
-            (Episode::Read, Hold { has_crash: false }) if messages.direction == Direction::ToActor => {
-                &[Exposure::Woken]
-            }
-            (Episode::Write, Hold { has_crash: false } | Copy) if shows_messages => {
-                &[Exposure::Deposed, Exposure::Stranded]
-            }
-            (Episode::RelayedWrite, Hold { has_crash: false }) => &[Exposure::Overwritten],
-            (Episode::ConditionalWrite, Hold { has_crash: false })
-                if messages.direction != Direction::ToActor =>
-            {
-                &[Exposure::Retried]
-            }
-            (Episode::RelayedWrite, Copy) => &[Exposure::Overwritten, Exposure::Compacted],
-            (Episode::Election, Hold { has_crash: false }) if shows_messages => {
-                &[Exposure::Deposed, Exposure::Overtaken]
-            }
-            (Episode::Election, Hold { has_crash: true }) if shows_messages => &[Exposure::Overtaken],
-            (Episode::Challenge, Hold { has_crash: false }) => &[Exposure::Deposed],
-            (Episode::Election, Copy) => &[Exposure::Deposed, Exposure::LeadsNext],
-            (Episode::Rivals, Hold { .. } | Switch) => &[Exposure::Overtaken],
-            (Episode::CatchUpBySnapshot, Copy) => &[Exposure::LeadsNext],
-            (Episode::StrandedRequests, Copy) if messages.is_electoral() => {
-                &[Exposure::Overtaken, Exposure::Reads]
-            }
-            (Episode::StrandedRequests, Copy) => &[Exposure::Witness, Exposure::Deposed],
-            (Episode::StrandedRequests, Hold { has_crash: false }) => &[Exposure::Reelected],
-            _ => &[],
-        };
-        exposures.contains(&self.exposure)
     }
 }
 

@@ -343,17 +343,6 @@ fn early_return_follows_too_few_writes_for_most_snapshots() {
 }
 
 #[test]
-fn power_loss_in_a_catch_up_of_a_program_comes_as_one_series() {
-    let mut store = Store::new(Kind { shows_messages: true, ..SERVER }, EVERYTHING, 3).with_events();
-    let tearing =
-        "a catch-up by log, a crash before `sync CatchUpByLog.*` of the witness, then another crash";
-    let count =
-        |seed| store.round(seed, Topic::Core, Vec::new()).iter().filter(|(name, _)| name == tearing).count();
-    let counts: Vec<usize> = (0..4).map(count).collect();
-    assert_eq!(counts.iter().filter(|count| **count > 1).count(), 1, "{counts:?}");
-}
-
-#[test]
 fn larger_cluster_gets_one_round_while_basic_cells_wait() {
     let mut store = Store::new(Kind { shows_messages: true, ..SERVER }, EVERYTHING, 3);
     store.space.sizes = vec![3, 5];

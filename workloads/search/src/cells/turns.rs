@@ -5,7 +5,7 @@ use super::map::CellMap;
 use super::settings::Settings;
 use super::situation::{Events, Situation};
 use super::watched::{Watched, candidacy};
-use crate::acts::{Act, Stage, Variations};
+use crate::acts::{Act, Stage};
 use crate::episodes::Episode;
 use crate::message_profile::MessageProfile;
 use crate::score::{Claim, best};
@@ -62,7 +62,6 @@ pub(super) struct Entry {
     pub(super) place: [String; 2],
     /// `None` for a variation.
     pub(super) situation: Option<Situation>,
-    pub(super) acts: Vec<Act>,
     pub(super) steps: Episode,
     /// The words for the first actor and for the shared node.
     pub(super) cast: [String; 2],
@@ -79,7 +78,6 @@ pub(crate) struct Cells {
     pub(super) seed: u64,
     pub(super) ledger: Ledger,
     pub(super) map: CellMap,
-    pub(super) variations: Variations,
     /// The user's files, and those of them of which a situation has arisen in this search.
     pub(super) own: Arc<Vec<Template>>,
     pub(super) arisen_files: BTreeSet<String>,
@@ -341,7 +339,7 @@ impl Entry {
         rng: &mut ChaCha8Rng,
     ) -> Option<Entry> {
         let entry = match situation {
-            Situation::Protocol(protocol) => Entry::of_acts(protocol.acts(stage)?, stage, key, rng)?,
+            Situation::Protocol(protocol) => Entry::of_acts(&protocol.acts(stage)?, stage, key, rng)?,
             Situation::BuiltIn(instance) | Situation::Own(instance) => {
                 let mut steps = instance.steps(stage, key);
                 draw_activities(&mut steps, instance.has_all_activities, rng);
@@ -358,14 +356,9 @@ impl Entry {
     }
 
     /// A variation.
-    pub(super) fn of_acts(
-        acts: Vec<Act>,
-        stage: &Stage<'_>,
-        key: &str,
-        rng: &mut ChaCha8Rng,
-    ) -> Option<Entry> {
-        let staged = crate::acts::steps(stage, &acts, key, rng)?;
-        Some(Entry { acts, cast: [staged.first_actor, staged.shared], ..Entry::of_steps(staged.steps) })
+    pub(super) fn of_acts(acts: &[Act], stage: &Stage<'_>, key: &str, rng: &mut ChaCha8Rng) -> Option<Entry> {
+        let staged = crate::acts::steps(stage, acts, key, rng)?;
+        Some(Entry { cast: [staged.first_actor, staged.shared], ..Entry::of_steps(staged.steps) })
     }
 
     /// Its size in a scenario file.
@@ -378,7 +371,6 @@ impl Entry {
             name: "a drawn variation".to_owned(),
             place: Default::default(),
             situation: None,
-            acts: Vec::new(),
             steps,
             cast: Default::default(),
             is_first_watch: false,

@@ -1,13 +1,16 @@
-//! Decides whether an accepted bug explains an anomaly that has the faults of its entry, and further ones.
+//! Decides whether an accepted bug explains an anomaly that had more than the bug needs: further or harsher faults, or other settings.
 //!
-//! A search mixes faults, so one bug shows among ever new sets of them. But another bug may need the further faults. So the steps around the
-//! anomaly are played again in two ways:
+//! A search varies these, so one bug shows in ever new circumstances. But another bug may need them. So the steps around the anomaly are
+//! played again in two ways:
 //!
 //! ```text
-//! only the entry's faults  -> must show the accepted anomaly, or else the further faults are needed
-//! only the further faults  -> must show no anomaly, or else they have a bug of their own
+//! only the entry's faults and settings  -> must show the accepted anomaly, or else the rest is needed
+//! only the further faults               -> must show no anomaly, or else they have a bug of their own
 //! ```
+//!
+//! No fault is ever made harsher, and no setting leaves its default. That would show a bug which needs less than the entry, and hide it.
 
+mod arms;
 #[cfg(test)]
 mod tests;
 
@@ -16,18 +19,17 @@ use crate::announce::{announce, next_aloud};
 use crate::doubt::{NoVerdict, only_crashed};
 use crate::finding::{Finding, Novelty};
 use crate::outcome::Outcome;
-use crate::shrink::Excerpt;
+use crate::shrink::{Draft, FailingRun};
 use cluster::faults::Fault;
 use judge::words::counted;
-use judge::{Acceptance, Results, Signature, fault_label};
+use judge::{Acceptance, Results, Signature};
+use run::setup::rounds::Choice;
 use run::trial::{self, Order, Pool};
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// The most runs of each arm. The accepted bug may need luck.
+/// The most runs of each arm, and the plays of its steps in each. The accepted bug may need luck.
 const TRIES: u32 = 6;
-/// A node may crash at this fault.
-const FULL_DISK: &str = "disk-full";
+const PLAYS: u32 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Arm {
@@ -35,56 +37,47 @@ enum Arm {
     Control,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Progress {
+    /// The runs take them in turn.
+    drafts: Vec<Draft>,
     ended: u32,
     is_running: bool,
     /// Whether the arm speaks for the entry; `None` until a run has decided that.
     agrees: Option<bool>,
 }
 
+/// It answers for all anomalies that its item may explain, and that have the faults of `seen`.
 struct Experiment {
-    /// The mistake that no entry accepts among these faults.
-    mistake: String,
     entry: Acceptance,
-    /// The faults of the entry's case, and the others around the anomaly.
-    own: BTreeSet<String>,
-    further: BTreeSet<String>,
+    item: Signature,
+    seen: Signature,
     /// In the order of [`Arm`].
     arms: [Progress; 2],
 }
 
 impl Experiment {
-    /// Takes the entry that leaves the fewest faults unexplained. `None` if no entry has a part of the faults.
-    fn of(seen: &Signature, accepted: &[(Acceptance, Signature)]) -> Option<Experiment> {
-        // The runs of the first arm must have the entry's settings to be accepted.
-        let parts = accepted
-            .iter()
-            .filter(|(_, item)| item.covers(&Signature { settings: item.settings.clone(), ..seen.clone() }));
-        let (entry, item) = parts.min_by_key(|(_, item)| item.further_faults(seen).count())?;
-        let further: BTreeSet<String> = item.further_faults(seen).cloned().collect();
-        (!further.is_empty()).then(|| Experiment {
-            mistake: item.mistake(),
-            entry: entry.clone(),
-            own: item.faults.clone(),
-            further,
-            arms: Default::default(),
-        })
+    fn is_about(&self, seen: &Signature) -> bool {
+        self.seen.faults == seen.faults && self.item.may_explain(seen)
     }
 
-    fn asks_the_same(&self, other: &Experiment) -> bool {
-        (&self.mistake, &self.entry, &self.own, &self.further)
-            == (&other.mistake, &other.entry, &other.own, &other.further)
+    fn agreements(&self) -> [Option<bool>; 2] {
+        let [entry, control] = &self.arms;
+        [entry.agrees, if control.drafts.is_empty() { Some(true) } else { control.agrees }]
     }
 
-    fn is_refuted(&self) -> bool {
-        self.arms.iter().any(|arm| arm.agrees == Some(false))
+    fn explains(&self, seen: &Signature) -> bool {
+        self.is_about(seen) && self.objection().is_none()
     }
 
     fn due_arm(&self) -> Option<Arm> {
+        let agreements = self.agreements();
         [Arm::Entry, Arm::Control].into_iter().find(|arm| {
-            let Progress { ended, is_running, agrees } = self.arms[*arm as usize];
-            agrees.is_none() && !is_running && ended < TRIES && !self.is_refuted()
+            let Progress { ended, is_running, .. } = self.arms[*arm as usize];
+            agreements[*arm as usize].is_none()
+                && !is_running
+                && ended < TRIES
+                && !agreements.contains(&Some(false))
         })
     }
 
@@ -94,27 +87,27 @@ impl Experiment {
         progress.is_running = false;
         progress.ended += 1;
         let Some(results) = results else { return };
-        let mut acceptances = results.anomalies().map(|(.., anomaly)| anomaly.accepted.as_ref());
+        let mut anomalies =
+            results.anomalies().map(|(.., anomaly)| anomaly.accepted.as_ref()).zip(results.signatures());
+        let is_the_bug =
+            |(entry, seen): (_, Signature)| entry == Some(&self.entry) && self.item.has_harm_of(&seen);
         progress.agrees = match arm {
-            Arm::Entry if acceptances.any(|entry| entry == Some(&self.entry)) => Some(true),
+            Arm::Entry if anomalies.any(is_the_bug) => Some(true),
             Arm::Entry => (progress.ended == TRIES).then_some(false),
-            Arm::Control => Some(acceptances.all(|entry| entry.is_some())),
+            Arm::Control => Some(anomalies.all(|(entry, _)| entry.is_some())),
         };
     }
 
     /// Why the entry does not explain the anomaly; `None` if it does.
     fn objection(&self) -> Option<String> {
         let name = &self.entry.name;
-        let further = self.further.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-        match self.arms.map(|arm| arm.agrees) {
+        match self.agreements() {
             [_, Some(false)] => Some(format!("its steps also fail without the faults of {name}")),
-            [Some(false), _] => {
-                Some(format!("without {further}, its steps did not show {name} in {TRIES} runs"))
-            }
-            [Some(true), Some(true)] => None,
-            _ => Some(format!(
-                "no run has decided whether it is {name}, or needs {further}; raise --shrink-time"
+            [Some(false), _] => Some(format!(
+                "with only the faults and settings of {name}, its steps did not show that in {TRIES} runs"
             )),
+            [Some(true), Some(true)] => None,
+            _ => Some(format!("no run has decided whether it is {name}, or needs more; raise --shrink-time")),
         }
     }
 }
@@ -122,47 +115,75 @@ impl Experiment {
 impl Search {
     /// Accepts the findings that an entry explains, and returns their signatures.
     pub(super) fn explain_findings(&self, outcome: &mut Outcome, budget: Duration) -> Vec<Signature> {
-        let mut planned = self.plan_experiments(outcome);
-        if !planned.is_empty() && !budget.is_zero() {
+        let mut experiments = self.plan_experiments(outcome);
+        if !experiments.is_empty() && !budget.is_zero() {
             announce(&format!(
                 "testing whether accepted findings explain {}",
-                counted(planned.len(), "further case")
+                counted(experiments.len(), "further case")
             ));
-            self.play(&mut planned, outcome, budget);
+            self.play(&mut experiments, outcome, budget);
         }
-        let experiments: Vec<Experiment> = planned.into_iter().map(|(experiment, _)| experiment).collect();
         conclude(&experiments, outcome)
     }
 
-    /// One for each entry and set of further faults.
-    fn plan_experiments(&self, outcome: &Outcome) -> Vec<(Experiment, Excerpt)> {
-        let mut planned: Vec<(Experiment, Excerpt)> = Vec::new();
+    /// Whether the rounds draw the value of this `NAME=VALUE`. All runs have the same values of the others.
+    fn draws(&self, setting: &str) -> bool {
+        let is_named = |name: &String| setting.split('=').next() == Some(name);
+        self.space
+            .choices
+            .iter()
+            .flatten()
+            .any(|choice| matches!(choice, Choice::Variable(name, _) if is_named(name)))
+            && !self.request.store.env.iter().any(|(name, _)| is_named(name))
+    }
+
+    fn plan_experiments(&self, outcome: &Outcome) -> Vec<Experiment> {
+        let mut planned: Vec<Experiment> = Vec::new();
+        let mut items = outcome.accepted.cases.clone();
+        items.iter_mut().for_each(|(_, item)| item.settings.retain(|setting| self.draws(setting)));
+        let allowed = arms::Allowed { partition: self.space.allows(Fault::PARTITION), user: &self.request };
         for finding in outcome.findings.iter().filter(|finding| finding.novelty() == Novelty::NearAccepted) {
-            for seen in &finding.seen {
-                if let Some(experiment) = Experiment::of(seen, &outcome.accepted.cases)
-                    && !planned.iter().any(|(other, _)| other.asks_the_same(&experiment))
-                    && let Some(excerpt) = Excerpt::of(&self.out.join(&finding.first), seen)
-                {
-                    planned.push((experiment, excerpt));
+            let Ok(run) = FailingRun::read(&self.out.join(&finding.first)) else { continue };
+            for (at, seen) in finding.seen.iter().enumerate() {
+                let is_repeat = finding.seen[..at].iter().any(|earlier| earlier.is_same_finding(seen));
+                for (entry, item) in items.iter().filter(|(_, item)| !is_repeat && item.may_explain(seen)) {
+                    let [of_entry, of_control] = arms::drafts(&run, seen, item, &allowed);
+                    let known = planned.iter().position(|other| other.item == *item && other.is_about(seen));
+                    if known.is_none() && of_entry.is_empty() {
+                        continue;
+                    }
+                    let at = known.unwrap_or_else(|| {
+                        let arms = Default::default();
+                        planned.push(Experiment {
+                            entry: entry.clone(),
+                            item: item.clone(),
+                            seen: seen.clone(),
+                            arms,
+                        });
+                        planned.len() - 1
+                    });
+                    planned[at].arms[Arm::Entry as usize].drafts.extend(of_entry);
+                    planned[at].arms[Arm::Control as usize].drafts.extend(of_control);
                 }
             }
         }
         planned
     }
 
-    fn play(&self, planned: &mut [(Experiment, Excerpt)], outcome: &mut Outcome, budget: Duration) {
+    fn play(&self, experiments: &mut [Experiment], outcome: &mut Outcome, budget: Duration) {
         let mut pool = Pool::new(self.width, &self.stop);
         pool.end_at(Instant::now() + budget);
         while let Some((Order { request, out, tag: (at, arm), .. }, trial)) =
-            next_aloud(&mut pool, "testing these cases", || self.next_experiment(planned, budget))
+            next_aloud(&mut pool, "testing these cases", || self.next_experiment(experiments, budget))
         {
-            let experiment = &mut planned[at].0;
             let results = trial.ok().map(|trial| trial.results).filter(|results| {
-                let may_crash = results.faults.iter().any(|fault| fault.value["fault"] == FULL_DISK);
+                // A node may crash while its disk is full.
+                let may_crash =
+                    results.faults.iter().any(|fault| fault.label() == Fault::FULL_DISK.to_string());
                 NoVerdict::of(&request, results, pool.is_overloaded()).is_none()
                     && !(may_crash && only_crashed(results))
             });
-            experiment.add(arm, results.as_ref());
+            experiments[at].add(arm, results.as_ref());
             if !results
                 .is_some_and(|results| outcome.add_finding_at(&results, &out, Some(outcome.duration_s)))
             {
@@ -171,50 +192,49 @@ impl Search {
         }
     }
 
+    /// The arm with the fewest runs comes first, so that one in vain does not take the time of the others.
     fn next_experiment(
         &self,
-        planned: &mut [(Experiment, Excerpt)],
+        experiments: &mut [Experiment],
         limit: Duration,
     ) -> Option<Order<(usize, Arm)>> {
-        planned.iter_mut().enumerate().find_map(|(at, (experiment, excerpt))| {
-            let arm = experiment.due_arm()?;
-            let progress = &mut experiment.arms[arm as usize];
-            let is_removed = |fault: Fault| {
-                experiment.own.contains(fault_label(&fault.to_string())) == (arm == Arm::Control)
-            };
-            let request = excerpt.without(&is_removed, progress.ended.into())?;
-            progress.is_running = true;
-            let name = if arm == Arm::Control { "control" } else { "experiment" };
-            let out = self.out.join(format!("{name}-{}-{}", at + 1, progress.ended + 1));
-            Some(Order { request, out, limit, is_alone: false, tag: (at, arm) })
-        })
+        let is_open = |one: &Experiment| !experiments.iter().any(|other| other.explains(&one.seen));
+        let open = experiments.iter().enumerate().filter(|(_, one)| is_open(one));
+        let (at, arm) = open
+            .filter_map(|(at, one)| Some((at, one.due_arm()?)))
+            .min_by_key(|(at, arm)| experiments[*at].arms[*arm as usize].ended)?;
+        let Progress { drafts, ended, is_running, .. } = &mut experiments[at].arms[arm as usize];
+        *is_running = true;
+        let request = drafts[*ended as usize % drafts.len()].played(PLAYS, u64::from(*ended));
+        let name = if arm == Arm::Control { "control" } else { "experiment" };
+        let out = self.out.join(format!("{name}-{}-{}", at + 1, *ended + 1));
+        Some(Order { request, out, limit, is_alone: false, tag: (at, arm) })
     }
 }
 
 fn conclude(experiments: &[Experiment], outcome: &mut Outcome) -> Vec<Signature> {
     let is_explained = |finding: &mut Finding| {
-        let played = |seen: &Signature| {
-            let wanted = Experiment::of(seen, &outcome.accepted.cases)?;
-            experiments.iter().find(|one| one.asks_the_same(&wanted))
-        };
-        let own: Vec<&Experiment> = finding.seen.iter().filter_map(played).collect();
-        if own.is_empty() || finding.novelty() != Novelty::NearAccepted {
+        if finding.seen.is_empty() || finding.novelty() != Novelty::NearAccepted {
             return false;
         }
-        finding.objection = own.iter().find_map(|one| one.objection());
-        let is_explained = own.len() == finding.seen.len() && finding.objection.is_none();
-        if is_explained {
-            finding.accepted = own.iter().map(|one| one.entry.clone()).collect();
-            finding.entry = None;
-        }
-        is_explained
+        let entry_for =
+            |seen: &Signature| Some(experiments.iter().find(|one| one.explains(seen))?.entry.clone());
+        let Some(entries) = finding.seen.iter().map(entry_for).collect() else {
+            let mut open = finding.seen.iter().filter(|seen| entry_for(seen).is_none());
+            finding.objection =
+                open.find_map(|seen| experiments.iter().find(|one| one.is_about(seen))?.objection());
+            return false;
+        };
+        finding.accepted = entries;
+        finding.entry = None;
+        true
     };
     let explained: Vec<Finding> = outcome.findings.extract_if(.., is_explained).collect();
     let mut signatures = Vec::new();
     for finding in explained {
         let names: Vec<&str> = finding.accepted.iter().map(|entry| entry.name.as_str()).collect();
         announce(&format!(
-            "{} is accepted as {}: it needs no further fault",
+            "{} is accepted as {}: it needs no other fault or setting",
             finding.first.display(),
             names.join(" and ")
         ));

@@ -18,7 +18,9 @@ fn run(accepted: Option<Acceptance>) -> Results {
 
 /// The entry has the fault `kill`. Each letter is a run that is `a`ccepted, `f`ailing, `v`alid or `u`nknown.
 fn played(faults: &str, of_entry: &str, of_control: &str) -> Experiment {
-    let mut experiment = Experiment::of(&case(faults), &[(entry(), case("kill"))]).unwrap();
+    let drafts = vec![Draft::new(&Default::default(), Vec::new(), &Results::default())];
+    let arms = [0; 2].map(|_| Progress { drafts: drafts.clone(), ..Progress::default() });
+    let mut experiment = Experiment { entry: entry(), item: case("kill"), seen: case(faults), arms };
     for (arm, letters) in [(Arm::Entry, of_entry), (Arm::Control, of_control)] {
         for letter in letters.chars() {
             let results = match letter {
@@ -34,10 +36,13 @@ fn played(faults: &str, of_entry: &str, of_control: &str) -> Experiment {
 }
 
 #[test]
-fn only_an_anomaly_with_all_faults_of_an_entry_gets_an_experiment() {
-    for (of_entry, seen) in [("kill", "pause"), ("kill cpu", "kill pause"), ("kill", "kill"), ("", "kill")] {
-        assert!(Experiment::of(&case(seen), &[(entry(), case(of_entry))]).is_none(), "{of_entry}, {seen}");
-    }
+fn harsher_fault_needs_no_control() {
+    let mut experiment = played("disk-power-loss", "a", "");
+    assert!(!experiment.explains(&case("disk-power-loss")));
+    experiment.arms[Arm::Control as usize].drafts.clear();
+    assert!(
+        experiment.explains(&case("disk-power-loss")) && !experiment.explains(&case("disk-power-loss-all"))
+    );
 }
 
 #[test]
@@ -46,7 +51,7 @@ fn entry_must_suffice_and_the_further_faults_must_pass_alone() {
         ("a", "v", ""),
         ("vufa", "uv", ""),
         ("a", "f", "its steps also fail without"),
-        ("vvvvvv", "v", "without pause, its steps did not show a"),
+        ("vvvvvv", "v", "with only the faults and settings of a"),
         ("vv", "v", "no run has decided"),
         ("uuuuuu", "v", "no run has decided"),
         ("a", "uuuuuu", "no run has decided"),
@@ -72,7 +77,6 @@ fn finding_is_accepted_only_if_all_its_cases_are_explained() {
     ] {
         let proposal = Proposal { name: "b".into(), resembles: ["a".into()].into(), ..Proposal::default() };
         let mut outcome = Outcome::default();
-        outcome.accepted.cases.push((entry(), case("kill")));
         outcome.add_round(&run(Some(entry())), Path::new("round-1"), "mixed");
         outcome.add_round(
             &Results { facts: vec![Fact::Proposal(proposal)], ..run(None) },

@@ -3,7 +3,7 @@
 use crate::acts::Stage;
 use crate::message_profile::MessageProfile;
 use crate::situations::{Scope, Table, expand, table};
-use cluster::faults::Fault;
+use cluster::faults::{Fault, Target};
 use cluster::images::LOSSES;
 use harness::activity::SEED_MAX;
 use harness::duration;
@@ -59,7 +59,7 @@ fn cast(space: &Space, members: &[String]) -> Table {
     // The promise must let them be down when all others crash.
     let may_lag = space.has_failover
         && space.overlap_max > 1
-        && space.allows(if minority > 1 { "kill-minority" } else { "kill-one" });
+        && space.allows(if minority > 1 { Fault::Kill(Target::Minority) } else { Fault::KILL });
     let lagging = if may_lag { minority } else { 0 };
     let laggards: Vec<&String> = cast.iter().skip(2).take(lagging).collect();
     // These are down while the laggards form a bare majority with the victim.

@@ -3,6 +3,7 @@
 mod cast;
 
 use crate::episodes::set_steps;
+use cluster::faults::Fault;
 use judge::{Conclusion, Results};
 use run::request::Request;
 use run::runner::{Branches, PlayedBranch};
@@ -29,7 +30,7 @@ pub(crate) struct Learnt {
 impl Images {
     pub(crate) fn is_possible(&self, space: &Space, workload: &str) -> bool {
         space.takes_images
-            && (space.allows("kill-all") || space.members.len() == 1 && space.allows("kill-one"))
+            && (space.allows(Fault::KILL_ALL) || space.members.len() == 1 && space.allows(Fault::KILL))
             && WORKLOADS.contains(&workload)
             && !self.has_given_up
     }

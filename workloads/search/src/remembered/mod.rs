@@ -15,7 +15,7 @@ use crate::doubt::{NoVerdict, shows_wrong_answer};
 use crate::earlier::{Earlier, SEARCHES, State, TRIES};
 use crate::finding::Finding;
 use crate::outcome::Outcome;
-use cluster::faults::PlanFile;
+use cluster::faults::{Fault, PlanFile};
 use harness::duration;
 use judge::words::counted;
 use judge::{Conclusion, Fact, Results, Signature};
@@ -32,8 +32,6 @@ use std::{fs, io};
 
 /// The subfolder of a store's ledger.
 const FOLDER: &str = "findings";
-/// A search may inject this fault although the promise lacks it.
-const FULL_DISK: &str = "disk-full";
 
 pub(super) struct Remembered {
     /// The file of this search; `None` if it remembers nothing.
@@ -133,7 +131,7 @@ impl Remembered {
     fn allowed_faults(&self) -> Vec<String> {
         let mut names = self.space.faults.names();
         names.extend(self.space.virtual_faults.names());
-        names.extend(self.space.may_fill_disk.then(|| FULL_DISK.to_owned()));
+        names.extend(self.space.may_fill_disk.then(|| Fault::FULL_DISK.to_string()));
         names
     }
 
@@ -304,7 +302,7 @@ impl Remembered {
         // A finding without a time is that of a calm run, a probe or a replay.
         let is_probe = earlier.map_or(finding.found_s.is_none(), |test| test.record.may_crash);
         let has_filled_disk =
-            self.space.may_fill_disk && finding.faults.iter().any(|fault| fault == FULL_DISK);
+            self.space.may_fill_disk && finding.faults.contains(&Fault::FULL_DISK.to_string());
         Some(Record {
             signature: finding.signature.clone(),
             finding: Earlier {

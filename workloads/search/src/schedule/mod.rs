@@ -9,14 +9,13 @@ mod turns;
 
 use super::announce::announce;
 use super::attempts::{self, Failed};
-use super::budget::Budget;
+use super::budget::{Budget, KEPT_LIMIT_MIN, last_moment};
 use super::capacity::Capacity;
 use super::cells::Cells;
 use super::doubt::{NoVerdict, OVERLOADED_MACHINE, has_doubt, lacks_evidence};
 use super::images::Images;
 use super::kinds::{Planner, has_own_pace};
 use super::message_profile::MessageProfile;
-use super::novelty::Tried;
 use super::outcome::Outcome;
 use super::survey::{CALM, Calm};
 use super::topics::{Accounts, Topic};
@@ -45,8 +44,8 @@ const EASE_MAX: u32 = 3;
 const UNKNOWN_MAX: u32 = 5;
 /// The shares of the time limit after which the rounds end their faults: at the earliest, and at the latest.
 const WIND_UP: [f64; 2] = [0.5, 1.02];
-/// The share by which they should have ended.
-const END: f64 = 1.1;
+/// The least time for their end: to heal, to elect a leader, to read everything back, and to check.
+const ENDING_MIN: Duration = Duration::from_secs(5);
 /// The time between two updates of the progress.
 const TICK: Duration = Duration::from_secs(1);
 /// A shorter search would not win back the time of the probe: for a program, and for a server.
@@ -60,7 +59,6 @@ pub(super) struct Schedule<'a> {
     outcome: &'a mut Outcome,
     planner: Planner<'a>,
     budget: Budget,
-    tried: Tried,
     capacity: Capacity,
     cells: &'a mut Cells,
     accounts: Accounts,
@@ -91,6 +89,7 @@ pub(super) struct Schedule<'a> {
     /// The families for which no cell fitted since the last run ended. Asking again would only cost CPU time.
     exhausted: Vec<Topic>,
     has_warned: bool,
+    has_doubted_recovery: bool,
     unknown_in_a_row: u32,
 }
 
@@ -102,6 +101,8 @@ pub(super) struct Setting<'a> {
     pub(super) stop: &'a Stop,
     pub(super) start: Instant,
     pub(super) time_limit: Duration,
+    /// The further time of a round that waits for its store, and so may become a finding.
+    pub(super) patience: Duration,
     pub(super) keeps_going: bool,
     pub(super) tries_virtual_time: bool,
     pub(super) width: Width,
@@ -127,8 +128,6 @@ struct Round {
     /// Counted from 1.
     number: u64,
     seed: u64,
-    /// See [`Draw::candidate`].
-    candidate: u64,
     ease: u32,
     /// Whether an earlier attempt had no fault at all. The same seed would draw the same futile ones first.
     met_no_fault: bool,
@@ -170,7 +169,6 @@ impl<'a> Schedule<'a> {
             outcome,
             planner: Planner::new(setting.user, profile),
             budget,
-            tried: Tried::default(),
             capacity,
             cells,
             accounts,
@@ -194,6 +192,7 @@ impl<'a> Schedule<'a> {
             unconfirmed: Vec::new(),
             exhausted: Vec::new(),
             has_warned: false,
+            has_doubted_recovery: false,
             unknown_in_a_row: 0,
         }
     }
@@ -203,8 +202,12 @@ impl<'a> Schedule<'a> {
     /// # Errors
     /// If the store has had no calm run, and does not serve.
     pub(super) fn run(mut self) -> Result<MessageProfile, Failure> {
-        let Setting { stop, start, keeps_going, width, .. } = self.setting;
+        let Setting { stop, start, time_limit, patience, keeps_going, width, .. } = self.setting;
         let mut pool = Pool::new(width, stop);
+        if time_limit >= KEPT_LIMIT_MIN {
+            pool.end_at(last_moment(start, time_limit));
+            pool.spare_waiting_rounds(patience);
+        }
         pool.wind_up_late(|job| matches!(job, Job::Round(_)));
         let mut has_unchecked_round = false;
         let mut takes_turns = false;
@@ -295,7 +298,7 @@ impl<'a> Schedule<'a> {
             }
             Job::Round(round) if is_cut_off => {
                 self.cells.take_back(round.seed);
-                false
+                self.doubt_recovery(&out)
             }
             _ if is_interrupted == Some(true) && self.take_back_overrun(job, limit, &out) => true,
             Job::Probe(variant) => self.add_probe(variant, trial, &out),
@@ -303,7 +306,7 @@ impl<'a> Schedule<'a> {
                 // Other programs may still overload the machine.
                 results.verdict == Conclusion::Anomaly
                     && NoVerdict::of(&request, &results, is_overloaded).is_none()
-                    && self.add_verdict(round, &request, &results, &out)
+                    && self.add_verdict(round, &results, &out)
             }),
             Job::Round(round) if round.topic.has_cells() => {
                 self.add_round_of_cells(round, &request, trial, &out, is_overloaded)
@@ -322,6 +325,20 @@ impl<'a> Schedule<'a> {
             self.end_turns(seed);
         }
         is_cut_off && had_faults && matches!(job, Job::Round(_))
+    }
+
+    /// A store that may be stuck must not pass because the time is over. Returns whether the round in this folder leaves that doubt.
+    fn doubt_recovery(&mut self, out: &Path) -> bool {
+        let is_first =
+            trial::has_waited(out) && !self.setting.stop.is_stopped() && !self.has_doubted_recovery;
+        if is_first {
+            self.has_doubted_recovery = true;
+            self.outcome.doubt(format!(
+                "the time ended while a round waited for the store to recover; see {}, or give such a wait a minute or two with --shrink-time",
+                out.display()
+            ));
+        }
+        is_first
     }
 
     /// Takes note of the promised faults and the workloads that a round has tried in vain.
@@ -370,7 +387,7 @@ impl<'a> Schedule<'a> {
         self.calm.took = self.calm.took.max(Calm::after(start_up).took);
     }
 
-    /// A search without a round has no result. So its first round under load is never cut short, and the shortest searches may retry it.
+    /// A search without a round has no result. So its first round under load is not wound up, and the shortest searches may retry it.
     fn owes_round(&self) -> bool {
         let is_first =
             |job: &Job| matches!(job, Job::Round(round) if round.number == 1 && round.topic.is_under_load());
@@ -381,10 +398,11 @@ impl<'a> Schedule<'a> {
 
     /// A slow store needs its time to recover from the last faults, so these end before the limit.
     fn wind_up_time(&self) -> Instant {
-        let limit = self.setting.time_limit;
-        let ending = self.budget.overhead() + self.space.failover.unwrap_or_default();
-        let [earliest, latest] = WIND_UP.map(|share| limit.mul_f64(share));
-        self.setting.start + limit.mul_f64(END).saturating_sub(ending).clamp(earliest, latest)
+        let Setting { start, time_limit, .. } = self.setting;
+        let ending = self.budget.overhead() * 3 / 2 + self.space.failover.unwrap_or_default();
+        let ending = if time_limit < KEPT_LIMIT_MIN { ending } else { ending.max(ENDING_MIN) };
+        let [earliest, latest] = WIND_UP.map(|share| time_limit.mul_f64(share));
+        start + (last_moment(start, time_limit) - start).saturating_sub(ending).clamp(earliest, latest)
     }
 
     fn next_order(&mut self) -> Option<Order<Job>> {
@@ -466,7 +484,6 @@ impl<'a> Schedule<'a> {
         Round {
             number: self.of_cells + self.of_images + self.under_load + 1,
             seed: self.outcome.seed.wrapping_add(seed_offset),
-            candidate: 0,
             ease: 0,
             met_no_fault: false,
             topic,
@@ -491,16 +508,10 @@ impl<'a> Schedule<'a> {
         let space = narrowed.as_ref().unwrap_or(self.space);
         let Round { seed, ease, .. } = round;
         let due: Vec<&str> = due.names.iter().map(String::as_str).collect();
-        let draw =
-            |candidate| space.draw(self.setting.user, Draw { candidate, ease, longest, due: &due, seed });
-        if ease == 0 {
-            round.candidate = self.tried.choose(draw);
-        }
-        let mut request = draw(round.candidate);
+        let mut request = space.draw(self.setting.user, Draw { seed, ease, longest, due: &due });
         self.outcome.accepted.keep_apart(&mut request);
         round.topic = self.planner.specialise(round.topic, self.space, &mut request, self.budget.left());
         self.budget.lengthen(&mut request, longest);
-        self.tried.add(&request);
         self.order(round, request)
     }
 
@@ -547,7 +558,7 @@ impl<'a> Schedule<'a> {
                 out,
             );
         }
-        self.add_verdict(round, request, &results, out)
+        self.add_verdict(round, &results, out)
     }
 
     /// Repeats a round alone if a busy machine may have kept its store from recovering. Its doubt stays unless that shows a finding.
@@ -560,9 +571,8 @@ impl<'a> Schedule<'a> {
         }
     }
 
-    fn add_verdict(&mut self, round: Round, request: &Request, results: &Results, out: &Path) -> bool {
+    fn add_verdict(&mut self, round: Round, results: &Results, out: &Path) -> bool {
         self.unknown_in_a_row = 0;
-        self.tried.add_verdict(request, results.verdict == Conclusion::Anomaly);
         if self.is_winding_up {
             self.outcome.add_wound_up_round(results, out, round.topic.kind())
         } else {

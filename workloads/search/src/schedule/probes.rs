@@ -71,7 +71,7 @@ impl Schedule<'_> {
             }
             Ok(Trial { results, .. }) => {
                 let why = format!(
-                    "a calm run with that was {}: {}; see {}",
+                    "a run with that, and without faults, was {}: {}; see {}",
                     results.verdict,
                     results.sentence(),
                     out.display()

@@ -2,7 +2,7 @@
 
 use checker::sort::SharedSort;
 use cluster::events::{DiskCall, message_of, without_numbers};
-use cluster::faults::{DiskTrouble, Family, Fault, PlanFile, Shape, Switch, Target};
+use cluster::faults::{Family, Fault, PlanFile, Shape, Switch, Target};
 use cluster::testbed::gate::Point;
 use harness::scenario::{Await, Break, Step};
 use judge::{FaultResult, Results};
@@ -155,10 +155,14 @@ impl<'a> Writer<'a> {
             (Fault::Partition(Shape::One | Shape::Leader | Shape::Minority), Some(nodes)) if is_whole => {
                 Break::isolate(nodes)
             }
+            // A step for each node would be recorded as so many faults on one.
+            (fault @ (Fault::Kill(Target::All) | Fault::Pause(Target::All)), _) => {
+                Break::fault(fault, None, None)
+            }
             (Fault::Pause(_), Some(nodes)) => Break::pause(nodes),
             (Fault::Kill(_), Some(nodes)) => Break::kill(nodes),
             (fault, Some(nodes)) if past.crash_point().is_some() && fault.needs_disks() => {
-                Break::fault(Fault::Disk(DiskTrouble::PowerLoss), Some(nodes.into()), None)
+                Break::fault(Fault::POWER_LOSS, Some(nodes.into()), None)
             }
             (_, Some(nodes)) if past.crash_point().is_some() => Break::kill(nodes),
             (

@@ -5,7 +5,7 @@ use super::scope::{Scope, TIMERS_MIN, Table, matches, plain, table};
 use super::template::{Template, expand};
 use crate::acts::Stage;
 use crate::topics::Topic;
-use cluster::faults::{DiskTrouble, Fault, FaultSet, PowerLoss, Shape, Target};
+use cluster::faults::{Fault, FaultSet, PowerLoss, Shape, Target};
 use cluster::testbed::Need;
 use harness::duration;
 use harness::scenario::{Check, Mistake, Step, Vocabulary};
@@ -13,7 +13,6 @@ use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 
-const FULL_DISK: Fault = Fault::Disk(DiskTrouble::Full);
 /// A workload without keys gets this number of drawn requests in place of a read.
 const DRAWN_READS: u64 = 4;
 
@@ -40,8 +39,9 @@ pub(crate) struct Instance {
 /// The faults that a situation may have.
 fn possible_faults(stage: &Stage<'_>) -> FaultSet {
     let space = stage.space;
-    let promised = space.faults.iter().chain(space.virtual_faults.iter()).filter(|fault| *fault != FULL_DISK);
-    promised.chain(space.may_fill_disk.then_some(FULL_DISK)).collect()
+    let promised =
+        space.faults.iter().chain(space.virtual_faults.iter()).filter(|fault| *fault != Fault::FULL_DISK);
+    promised.chain(space.may_fill_disk.then_some(Fault::FULL_DISK)).collect()
 }
 
 /// Whether a pattern with `*` takes it. The others wait for a moment under load, or need a round of their own.
@@ -55,7 +55,7 @@ fn has_edges(fault: Fault) -> bool {
             | Fault::Connection(_)
             | Fault::Power(PowerLoss::TornWrite)
     );
-    !needs_moment && !fault.compacts() && fault != FULL_DISK && fault != Fault::BACKUP
+    !needs_moment && !fault.compacts() && fault != Fault::FULL_DISK && fault != Fault::BACKUP
 }
 
 /// The nodes at which a fault is also aimed.
@@ -210,7 +210,7 @@ impl Template {
         let topics = [
             (self.runs_alone(), Topic::Alone),
             (faults.iter().any(|fault| stage.space.virtual_faults.contains(fault)), Topic::Clocks),
-            (faults.contains(FULL_DISK), Topic::FullDisk),
+            (faults.contains(Fault::FULL_DISK), Topic::FullDisk),
             (operation.is_some(), operation.unwrap_or(Topic::Core)),
             (uses_activities, Topic::Activities),
             (scope.holds(&self.loaded_if)?, Topic::Loaded),

@@ -56,8 +56,10 @@ impl Scope<'_> {
         let time_ms = |ms: u64| time(Duration::from_millis(ms));
         let member = |at: usize| members[at % members.len()].as_str();
         let role = |role, at| Value::from(if stage.has_leader() { role } else { member(at) });
-        let harshest = |faults: &[&str]| {
-            Value::from(faults.iter().copied().find(|fault| stage.allows(fault)).unwrap_or("kill-one"))
+        let harshest = |faults: &[Fault]| {
+            Value::from(
+                faults.iter().copied().find(|fault| stage.allows(*fault)).unwrap_or(Fault::KILL).to_string(),
+            )
         };
         let longest_gap = space.gaps.iter().max().copied().unwrap_or_default();
         let mut values = table([
@@ -71,10 +73,16 @@ impl Scope<'_> {
             ("clock-bounds", space.has_clock_bounds.into()),
             ("activities", (!space.activities.is_empty()).into()),
             ("state", space.has_state.into()),
-            ("crash", harshest(&["disk-power-loss"])),
+            ("crash", harshest(&[Fault::POWER_LOSS])),
             (
                 "outage",
-                harshest(&["disk-power-loss-all", "kill-all", "disk-power-loss", "kill-one", "stop-one"]),
+                harshest(&[
+                    Fault::POWER_LOSS_ALL,
+                    Fault::KILL_ALL,
+                    Fault::POWER_LOSS,
+                    Fault::KILL,
+                    Fault::Stop(Target::One),
+                ]),
             ),
             ("a", role("a", 0)),
             ("b", role("b", 1)),
@@ -122,7 +130,7 @@ impl Scope<'_> {
     }
 
     /// Takes `true`, `false`, a condition, or a list of conditions that must all hold. It tries all, so that none hides a mistake.
-    pub(super) fn holds(&self, conditions: &Value) -> Result<bool, Mistake> {
+    pub(crate) fn holds(&self, conditions: &Value) -> Result<bool, Mistake> {
         match conditions {
             Value::Bool(holds) => Ok(*holds),
             Value::String(any) => {
@@ -142,8 +150,9 @@ impl Scope<'_> {
         let name = condition.split(['>', '=']).next().unwrap_or_default();
         let Some(value) = self.get(name) else {
             let is_unpromised_fault = condition.parse::<Fault>().is_ok();
-            let why =
-                format!("unknown condition `{name}`; write the name of a fault, or see docs/situations.md");
+            let why = format!(
+                "unknown condition `{name}`; write the name of a fault, or see `assay manual situations`"
+            );
             return if is_unpromised_fault { Ok(false) } else { Err(Mistake(why)) };
         };
         let comparison = &condition[name.len()..];

@@ -1,4 +1,4 @@
-//! The families of rounds, and the share of a search that each gets. `docs/rounds.md` has them as a table.
+//! The families of rounds, and the share of a search that each gets. `docs/internals/search.md` has them as a table.
 
 mod accounts;
 mod topic;

@@ -5,6 +5,7 @@
 
 mod in_force;
 mod load;
+mod milder;
 mod names;
 mod simpler;
 #[cfg(test)]
@@ -12,6 +13,7 @@ mod tests;
 
 pub use in_force::{without, without_faults};
 pub use load::with_requests;
+pub use milder::{faults, with_milder_faults};
 pub(super) use names::fields;
 pub use names::{on_three_nodes, with_plain_names};
 pub use simpler::{as_optional, simpler, with_long_sleeps, with_usual_deadlines, with_usual_waits};

@@ -1,5 +1,6 @@
 use super::*;
 use crate::scenario::{Await, Break, Request, Step};
+use cluster::faults::Fault;
 
 fn text(steps: &[Step]) -> String {
     steps.iter().map(Step::to_string).collect()
@@ -63,4 +64,25 @@ fn victim_of_a_removed_fault_gets_a_stand_in() {
         rest,
         [Request::write(["any", "!n1"]).into(), Break::kill("n1").named("b").into(), Step::start("b")]
     );
+}
+
+#[test]
+fn milder_fault_hits_the_same_node_and_gets_its_own_end() {
+    let steps = [
+        Break::pause("a").into(),
+        Step::resume("a"),
+        Break::fault(Fault::POWER_LOSS, Some("b".into()), Some(7)).for_ms(10).into(),
+        Break::fault(Fault::POWER_LOSS_ALL, None, None).for_ms(10).into(),
+        Break::pause("all").into(),
+        Step::resume("all"),
+    ];
+    let expected = [
+        Break::isolate("a").into(),
+        Step::heal("a"),
+        Break::kill("b").for_ms(10).into(),
+        Break::kill("any").for_ms(10).into(),
+        Break::pause("all").into(),
+        Step::resume("all"),
+    ];
+    assert_eq!(with_milder_faults(&steps, &|fault| fault.milder().first().copied()).unwrap(), expected);
 }
