@@ -2,11 +2,13 @@
 
 use super::adapter::{ADAPTER_SUFFIX, Adapters};
 use super::compactor::{Compactions, Compactor};
+use super::cpu_meter::CpuMeter;
 use super::drive::{Load, Plan, drive_part};
 use super::end::End;
 use super::files::{Journal, write_results};
 use super::interval::{Interval, Tally};
 use super::mix::{Kind, Workload};
+use super::objective::Lookout;
 use super::outage::Timeline;
 use super::part::{Part, PartResults};
 use super::preload::{PreloadError, preload};
@@ -18,10 +20,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 use std::{fmt, io};
 
 pub(super) const EVENT: &str = "watch-event";
+/// Beside a load in slices, the work on the rows and the readings of the servers would delay the requests of whichever system has its turn.
+/// So both are put off for up to this many intervals, and this time.
+const HELD_MAX: usize = 256;
+const SLICED_SAMPLING: Duration = Duration::from_secs(3600);
 
 /// The client that sends the requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -220,26 +226,48 @@ impl Bench {
         let mut written = Ok(());
         let due_events = Arc::default();
         let background = BackgroundTasks::start(&self.plan)?;
-        let sampler = Sampler::follow(self.watched.clone(), adapters.map(Adapters::find_process));
+        let is_sliced = self.plan.slices.is_some();
+        let find = adapters.map(Adapters::find_process);
+        let mut meter = is_sliced.then(|| CpuMeter::new(&self.watched, find.as_ref()));
+        let period = if is_sliced { SLICED_SAMPLING } else { Sampler::PERIOD };
+        let sampler = Sampler::follow(self.watched.clone(), find, period);
+        let mut lookout = self.plan.objective.as_ref().map(|slo| Lookout::new(slo.parts(), &self.plan));
+        let mut stopped_for_objective = None;
         let machine = MachineUse::now();
         let mut add = |collected: &mut Collected, interval: Interval| {
             collected.end_at(end.seconds());
             let row = collected.add(&interval);
             each(row);
+            if stopped_for_objective.is_none()
+                && let Some(missed) = lookout.as_mut().and_then(|lookout| lookout.add(&interval, &names, row))
+            {
+                stopped_for_objective = Some(missed.to_owned());
+                // The next interval has begun, and is completed.
+                end.set(Duration::from_secs_f64(row.t_s + 2.0 * row.length_s) + Duration::from_micros(1));
+            }
             if let Some(journal) = &mut journal
                 && written.is_ok()
             {
                 written = journal.add(&interval, row);
             }
         };
+        let mut held = Vec::new();
         drive(&due_events, &mut |mut interval| {
             if let Some(watchers) = &background.watchers {
                 interval.push_watch_tally(watchers.take());
             }
-            add(&mut collected, interval);
+            interval.cpu = meter.as_mut().and_then(CpuMeter::read);
+            held.push(interval);
+            if !is_sliced || held.len() == HELD_MAX {
+                held.drain(..).for_each(|interval| add(&mut collected, interval));
+            }
         });
         let machine = machine.since();
-        let servers = sampler.stop();
+        let mut servers = sampler.stop();
+        held.into_iter().for_each(|interval| add(&mut collected, interval));
+        if is_sliced {
+            servers.values_mut().for_each(|seen| stretch(seen, end.seconds()));
+        }
         let due_events = if stop.load(Ordering::Relaxed) { 0 } else { due_events.load(Ordering::Relaxed) };
         let (last_events, compactions, error) = background.stop(due_events);
         if let Some(events) = last_events.filter(|events| !events.response.is_empty()) {
@@ -258,6 +286,8 @@ impl Bench {
         let mut results = collected.finish(results, &client);
         results.invalid.extend(error);
         results.add_compactions(&compactions);
+        results.is_sliced = is_sliced;
+        results.stopped_for_objective = stopped_for_objective;
         results.stopped_for_quota = self.plan.refusal();
         results.partial = stop.load(Ordering::Relaxed) || results.stopped_for_quota.is_some();
         results.target_per_s = match &self.plan.load {
@@ -327,6 +357,12 @@ impl BackgroundTasks {
         let Some(watchers) = self.watchers else { return (None, compactions, None) };
         (Some(watchers.take_last(due_events)), compactions, watchers.error())
     }
+}
+
+/// Puts the readings on the clock of a load in slices, which has ended at `end_s`.
+fn stretch(seen: &mut [Usage], end_s: f64) {
+    let factor = seen.last().map_or(1.0, |last| end_s / last.t_s);
+    seen.iter_mut().for_each(|usage| usage.t_s *= factor);
 }
 
 /// CPU time of all servers, without adapters, per operation, in µs; `None` if it is unknown.

@@ -7,7 +7,7 @@ use super::summary::{BenchResults, Quantiles};
 use serde::{Deserialize, Serialize};
 
 /// Bisection ends when the upper rate is at most this factor above the lower one. It is also the first step away from the edge.
-const NARROW: f64 = 1.02;
+const NARROW: f64 = 1.04;
 /// Number of measurements in which each of the two reported rates must have the same outcome.
 const REPEATS: usize = 5;
 /// Maximum number of measurements per rate that are ignored because they are invalid.
@@ -103,6 +103,31 @@ impl Found {
         rates.sort_by(f64::total_cmp);
         rates.dedup();
         rates.into_iter().map(|rate| self.at(rate)).collect()
+    }
+
+    /// The median of a time at each of the [rates](Found::rates). A higher rate makes no store faster, so neighbouring rates that say
+    /// otherwise get the median of all their measurements. Source: Ayer et al., the pool-adjacent-violators algorithm.
+    pub fn rising(&self, time: fn(&Probe) -> f64) -> Vec<f64> {
+        let median = |at: &AtRate<'_>| at.spread(time)[1];
+        let mut pools: Vec<(AtRate<'_>, usize)> = Vec::new();
+        for mut pool in self.rates() {
+            let mut rates = 1;
+            while let Some((lower, count)) = pools.pop_if(|(lower, _)| median(lower) > median(&pool)) {
+                pool.probes.extend(lower.probes);
+                rates += count;
+            }
+            pools.push((pool, rates));
+        }
+        pools.iter().flat_map(|(pool, rates)| std::iter::repeat_n(median(pool), *rates)).collect()
+    }
+
+    /// For a search that has not come to its end: the highest rate that has always kept the objective, and the next that never has.
+    pub fn so_far(&self) -> [Option<f64>; 2] {
+        let rates = self.rates();
+        let lower =
+            self.rate.or(rates.iter().rfind(|at| at.kept() > 0 && at.broken() == 0).map(|at| at.rate));
+        let upper = rates.iter().find(|at| Some(at.rate) > lower && at.broken() > 0 && at.kept() == 0);
+        [lower, upper.map(|at| at.rate)]
     }
 
     /// Number of measurements below the found rate that broke the objective.
@@ -235,7 +260,7 @@ impl Search<'_> {
     }
 }
 
-/// The factors by which the search moves away from the edge, such as 1, 1.02, 1.06, 1.15, 1.35, 1.85 and 3.5.
+/// The factors by which the search moves away from the edge, such as 1, 1.04, 1.12, 1.32, 1.8 and 3.4.
 fn steps(first: f64) -> impl Iterator<Item = f64> {
     std::iter::successors(Some(1.0), move |factor: &f64| Some(factor * factor * first))
         .take_while(|factor| *factor <= DISTANCE_MAX)
@@ -275,10 +300,22 @@ mod tests {
             let found =
                 search(start, 1e6, |rate, longer| Some(queue(knee, rate, if longer { 8.0 } else { 2.0 })));
             let rate = found.rate.expect("a rate");
-            assert!((rate / knee - 1.0).abs() < 0.03, "found {rate}, the knee is {knee}");
-            assert!(found.broken_at.is_some_and(|broken| broken > rate && broken / rate < 1.05));
+            assert!((rate / knee - 1.0).abs() < 0.05, "found {rate}, the knee is {knee}");
+            assert!(found.broken_at.is_some_and(|broken| broken > rate && broken / rate < 1.1));
             assert!(found.probes.len() < 45, "{}", found.probes.len());
         }
+    }
+
+    #[test]
+    fn curve_never_falls() {
+        let probe = |(rate, p99_ms)| Probe {
+            rate,
+            response: Quantiles { p99_ms, ..Quantiles::default() },
+            ..Probe::default()
+        };
+        let probes = [(1.0, 2.0), (2.0, 90.0), (3.0, 4.0), (3.0, 5.0), (4.0, 70.0)].map(probe).into();
+        let found = Found { probes, ..Found::default() };
+        assert_eq!(found.rising(|probe| probe.response.p99_ms), [2.0, 5.0, 5.0, 70.0]);
     }
 
     #[test]

@@ -11,6 +11,8 @@ use super::keys::Distribution;
 use super::mix::{Action, Kind, Mix, Workload};
 use super::part::Part;
 use super::schedule::{Arrivals, Schedule, Shape};
+use super::slices::Slices;
+use super::slo::Slo;
 use super::source::{KeySpace, Source, Sweep};
 use super::trace::Trace;
 use super::transport::{Pace, Transport};
@@ -91,6 +93,14 @@ pub struct Plan {
     pub is_preloaded: bool,
     /// Whether the store's level lets a read miss a write that was just acknowledged.
     pub reads_may_lag: bool,
+    /// Set if the load takes turns with that of another system. Only [`Kind::Calls`] can, and not through tonic.
+    pub slices: Option<Slices>,
+    /// The first number of `${unique}` above the keys, and the step to the next one.
+    pub unique: [u64; 2],
+    /// Ends the load as soon as it can no longer be met.
+    pub objective: Option<Slo>,
+    /// Whether faults may make the load last longer than its duration.
+    pub may_be_extended: bool,
 }
 
 impl Plan {
@@ -114,6 +124,10 @@ impl Plan {
             sweep: None,
             is_preloaded: false,
             reads_may_lag: false,
+            slices: None,
+            unique: [0, 1],
+            objective: None,
+            may_be_extended: false,
         }
     }
 
@@ -135,8 +149,10 @@ impl Plan {
         Arc::new(KeySpace::of_part(*key_count, part, self.sweep.clone(), written))
     }
 
+    /// The real time that the warm-up takes.
     pub(super) fn warmup_ns(&self) -> u64 {
-        u64::try_from(self.warmup.as_nanos()).unwrap_or(u64::MAX)
+        let own_ns = u64::try_from(self.warmup.as_nanos()).unwrap_or(u64::MAX);
+        self.slices.map_or(own_ns, |slices| slices.border_ns(own_ns))
     }
 
     /// The due time from which operations count. A closed loop has no later operations that would show a stall of its warm-up.
@@ -173,6 +189,7 @@ impl Plan {
             began: Arc::default(),
             // A sweep asks whether the store serves, and a history judges its answers.
             is_preloaded: false,
+            slices: None,
             ..self.clone()
         }
     }
@@ -230,7 +247,7 @@ pub(super) fn run_workers<T: Transport + Send>(
         inboxes.push(inbox);
     }
     // Taken after all preparation. Generating the values takes time, in which no operation may be due.
-    let start = begin();
+    let start = plan.slices.map_or_else(begin, |slices| (slices.begin)());
     // If a plan is driven again, the time of its first load stays.
     let _ = plan.began.set(start);
     thread::scope(|scope| {
@@ -272,8 +289,10 @@ impl Plan {
     fn share(&self, number: usize, workers: usize, totals: &Totals, end: &End) -> (Settings, Pace) {
         let share = |whole: usize| whole / workers + usize::from(number < whole % workers);
         let ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4);
+        let interval_ns = ns(self.interval).max(1);
         let settings = Settings {
-            interval_ns: ns(self.interval).max(1),
+            interval_ns: self.slices.map_or(interval_ns, |slices| slices.border_ns(interval_ns)),
+            slices: self.slices,
             end: end.clone(),
             deadline_ns: ns(self.deadline),
             first_due_ns: self.first_due_ns(),
@@ -285,8 +304,8 @@ impl Plan {
         };
         let pace = match &self.load {
             Load::Open { shape, arrivals } => {
-                let mut schedule =
-                    Box::new(Schedule::new(shape.clone(), *arrivals, self.seed, number, workers));
+                let schedule = Schedule::new(shape.clone(), *arrivals, self.seed, number, workers);
+                let mut schedule = Box::new(schedule.in_slices(self.slices));
                 Pace::Open { next_ns: schedule.next(), schedule, backlog: Default::default() }
             }
             Load::Closed { clients, operations_max } => Pace::Closed {

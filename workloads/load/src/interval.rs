@@ -1,5 +1,6 @@
 //! Measurements: histograms and counters of one interval, or of a whole run.
 
+use super::cpu_meter::CpuUse;
 use super::http2::{Answer, Failure};
 use super::node_times::NodeTimes;
 use hdrhistogram::Histogram;
@@ -134,6 +135,8 @@ pub struct Interval {
     /// The names of the tallies, if the load learns them only while it runs.
     #[serde(skip)]
     pub(super) names: Option<Vec<&'static str>>,
+    #[serde(skip)]
+    pub(super) cpu: Option<CpuUse>,
 }
 
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -156,6 +159,7 @@ impl Interval {
             failures: Vec::new(),
             nodes: Vec::new(),
             names: None,
+            cpu: None,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Resource usage of server processes, once per second, from /proc and from the servers' metrics.
 
-use nix::time::{ClockId, clock_gettime};
+use nix::time::{ClockId, clock_getcpuclockid, clock_gettime};
+use nix::unistd::Pid;
 use parking_lot::Mutex;
 use procfs_core::FromRead;
 use procfs_core::process::{Io, Schedstat, Stat};
@@ -58,7 +59,9 @@ impl Usage {
 pub(super) struct MachineUse {
     busy_s: f64,
     all_s: f64,
-    own_s: f64,
+    pub(super) idle_s: f64,
+    pub(super) own_s: f64,
+    pub(super) cores: usize,
 }
 
 impl MachineUse {
@@ -69,8 +72,14 @@ impl MachineUse {
     }
 
     pub(super) fn since(self) -> MachineUse {
-        let MachineUse { busy_s, all_s, own_s } = MachineUse::now();
-        MachineUse { busy_s: busy_s - self.busy_s, all_s: all_s - self.all_s, own_s: own_s - self.own_s }
+        let now = MachineUse::now();
+        MachineUse {
+            busy_s: now.busy_s - self.busy_s,
+            all_s: now.all_s - self.all_s,
+            idle_s: now.idle_s - self.idle_s,
+            own_s: now.own_s - self.own_s,
+            cores: now.cores,
+        }
     }
 
     /// Share of the machine's CPU time used by programs other than this process and the servers, which used
@@ -87,7 +96,8 @@ fn machine_use(stat: &str) -> MachineUse {
     let fields: Vec<f64> = line.split_whitespace().take(8).filter_map(|field| field.parse().ok()).collect();
     let all: f64 = fields.iter().sum();
     let idle: f64 = fields.iter().skip(3).take(2).sum();
-    MachineUse { busy_s: (all - idle) / 100.0, all_s: all / 100.0, own_s: 0.0 }
+    let cores = stat.lines().skip(1).take_while(|line| line.starts_with("cpu")).count();
+    MachineUse { busy_s: (all - idle) / 100.0, all_s: all / 100.0, idle_s: idle / 100.0, own_s: 0.0, cores }
 }
 
 fn own_cpu_s() -> f64 {
@@ -119,13 +129,19 @@ pub struct Sampler {
 }
 
 impl Sampler {
+    pub(super) const PERIOD: Duration = Duration::from_secs(1);
+
     /// Starts recording. Times count from here.
     pub fn start(servers: Vec<MonitoredServer>) -> Sampler {
-        Sampler::follow(servers, None)
+        Sampler::follow(servers, None, Sampler::PERIOD)
     }
 
     /// The same, but `find` names the current process of each server that has none at the start.
-    pub(super) fn follow(servers: Vec<MonitoredServer>, find: Option<FindProcess>) -> Sampler {
+    pub(super) fn follow(
+        servers: Vec<MonitoredServer>,
+        find: Option<FindProcess>,
+        period: Duration,
+    ) -> Sampler {
         let stop = Arc::new(AtomicBool::new(false));
         let seen: Arc<Mutex<BTreeMap<String, Vec<Usage>>>> = Arc::default();
         let (ends, notes) = (Arc::clone(&stop), Arc::clone(&seen));
@@ -149,7 +165,7 @@ impl Sampler {
                 if last {
                     return;
                 }
-                next += Duration::from_secs(1);
+                next += period;
                 thread::park_timeout(next.saturating_sub(start.elapsed()));
             }
         });
@@ -272,6 +288,14 @@ fn read_tree(pid: u32) -> Reading {
     reading
 }
 
+/// The CPU time of a process and all its descendants, in s. That of the living ones is exact to the ns.
+pub(super) fn tree_cpu_s(pid: u32) -> f64 {
+    let own = clock_getcpuclockid(Pid::from_raw(pid.cast_signed())).and_then(clock_gettime);
+    let ended = Stat::from_file(format!("/proc/{pid}/stat")).map_or(0, |stat| stat.cutime + stat.cstime);
+    let living_s: f64 = children(pid).into_iter().map(tree_cpu_s).sum();
+    own.map_or(0.0, |time| Duration::from(time).as_secs_f64()) + ended as f64 / 100.0 + living_s
+}
+
 fn children(pid: u32) -> Vec<u32> {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let lists: String =
@@ -281,7 +305,7 @@ fn children(pid: u32) -> Vec<u32> {
 
 /// The daemons that a server has started, such as PostgreSQL under Patroni. An ancestor of the server has adopted them, and
 /// they have inherited the variable with which the harness marks each server.
-fn detached(pid: u32) -> Vec<u32> {
+pub(super) fn detached(pid: u32) -> Vec<u32> {
     let mark = |pid: u32| {
         let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
         let mut entries = environment.split(|byte| *byte == 0);

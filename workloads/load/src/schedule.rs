@@ -4,6 +4,7 @@
 //! Operation number `n` is due when the integral of the rate reaches `n`. For Poisson arrivals, `n` is replaced by a
 //! sum of exponential gaps.
 
+use crate::slices::Slices;
 use checker::text_file;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -244,6 +245,7 @@ pub(super) struct Schedule {
     mark: f64,
     step: f64,
     poisson: Option<ChaCha8Rng>,
+    slices: Option<Slices>,
 }
 
 impl Schedule {
@@ -264,7 +266,16 @@ impl Schedule {
             Arrivals::Poisson | Arrivals::Uniform => None,
         };
         let mark = if poisson.is_some() { 0.0 } else { worker as f64 };
-        Schedule { shape, mark, step: workers as f64, poisson }
+        Schedule { shape, mark, step: workers as f64, poisson, slices: None }
+    }
+
+    pub(super) fn in_slices(self, slices: Option<Slices>) -> Schedule {
+        Schedule { slices, ..self }
+    }
+
+    fn time_of_mark(&self) -> Option<u64> {
+        let own_ns = self.shape.time_of(self.mark)?;
+        Some(self.slices.map_or(own_ns, |slices| slices.due_ns(own_ns)))
     }
 }
 
@@ -276,9 +287,9 @@ impl Iterator for Schedule {
         if let Some(rng) = &mut self.poisson {
             // The sum of independent Poisson streams is a Poisson stream with the sum of their rates.
             self.mark -= (1.0 - rng.random::<f64>()).ln() * self.step;
-            return self.shape.time_of(self.mark);
+            return self.time_of_mark();
         }
-        let due = self.shape.time_of(self.mark);
+        let due = self.time_of_mark();
         self.mark += self.step;
         due
     }

@@ -35,6 +35,10 @@ impl FromStr for Slo {
 }
 
 impl Slo {
+    pub(crate) fn parts(&self) -> &[Objective] {
+        &self.parts
+    }
+
     /// Judges each part by the measurement of a benchmark, and by the histograms in its folder.
     pub fn judge(&self, measurement: Measurement<'_>, dir: &Path) -> io::Result<Vec<Judged>> {
         objective::judge_files(&self.parts, measurement, &dir.join(HLOG))
@@ -65,6 +69,7 @@ impl Slo {
         // A kind of operation may be rare.
         const KIND_SHARE: f64 = 0.05;
         let seconds = self.parts.iter().map(|part| match part.bound {
+            _ if let Some(window_ms) = part.window_ms => window_ms / 1000.0,
             Bound::Percentile(percent, _) => {
                 objective::operations_needed(percent) as f64
                     / rate
@@ -88,7 +93,11 @@ impl Slo {
     /// The length of the intervals that tells an outage to a tenth of its limit, as far as that is affordable. An interval also blurs the
     /// end of the warm-up, and the borders of a fault.
     pub fn interval(&self) -> Option<Duration> {
-        let limit_ms = |part: &Objective| if let Bound::Outage(ms) = part.bound { Some(ms) } else { None };
+        let limit_ms = |part: &Objective| match part.bound {
+            Bound::Outage(ms) => Some(ms),
+            // A window then has four intervals or more.
+            _ => part.window_ms.map(|ms| 5.0 * ms),
+        };
         let shortest_ms = self.parts.iter().filter_map(limit_ms).fold(f64::INFINITY, f64::min);
         let lengths_ms: &[u32] = if self.needs_faults() { &[100, 50] } else { &[250, 100, 50] };
         let fitting = lengths_ms.iter().copied().find(|ms| f64::from(*ms) * 20.0 <= shortest_ms);

@@ -1,6 +1,7 @@
 //! The results of a benchmark, as stored in `results.json`, and checks whether the generator was fast enough.
 
 use super::compactor::Compactions;
+use super::cpu_meter::CpuUse;
 use super::flaw::{Flaw, FlawKind};
 use super::http2::Failure;
 use super::interval::{Interval, LATENCY_NS_MAX, Tally, histogram};
@@ -140,6 +141,9 @@ pub struct Row {
     pub disconnects: u64,
     /// Histogram of response times: pairs of a bucket and a count. Bucket `b` starts at `2^(b/4)` µs.
     pub heat: Vec<(u32, u64)>,
+    /// Only for a load in slices.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu: Option<CpuUse>,
     /// In a closed loop, the times of each node, with the name of their operation.
     #[serde(skip)]
     pub nodes: Vec<(String, NodeTimes)>,
@@ -164,6 +168,7 @@ impl Row {
             generator_cpu_ms: to_ms(interval.cpu_ns),
             disconnects: interval.disconnects,
             heat: heat(&all.response),
+            cpu: interval.cpu,
             nodes: interval
                 .nodes
                 .iter()
@@ -340,6 +345,12 @@ pub struct BenchResults {
     /// Why the load has ended before it could fill a running store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped_for_quota: Option<String>,
+    /// The objective that could no longer be met, if the load has ended early for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped_for_objective: Option<String>,
+    /// Whether the load took turns with that of another system. Its rates and the times of its rows then count only its own slices.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_sliced: bool,
     /// Whether operations had to wait because of `--in-flight`.
     #[serde(default)]
     pub throttled: bool,
@@ -387,6 +398,19 @@ impl BenchResults {
         if let Some(error) = &compactions.error {
             self.invalid.push(format!("{} compactions failed: {error}", compactions.failed));
         }
+    }
+
+    /// The longest time without a success that reaches into a span, in s; `None` if every row there has one. It is off by one row at most.
+    pub fn outage_s(&self, from_s: f64, to_s: f64) -> Option<f64> {
+        let is_waiting =
+            |row: &Row| self.target_per_s.is_none() || row.failed + row.in_flight_max + row.backlog_max > 0;
+        let measured: Vec<&Row> = self.rows.iter().filter(|row| !row.outside).collect();
+        let lengths_s = measured.split(|row| row.ok > 0).filter_map(|silent| {
+            let first = silent.iter().find(|row| is_waiting(row))?;
+            let end_s = silent.last()?.t_s + first.length_s;
+            (first.t_s < to_s && end_s > from_s).then_some(end_s - first.t_s + first.length_s)
+        });
+        lengths_s.reduce(f64::max)
     }
 
     /// A message if the rate was not reached; `None` if it was, and in a closed loop.

@@ -238,6 +238,6 @@ fn a_run_leaves_files_that_can_be_compared() {
     assert_eq!(read.all.ok, results.all.ok);
     assert!((run.value(statistics::Metric::Throughput) - results.per_s).abs() < 1.0, "{}", results.per_s);
     let same = std::slice::from_ref(&run);
-    let compared = statistics::compare(same, same, Default::default());
-    assert!(compared.iter().all(|one| (one.ratio - 1.0).abs() < 1e-9 && one.p > 0.5), "{compared:?}");
+    let compared = statistics::compare([same; 2], statistics::Design::Single, &Default::default());
+    assert!(compared.len() > 3 && compared.iter().all(|one| (one.ratio - 1.0).abs() < 1e-9), "{compared:?}");
 }

@@ -10,6 +10,7 @@ use super::gauge::WorkerGauge;
 use super::http2::Failure;
 use super::interval::Interval;
 use super::node_times::NodeRecorder;
+use super::slices::Slices;
 use super::source::Sweep;
 use super::transport::{Ledger, Pace, RUN, RunMax, Transport, Turn};
 use nix::time::{ClockId, clock_gettime};
@@ -28,6 +29,7 @@ const BATCH: usize = 64;
 #[derive(Debug)]
 pub(super) struct Settings {
     pub interval_ns: u64,
+    pub slices: Option<Slices>,
     pub end: super::end::End,
     pub deadline_ns: u64,
     pub first_due_ns: u64,
@@ -37,6 +39,18 @@ pub(super) struct Settings {
     /// Number of operations that are due but not sent.
     pub backlog: WorkerGauge,
     pub in_flight: WorkerGauge,
+}
+
+impl Settings {
+    fn end_ns(&self) -> u64 {
+        let own_ns = self.end.ns();
+        self.slices.map_or(own_ns, |slices| slices.border_ns(own_ns))
+    }
+
+    /// The first time from `now` on at which the clients of a closed loop may send.
+    fn next_turn_ns(&self, now: u64) -> u64 {
+        self.slices.map_or(now, |slices| slices.next_turn_ns(now))
+    }
 }
 
 #[derive(Debug)]
@@ -93,7 +107,7 @@ impl<'a, T: Transport> Worker<'a, T> {
                 self.ledger.pace.halt();
             }
             let stopped = self.stop.load(Ordering::Relaxed);
-            if stopped || (now >= self.settings.end.ns() && self.is_idle()) || self.is_done() {
+            if stopped || (now >= self.settings.end_ns() && self.is_idle()) || self.is_done() {
                 break;
             }
             self.transport.maintain(&mut self.ledger, now);
@@ -110,7 +124,7 @@ impl<'a, T: Transport> Worker<'a, T> {
         let waiting = match &self.ledger.pace {
             // A thread that woke up late must still send what was due before the end.
             Pace::Open { backlog, next_ns, .. } => {
-                !backlog.is_empty() || next_ns.is_some_and(|due| due < self.settings.end.ns())
+                !backlog.is_empty() || next_ns.is_some_and(|due| due < self.settings.end_ns())
             }
             Pace::Closed { .. } => false,
         };
@@ -152,14 +166,18 @@ impl<'a, T: Transport> Worker<'a, T> {
         let now = self.ledger.now();
         let wake = match &self.ledger.pace {
             Pace::Open { next_ns: Some(next), .. } => (*next).max(now + TICK_NS).min(now + IDLE_NS),
+            Pace::Closed { .. } if self.settings.next_turn_ns(now) > now => {
+                self.settings.next_turn_ns(now).min(now + IDLE_NS)
+            }
             Pace::Open { next_ns: None, .. } | Pace::Closed { .. } => now + IDLE_NS,
         };
+        let wake = wake.min((self.ledger.interval.index + 1) * self.settings.interval_ns);
         self.transport.wait(&mut self.ledger, Duration::from_nanos(wake.saturating_sub(now)));
     }
 
     /// Moves due operations to the backlog, and records how late they were noticed.
     fn collect_due(&mut self, now: u64) {
-        let end_ns = self.settings.end.ns();
+        let end_ns = self.settings.end_ns();
         if let Pace::Open { schedule, next_ns, backlog } = &mut self.ledger.pace {
             while let Some(due) = next_ns.filter(|due| *due <= now) {
                 if due >= end_ns {
@@ -167,7 +185,8 @@ impl<'a, T: Transport> Worker<'a, T> {
                     break;
                 }
                 self.ledger.interval.lag.saturating_record(now - due);
-                backlog.push_back(due);
+                // The lag would add the same time to both systems, which only blurs and shrinks their ratio.
+                backlog.push_back(if self.settings.slices.is_some() { now } else { due });
                 *next_ns = schedule.next();
             }
         }
@@ -191,12 +210,12 @@ impl<'a, T: Transport> Worker<'a, T> {
     fn send_due(&mut self) {
         let mut batch = 0;
         let mut now = self.ledger.now();
-        let ended = now >= self.settings.end.ns();
+        let may_send = now < self.settings.end_ns() && self.settings.next_turn_ns(now) == now;
         let run_max = self.run_max();
         while self.ledger.in_flight < self.settings.in_flight_max {
             let due = match &mut self.ledger.pace {
                 Pace::Open { backlog, .. } => backlog.front().copied(),
-                Pace::Closed { idle, left } => (*idle > 0 && *left > 0 && !ended).then_some(now),
+                Pace::Closed { idle, left } => (*idle > 0 && *left > 0 && may_send).then_some(now),
             };
             let Some(due_ns) = due else { break };
             if !self.transport.start(&mut self.ledger, run_max, due_ns, now) {

@@ -138,6 +138,12 @@ fn in_value(flag: &str, value: &str) -> Vec<Found> {
             let variables = variables.filter_map(|(at, item)| Some((at, item.split_once('=')?)));
             variables.flat_map(|(at, (name, rest))| in_variable(name, rest, at + name.len() + 1)).collect()
         }
+        ("vs", _) if value.starts_with("url:") => in_value("url", value),
+        ("vs", _) if value.starts_with("endpoints:") => {
+            let shift = |part: Range<usize>| part.start + "endpoints:".len()..part.end + "endpoints:".len();
+            let found = in_value("endpoints", &value["endpoints:".len()..]);
+            found.into_iter().map(|(part, name)| (shift(part), name)).collect()
+        }
         ("endpoints", _) => named([in_urls(value), in_addresses(value)].concat(), PASSWORD),
         ("header", _) => named(in_header(value), SECRET),
         ("url" | "body", _) => {

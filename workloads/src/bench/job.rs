@@ -102,6 +102,13 @@ impl Generator {
             figures,
             flaws,
             proofs_s: BTreeMap::new(),
+            written_bytes: bench.plan.budget.as_ref().map_or(0, |budget| budget.charged()),
+            listeners: bench
+                .watched
+                .iter()
+                .filter(|one| one.data.is_none())
+                .filter_map(|one| one.pid)
+                .collect(),
             deadline: bench.plan.deadline,
         })
     }
@@ -128,6 +135,8 @@ pub(super) struct Measured {
     pub timeline: Timeline,
     /// See [`Measurement::proofs_s`].
     pub proofs_s: BTreeMap<u64, f64>,
+    pub written_bytes: u64,
+    pub listeners: Vec<u32>,
     deadline: Duration,
 }
 
@@ -172,6 +181,7 @@ impl BenchJob {
         runtime: &Runtime,
     ) -> Result<BenchJob, Failure> {
         let has_faults = !started.spec.faults.is_empty();
+        generator.bench.plan.may_be_extended = has_faults;
         if has_faults || keys.is_some() {
             generator.bench.plan.interval = generator.bench.plan.interval.min(INTERVAL);
         }
@@ -317,7 +327,10 @@ impl Job for BenchJob {
                 // The current interval is completed, so that it is measured. Workers learn of the end with their next report.
                 let elapsed = plan.began.get().map(Instant::elapsed).unwrap_or_default();
                 let intervals = elapsed.div_duration_f64(plan.interval) as u32 + 2;
-                end.set(plan.duration.max(plan.interval * intervals));
+                // An objective may have ended the load.
+                if end.time().is_none() {
+                    end.set(plan.duration.max(plan.interval * intervals));
+                }
                 generating.await
             }
         };

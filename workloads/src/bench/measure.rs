@@ -8,11 +8,12 @@ use crate::bench::JudgedBench;
 use checker::History;
 use cluster::task::WaitFor;
 use judge::{
-    Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, Fact, Results, WorkloadResult,
+    Anomaly, Availability, Check, Conclusion, Counts, Doubt, DoubtKind, Fact, FaultResult, Results,
+    WorkloadResult,
 };
-use load::{self, Checked, FlawKind, Judged, Outcome};
+use load::{self, BenchResults, Checked, FlawKind, Judged, Outcome};
 use run::failure::Failure;
-use run::output::tell_ci;
+use run::output::{print_notes, tell_ci};
 use run::runner;
 use run::runner::{Evidence, Started};
 use std::io;
@@ -30,6 +31,9 @@ impl Session<'_> {
         dir: &Path,
         turn: Option<&str>,
     ) -> Result<JudgedBench, Failure> {
+        if turn.is_none() {
+            print_notes(setup.extension().as_slice());
+        }
         let started = self.runtime.wait_for(setup.start(dir, &self.stop))?;
         let mut evidence = Evidence::default();
         let outcome = self.run(setup, &started, turn, &mut evidence);
@@ -47,7 +51,10 @@ impl Session<'_> {
         })?;
         let mut objectives = Vec::new();
         let mut judge_and_write = || {
-            if !self.args.require.is_empty() || !measured.figures.partial {
+            // The objectives of a comparison in slices have had runs of their own.
+            let is_judged =
+                if self.args.require.is_empty() { !measured.figures.partial } else { self.order.is_none() };
+            if is_judged {
                 objectives = self.args.required().unwrap_or_default().judge(measured.measurement(), dir)?;
             }
             let judged = self.join(&measured, results.clone(), objectives.clone());
@@ -90,6 +97,7 @@ impl Session<'_> {
                 let sum = timeline.between(from, to);
                 Availability { due: sum.due.max(sum.served) as u64, served: sum.served as u64 }
             });
+            align_outages(&mut measured.figures, &mut evidence.bench.faults);
         }
         if measured.figures.stopped_for_quota.is_some()
             && measured.figures.all.ok + measured.figures.all.failed == 0
@@ -181,6 +189,8 @@ impl Session<'_> {
             lag,
             route_flaws,
             failovers,
+            written_bytes: measured.written_bytes,
+            listeners: measured.listeners.clone(),
             figures,
         }
     }
@@ -239,6 +249,19 @@ impl Session<'_> {
         let summary = bench::judged_summary(judged, dir);
         tell_ci(&summary);
         secrets::write(dir.join(report::SUMMARY), summary)
+    }
+}
+
+/// The timeline cuts an outage at the proofs of its fault. An objective has its whole length, and so must the table of faults.
+fn align_outages(figures: &mut BenchResults, proofs: &mut [FaultResult]) {
+    let starts_s: Vec<f64> = figures.faults.iter().map(|fault| fault.start_s).collect();
+    for (at, start_s) in starts_s.iter().enumerate() {
+        let next_s = starts_s.iter().copied().filter(|other| other > start_s).fold(f64::INFINITY, f64::min);
+        let Some(outage_s) = figures.outage_s(*start_s, next_s) else { continue };
+        let fault = &mut figures.faults[at];
+        fault.silence_s = outage_s;
+        let own = proofs.iter_mut().filter(|proof| proof.number == fault.number);
+        own.filter_map(|proof| proof.impact.as_mut()).for_each(|impact| impact.outage_s = outage_s);
     }
 }
 

@@ -8,6 +8,7 @@ use crate::bench::Search;
 use crate::bench::request::BenchArgs;
 use cluster::task::WaitFor;
 use judge::{Check, Conclusion};
+use load::statistics::Sizes;
 use load::{Found, Load, Machine, Shape, Slo, Workload, search};
 use run::failure::Failure;
 use run::output::{print, tell_ci};
@@ -15,15 +16,32 @@ use run::request::Format;
 use run::runner::{Evidence, Started};
 use std::io::Write;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-/// Duration of each attempt in a search, unless its objectives need more.
-const PROBE: Duration = Duration::from_secs(3);
+/// Duration of a measurement that looks for the edge, and without `--time-limit` of one that confirms a rate. Objectives may need more.
+const SHORT: Duration = Duration::from_millis(1500);
+const LONG: Duration = Duration::from_secs(4);
+/// Without `--warmup`, that of each measurement but the first. It only opens the connections.
+const LATER_WARMUP: Duration = Duration::from_millis(250);
+/// No measurement begins after this time, or after so many times the length of a long one.
+const TIME_MAX: Duration = Duration::from_secs(110);
+const LONG_ONES_MAX: u32 = 25;
 const RATE_MAX: f64 = 1e6;
 
 impl BenchArgs {
-    /// Refuses an objective about operations or faults that the load cannot have.
+    /// Refuses an objective or a figure about operations or faults that the load cannot have.
     pub(super) fn check_objective(&self, workload: &Workload) -> Result<(), Failure> {
+        // The workloads of adapters tell their names only when they run.
+        let names = workload.names();
+        let is_unknown = |kind: &&str| {
+            !names.contains(kind) && workload.watching.is_none() && self.own_workload().is_none()
+        };
+        if let Some(kind) = self.fail_on_regression.iter().flat_map(Sizes::kinds).find(is_unknown) {
+            let known = names.join(", ");
+            return Err(Failure::Usage(format!(
+                "--fail-on-regression: the load has no `{kind}`; write {known}"
+            )));
+        }
         let Some(slo) = self.objective() else { return Ok(()) };
         let refuse = |why: String| Err(Failure::Usage(format!("the objective {slo}: {why}")));
         if slo.needs_faults()
@@ -31,11 +49,6 @@ impl BenchArgs {
         {
             return refuse("`during-faults` needs --faults and --require".to_owned());
         }
-        // The workloads of adapters tell their names only when they run.
-        let names = workload.names();
-        let is_unknown = |kind: &&str| {
-            !names.contains(kind) && workload.watching.is_none() && self.own_workload().is_none()
-        };
         slo.kinds().find(is_unknown).map_or(Ok(()), |kind| {
             refuse(format!(
                 "the load has no `{kind}`; write {}, during-faults or outside-faults",
@@ -93,6 +106,10 @@ impl Session<'_> {
         Ok(results.verdict.exit_code())
     }
 
+    fn later_warmup(&self) -> Duration {
+        if self.args.given.has("--warmup") { self.args.warmup } else { LATER_WARMUP }
+    }
+
     /// Returns the attempts, and the failure that has ended them early.
     fn search_rate(&self, slo: &Slo, started: &Started) -> (Found, Option<Failure>) {
         let Load::Open { shape: Shape::Constant { per_s: start }, arrivals } = self.load else {
@@ -100,17 +117,27 @@ impl Session<'_> {
         };
         let mut failure = None;
         let mut route: Option<Route> = None;
+        let begun = Instant::now();
+        let mut time_max = TIME_MAX;
         let mut probe = |rate, longer: bool| {
+            let time_limit = self.args.run.time_limit();
+            let fitting = |least: Duration| least.max(slo.time_needed(rate)).min(time_limit);
+            let long = if self.args.given.has("--time-limit") { time_limit } else { fitting(LONG) };
+            time_max = time_max.max((long + self.later_warmup()).saturating_mul(LONG_ONES_MAX));
+            if begun.elapsed() > time_max {
+                let why = "the outcomes were too erratic to confirm a rate in time; free the machine, or raise --time-limit";
+                return Err(Failure::Unknown(why.to_owned()));
+            }
             // Each attempt logs in and looks for the leader anew. Adapters stay, since they may still owe answers.
             let mut generator = self.generator(&self.first, started, None)?;
             let plan = &mut generator.bench.plan;
             plan.is_preloaded = plan.workload.preload && route.is_some();
             Arc::make_mut(&mut plan.workload).preload &= route.is_none();
             plan.load = Load::Open { shape: Shape::Constant { per_s: rate }, arrivals };
-            if !longer {
-                plan.duration =
-                    self.args.warmup + PROBE.max(slo.time_needed(rate)).min(self.args.run.time_limit());
+            if route.is_some() {
+                plan.warmup = self.later_warmup();
             }
+            plan.duration = plan.warmup + if longer { long } else { fitting(SHORT) };
             generator.route = route.get_or_insert(generator.route).clone();
             generator.prepare(started, None)?;
             let files = tempfile::tempdir_in(&self.dir)?;

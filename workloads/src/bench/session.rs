@@ -1,6 +1,7 @@
 //! State shared by all measurements of one command, and how their load reaches the store.
 
 use super::job::{Generator, Route};
+use super::order::Order;
 use super::setup::Setup;
 use crate::bench::request::BenchArgs;
 use crate::bench::{BenchMetrics, Dashboard};
@@ -30,7 +31,9 @@ pub(crate) struct Session<'a> {
     pub(crate) first: Setup,
     /// The store of `--vs`.
     pub(crate) second: Option<Setup>,
-    workload: Workload,
+    /// Set in a child process that does one run of a comparison.
+    pub(crate) order: Option<Order>,
+    pub(super) workload: Workload,
     pub(super) load: Load,
     pub(super) checked_keys: Option<u64>,
     pub(crate) dir: PathBuf,
@@ -58,7 +61,9 @@ impl<'a> Session<'a> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let is_stopped = Arc::default();
         let stop = runtime.wait_for(stop_on_signals(&is_stopped))?;
-        let metrics = args.metrics.as_deref().map(|address| {
+        let order = Order::of_process();
+        let address = if order.is_some() { None } else { args.metrics.as_deref() };
+        let metrics = address.map(|address| {
             BenchMetrics::serve(address).map_err(|error| {
                 Failure::Usage(format!("--metrics {address}: {error}; name another HOST:PORT"))
             })
@@ -66,7 +71,10 @@ impl<'a> Session<'a> {
         let metrics = metrics.transpose()?.map(Arc::new);
         let team =
             site.map(|site| Team::start(&site, &is_stopped)).transpose()?.map(|team| Arc::new(team.into()));
-        let dir = out::make(args.run.output.out.as_deref(), "bench")?;
+        let dir = match &order {
+            Some(order) => order.dir.clone(),
+            None => out::make(args.run.output.out.as_deref(), "bench")?,
+        };
         if let Some(metrics) = &metrics {
             let _ = writeln!(secrets::stderr(), "metrics at http://{}/metrics", metrics.address());
         }
@@ -75,6 +83,7 @@ impl<'a> Session<'a> {
             program,
             first,
             second,
+            order,
             workload,
             load,
             checked_keys,
@@ -118,6 +127,12 @@ impl<'a> Session<'a> {
         bench.plan.interval =
             self.args.objective().as_ref().and_then(Slo::interval).unwrap_or(bench.plan.interval);
         bench.plan.reads_may_lag = started.level().and_then(QuorumLevel::named).is_some();
+        match &self.order {
+            Some(order) => order.amend(&mut bench.plan, &self.load),
+            // A check needs the history of the whole load.
+            None if self.checked_keys.is_none() => bench.plan.objective = self.args.objective(),
+            None => {}
+        }
         let stop = Arc::clone(&self.is_stopped);
         let show = Box::new(self.show(turn));
         let mut generator = Generator { bench, route: Route::Direct, requests: None, base, stop, show };
@@ -125,6 +140,12 @@ impl<'a> Session<'a> {
             Api::Protocol(store) => {
                 self.read_first(setup, started, store)?;
                 generator.bench.plan.budget = self.runtime.wait_for(started.running.write_budget());
+                if let Some((order, budget)) = self.order.as_ref().zip(generator.bench.plan.budget.as_ref())
+                    && self.workload.mix.first_if_named().is_some()
+                {
+                    // After a refusal, the load ends at once, and tells why.
+                    let _ = budget.admit_write(order.written_bytes as usize);
+                }
                 self.through_adapters(&mut generator, started.running.nodes(), store)?;
             }
             Api::Etcd(cluster) => self.through_grpc(&mut generator, setup, cluster)?,
@@ -134,8 +155,10 @@ impl<'a> Session<'a> {
 
     /// Refuses to overwrite the data of a store that Assay has not started.
     fn read_first(&self, setup: &Setup, started: &Started, store: &external::Store) -> Result<(), Failure> {
-        let is_first = setup.config().remove("program").is_none_or(|program| {
-            self.read_programs.lock().expect("an insertion does not panic").insert(program)
+        let is_first = setup.config().remove("program").is_none_or(|program| match &self.order {
+            Some(order) if order.is_second && self.first.config().get("program") == Some(&program) => false,
+            Some(order) => order.earlier == 0,
+            None => self.read_programs.lock().expect("an insertion does not panic").insert(program),
         });
         let keys = if is_first { self.workload.key_count } else { 0 };
         let reads = started.flag().run_until_cancelled(store.read_before_bench(keys, started.spec.deadline));
@@ -220,6 +243,13 @@ impl<'a> Session<'a> {
         };
         if let Err(why) = remove() {
             let _ = writeln!(secrets::stderr(), "assay: keys below {prefix} may be left: {why}");
+        }
+    }
+
+    /// Shows the rows of a child process, if the user has asked for rows.
+    pub(super) fn show_later(&self, rows: &[Row], turn: &str) {
+        if self.args.run.output.verbose || self.args.tui || self.metrics.is_some() {
+            rows.iter().for_each(self.show(Some(turn)));
         }
     }
 

@@ -1,16 +1,16 @@
 //! Turns the flags of `assay bench` into the stores of runs.
 
-use crate::bench::request::{BenchArgs, has_containers};
+use crate::bench::request::{BenchArgs, Subject, has_containers};
 use cluster::faults::Fault;
 use cluster::task::WaitFor;
 use cluster::testbed::Need;
 use cluster::{Kind, System, etcd_dir};
 use external::{Placement, WorkloadName};
+use harness::duration;
 use load::{self, Endpoint};
 use remote::Site;
 use run::failure::Failure;
-use run::request;
-use run::request::{Cluster, Flag, Request, Running, flags_of};
+use run::request::{Cluster, Flag, Request, flags_of};
 use run::runner::{PreparedStore, Recorded, RunSpec, Started, Stop};
 use run::setup::{Run, Setting, StoreKind};
 use run::stores;
@@ -30,6 +30,8 @@ const ONE_PHASE: &str = "register,set";
 pub(crate) struct Setup {
     /// The endpoints of a store that was already running, and the prefix of the load's keys in it.
     pub guest: Option<(Vec<String>, String)>,
+    /// Whether the store was already running, with any API.
+    pub is_running: bool,
     /// Follows the name of a store that the benchmark starts.
     details: Option<String>,
     /// Takes the place of the name.
@@ -51,6 +53,27 @@ impl Setup {
             stop,
         )
         .await
+    }
+
+    pub(super) fn has_faults(&self) -> bool {
+        !self.spec.faults.is_empty()
+    }
+
+    /// Tells that the faults may make the load last longer than its time limit.
+    pub(super) fn extension(&self) -> Option<String> {
+        let limit = duration::format(self.spec.time_limit);
+        let failover = self.store.failover_limit().map(|most| {
+            format!(
+                ". If none has caused a failover, a further one may wait up to {} for it",
+                duration::format(most)
+            )
+        });
+        self.has_faults().then(|| {
+            format!(
+                "the load may last longer than --time-limit {limit}: it goes on until the store has had time to recover from each fault{}",
+                failover.unwrap_or_default()
+            )
+        })
     }
 
     pub(super) fn name(&self, started: &Started) -> String {
@@ -85,15 +108,15 @@ impl BenchArgs {
             site.admit(on.hosts());
         }
         let first = if self.store.speaks_protocol() {
-            self.behind_protocol(self.store.clone())?
+            self.behind_protocol(self.first_subject())?
         } else if self.workload()?.kind == load::Kind::Store {
             // The store is in this process, so there is nothing to start.
             self.running(&[])?
         } else {
             self.with_etcd_api("--store", &self.first_system(), site.clone())?
         };
-        let second = match (self.second_store()?, &self.vs) {
-            (Some(store), _) => self.behind_protocol(store)?,
+        let second = match (self.second_subject()?, &self.vs) {
+            (Some(subject), _) => self.behind_protocol(subject)?,
             (None, Some(text)) => self.with_etcd_api("--vs", text, site)?,
             (None, None) => return Ok((first, None)),
         };
@@ -147,17 +170,26 @@ impl BenchArgs {
             ));
         }
         let calm = self.required().map(|slo| slo.recovery_time()).unwrap_or_default();
-        Ok(Setup { guest: None, details: None, url: None, selection: Vec::new(), store, spec, calm })
+        Ok(Setup {
+            guest: None,
+            is_running: false,
+            details: None,
+            url: None,
+            selection: Vec::new(),
+            store,
+            spec,
+            calm,
+        })
     }
 
-    fn behind_protocol(&self, store: request::Store) -> Result<Setup, Failure> {
+    fn behind_protocol(&self, Subject { store, running, url }: Subject) -> Result<Setup, Failure> {
         let is_local = self.run.hosts.cluster == Cluster::Auto
             && !has_containers(&store)?
             && self.needs_own_network()?;
         let mut request = Request { store, ..self.request() };
         request.hosts.cluster = if is_local { Cluster::Local } else { self.run.hosts.cluster };
         request.hosts.nodes = self.run.hosts.nodes.clone();
-        request.running = Running { access: self.access.clone(), ..self.run.running.clone() };
+        request.running = running;
         let mut notes = Vec::new();
         let subject = match open_running(&request, &mut notes)? {
             Some(running) => running,
@@ -165,12 +197,16 @@ impl BenchArgs {
         };
         let variables: String =
             request.store.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
-        let details = Some(format!("{variables}, {} node(s), {}", subject.members(), subject.hosts_name()));
+        let endpoints = request.running.endpoints.join(",");
+        let is_running = !endpoints.is_empty();
+        let hosts = if is_running { format!("at {endpoints}") } else { subject.hosts_name() };
+        let details = Some(format!("{variables}, {} node(s), {hosts}", subject.members()));
         let selection = selection(&request, &subject);
         let workload = self.own_workload().map_or(WorkloadName::LinKv.name(), |own| own.name());
         Ok(Setup {
             details,
-            url: self.http.url.clone(),
+            is_running,
+            url,
             selection,
             ..self.setup(Arc::new(subject), workload, request, notes)?
         })
@@ -249,7 +285,7 @@ impl BenchArgs {
                 return Err(Failure::Usage(format!(
                     "{flag}: there is no store `{text}`; write assay, etcd, etcd:FOLDER, assay:PROGRAM or \
                      endpoints:URL,URL; --store also takes the ready stores of `assay list`, and --vs takes store:NAME, \
-                     system-file:FILE, program:FILE, compose-file:FILE and env:NAME=VALUE"
+                     system-file:FILE, program:FILE, compose-file:FILE, url:URL, env:NAME=VALUE and image:SERVICE=IMAGE"
                 )));
             }
         };
@@ -271,7 +307,7 @@ impl BenchArgs {
             may_compact: false,
             quota: self.access.quota,
         };
-        Ok(Setup { guest, selection, ..self.deploy(deployment, Vec::new())? })
+        Ok(Setup { guest, is_running: true, selection, ..self.deploy(deployment, Vec::new())? })
     }
 
     pub(super) fn endpoints_at(&self, urls: &[String]) -> Result<Vec<Endpoint>, Failure> {

@@ -29,7 +29,7 @@ pub(crate) struct Trend {
 }
 
 impl Trend {
-    pub(crate) fn new(mut points: Vec<Point>, rules: Rules) -> Trend {
+    pub(crate) fn new(mut points: Vec<Point>, rules: &Rules) -> Trend {
         points.sort_by(|one, other| one.started.cmp(&other.started));
         let sound: Vec<usize> = (0..points.len()).filter(|at| points[*at].is_sound).collect();
         let runs: Vec<&[Run]> = sound.iter().map(|at| &points[*at].runs[..]).collect();

@@ -2,10 +2,10 @@
 
 use crate::bench::comparison::{self, Compared, Entry, Gate, System};
 use crate::bench::report as shown;
-use crate::bench::request::{flag_of, share};
+use crate::bench::request::flag_of;
 use crate::bench::trend::{Point, Trend};
 use judge::Conclusion;
-use load::statistics::{Change, Rules, Run};
+use load::statistics::{Change, Rules, Run, Sizes, share};
 use report::inert_line;
 use run::failure::Failure;
 use run::output::{print, print_json};
@@ -29,13 +29,13 @@ pub(super) struct CompareArgs {
     /// Smallest relevant change, such as 5% or 0.05.
     #[arg(long, value_name = "SHARE", default_value = "5%", value_parser = share)]
     min_effect: f64,
-    /// Accepted probability of a false alarm.
+    /// Accepted probability that a change lies beyond one end of its confidence interval.
     #[arg(long, value_name = "P", default_value_t = 0.01)]
     alpha: f64,
-    /// Exit with 1 if the throughput, or the latency or the errors of any kind of operation, are worse by this share, and with 3 if
-    /// that is not ruled out [default: --min-effect].
-    #[arg(long, value_name = "SHARE", value_parser = share)]
-    fail_on_regression: Option<f64>,
+    /// Exit with 1 if a figure is worse by more than this share, and with 3 if that is not ruled out. Or name the figures that count, as in
+    /// p50:5%,p99:25%,cpu:10% [default: --min-effect].
+    #[arg(long, value_name = "SIZES")]
+    fail_on_regression: Option<Sizes>,
     /// Exit with 3 if any figure is undecided.
     #[arg(long)]
     fail_on_undecided: bool,
@@ -48,20 +48,14 @@ pub(super) fn compare_dirs(args: &CompareArgs) -> Result<u8, Failure> {
     if !(0.0005..=0.5).contains(&args.alpha) {
         return Err(Failure::Usage("--alpha: choose 0.0005 to 0.5".into()));
     }
-    let rules = Rules {
-        alpha: args.alpha,
-        effect_min: args.fail_on_regression.unwrap_or(args.min_effect),
-        ..Rules::default()
-    };
-    let gate = Gate::of(args.fail_on_undecided);
+    let sizes = args.fail_on_regression.clone().unwrap_or(Sizes::all(args.min_effect));
+    let gate = Gate { rules: Rules { alpha: args.alpha, sizes }, fails_on_undecided: args.fail_on_undecided };
     let (systems, points) = read(&args.dirs)?;
     let (first, others) = systems.split_first().expect("clap asks for two");
-    let trend = (others.len() > 1).then(|| Trend::new(points, rules));
+    let trend = (others.len() > 1).then(|| Trend::new(points, &gate.rules));
     let compare = |other| match &trend {
-        Some(trend) => {
-            Compared::of_trend([first, other], trend.changes.iter().any(Change::is_worse), rules, gate)
-        }
-        None => Compared::of_benches(first, other, rules, gate),
+        Some(trend) => Compared::of_trend([first, other], trend.changes.iter().any(Change::is_worse), &gate),
+        None => Compared::of_benches([first, other], &gate),
     };
     let mut compared: Vec<Compared> = others.iter().map(compare).collect();
     let check = comparison::judge(&compared);
@@ -116,7 +110,7 @@ fn read(arguments: &[String]) -> Result<(Vec<System>, Vec<Point>), Failure> {
                     dir.display()
                 )));
             }
-            system.entries.push(Entry::new(run, &dir, &results, stored_failure(&dir).as_deref()));
+            system.entries.push(Entry::new(&dir, &results, stored_failure(&dir).as_deref()).with_run(run));
             started = started.max(results.started);
         }
         points.push(Point::new(&system, &started));
@@ -185,13 +179,6 @@ fn unlike(one: &BTreeMap<String, String>, other: &BTreeMap<String, String>) -> O
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn shares_are_read_as_people_write_them() {
-        assert_eq!(share("5%"), Ok(0.05));
-        assert_eq!(share("0.2"), Ok(0.2));
-        assert!(share("much").unwrap_err().contains("no share") && share("-1%").is_err());
-    }
 
     #[test]
     fn loads_are_alike_whatever_the_system() {

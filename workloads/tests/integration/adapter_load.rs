@@ -144,17 +144,17 @@ fn interrupted_search_for_a_rate_writes_its_results() {
 }
 
 #[test]
-fn comparison_names_each_run_and_each_kind_of_operation() {
+fn comparison_runs_both_systems_in_slices_and_names_each_kind_of_operation() {
     if without_python() {
         return;
     }
     let dir = Folder::new();
-    let words = "bench --program @lin_kv.py --nodes 1 --workload ycsb-a --keys 5 --rate 40 --warmup 0s --time-limit 1s --rounds 1";
+    let words = "bench --program @lin_kv.py --nodes 1 --workload ycsb-a --keys 5 --rate 40 --warmup 0s --time-limit 1s --rounds 2 --out out";
     let run = finish(dir.command(words).args(["--vs", &format!("program:{}", example("lin_kv.py"))]));
-    run.says("round 1, before: throughput")
-        .says("round 1, after: throughput")
-        .prints("p50 of get")
-        .prints("p99 of put");
+    run.says("pair 1, ").prints("p50 of get").prints("p99 of put").prints("\ncpu ");
+    for folder in ["3-a", "4-b"] {
+        assert!(dir.read(&format!("out/{folder}/results.json")).contains("\"is_sliced\": true"), "{folder}");
+    }
 }
 
 #[test]

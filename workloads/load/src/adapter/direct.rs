@@ -47,6 +47,7 @@ struct Clients<'a> {
     shared: &'a BuiltIn,
     workload: Arc<Workload>,
     deadline: Duration,
+    unique: [u64; 2],
     budget: Option<Arc<WriteBudget>>,
     /// The size of each named request without its arguments. It may have a large literal body.
     named_bytes: Vec<usize>,
@@ -86,6 +87,7 @@ impl<'a> Direct<'a> {
             shared,
             workload: Arc::clone(&plan.workload),
             deadline: plan.deadline,
+            unique: plan.unique,
             budget: plan.budget.clone(),
             named_bytes: shared
                 .requests
@@ -183,7 +185,9 @@ impl Clients<'_> {
                 let index = requests.iter().position(|request| request.name == name);
                 let index = index.expect("the mix has only the file's requests");
                 // Beyond the keys, so that it can name a new row.
-                let unique = self.workload.key_count + self.shared.named.fetch_add(1, Ordering::Relaxed);
+                let [first, step] = self.unique;
+                let count = self.shared.named.fetch_add(1, Ordering::Relaxed);
+                let unique = self.workload.key_count + first + step * count;
                 numbers.clear();
                 numbers.push(unique.cast_signed());
                 let ranges = requests[index].draw.values();

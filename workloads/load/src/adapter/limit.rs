@@ -24,6 +24,9 @@ const UNREAD_MS_FREE: f64 = 1.0;
 /// A limit must hold in this share of the intervals. A short stall of the store also stops an adapter.
 const INTERVAL_SHARE_MIN: f64 = 0.25;
 
+/// Above this share of the machine, other programs keep an adapter from reading.
+const OTHERS_SHARE_MAX: f64 = 0.25;
+
 /// The samples of one node in one interval.
 #[derive(Clone, Copy, Debug, Default)]
 struct Samples {
@@ -96,8 +99,8 @@ pub(super) fn flaws(
     inside: InsideTimes,
     results: &BenchResults,
 ) -> Vec<Flaw> {
-    let rows: Vec<&Row> =
-        results.rows.iter().filter(|row| !row.outside && !is_disturbed(row, results)).collect();
+    let measured = results.rows.iter().filter(|row| !row.outside);
+    let rows: Vec<&Row> = measured.filter(|row| !is_disturbed(row, results) && !is_crowded(row)).collect();
     // The mean of the values, if enough intervals have one.
     let often = |value: &dyn Fn(&Row) -> Option<f64>| {
         let values: Vec<f64> = rows.iter().filter_map(|row| value(row)).collect();
@@ -149,6 +152,11 @@ fn is_disturbed(row: &Row, results: &BenchResults) -> bool {
             fault.end_s.zip(fault.recovery_s).map_or(f64::INFINITY, |(end_s, more_s)| end_s + more_s);
         row.t_s + row.length_s > fault.start_s && row.t_s <= until_s
     })
+}
+
+/// Whether other programs were busy beside a load in slices, which hits both systems alike. The other system takes about as much as this one.
+fn is_crowded(row: &Row) -> bool {
+    row.cpu.is_some_and(|cpu| cpu.busy_share - 2.0 * cpu.own_share > OTHERS_SHARE_MAX)
 }
 
 /// The growth of a counter per second, between the two readings around the row.

@@ -141,10 +141,13 @@ pub(super) fn outage(limit_ms: f64, sample: &Sample<'_>, results: &BenchResults)
     let [least_ms, most_ms] = [ms(least_s), ms(longest_s + 2.0 * row_s)];
     let lag_ms = results.generator.lag.max_ms;
     let outcome = Outcome::below((least_ms - lag_ms).round(), most_ms, limit_ms);
-    let length = if most_ms.is_finite() {
-        format!("between {least_ms} and {most_ms} ms")
+    // The same figure as that of `BenchResults::outage_s`.
+    let length = if longest_s > least_s {
+        format!("at least {least_s:.2} s")
+    } else if least_s > 0.0 {
+        format!("{:.2} s, give or take {row_s} s", least_s + row_s)
     } else {
-        format!("at least {least_ms} ms")
+        format!("below {:.2} s", 2.0 * row_s)
     };
     let mut decision = Decision::new(outcome, format!("the longest time without a success was {length}"));
     // The rows do not tell which kind was waiting, and a rare one is mostly not asked for.

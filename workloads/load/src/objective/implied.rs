@@ -38,7 +38,7 @@ fn limit_errors(kind: Option<&str>, period: Period, most: f64) -> Objective {
     let filters = kind.into_iter().chain(period.filter()).collect::<Vec<_>>().join(",");
     let subject = if filters.is_empty() { "errors".to_owned() } else { format!("errors{{{filters}}}") };
     let text = if most > 0.0 { format!("{subject}<={}%", most * 100.0) } else { format!("{subject}<=0") };
-    Objective { bound: Bound::Errors(most), kind: kind.map(str::to_owned), period, text }
+    Objective { bound: Bound::Errors(most), kind: kind.map(str::to_owned), period, window_ms: None, text }
 }
 
 /// The shortest response time that the objectives allow to all kinds of operations, in ms.
@@ -52,7 +52,8 @@ pub(super) fn tolerated_ms(written: &[Objective]) -> f64 {
 
 /// The rate with which an open loop must keep up, unless the objectives name a lower one for all its operations and times.
 pub(super) fn rate(written: &[Objective], results: &BenchResults) -> Option<f64> {
-    let due = results.target_per_s.filter(|rate| *rate > 0.0)?;
+    // A store works off its backlog between its slices.
+    let due = results.target_per_s.filter(|rate| *rate > 0.0 && !results.is_sliced)?;
     let is_named = |period| {
         let mut of_all = written
             .iter()

@@ -4,6 +4,7 @@ use super::decision::{Decision, Despite, Measurement, Outcome};
 use super::periods::{Periods, patience_s};
 use super::sample::Sample;
 use super::syntax::{Bound, Objective, Period};
+use super::windows::Windows;
 use super::{counts, implied, response_time, stalls};
 use crate::files::{Cell, visit_cells};
 use crate::http2::Failure;
@@ -49,10 +50,16 @@ pub(super) fn judge(
     let narrow = periods.without_margins();
     let mut cores: Vec<Option<Sample<'_>>> = written
         .iter()
-        .map(|one| (one.period == Period::DuringFaults).then(|| Sample::new(one, results, &narrow)))
+        .map(|one| {
+            let has_core = one.period == Period::DuringFaults && one.window_ms.is_none();
+            has_core.then(|| Sample::new(one, results, &narrow))
+        })
         .collect();
+    let mut windows: Vec<Option<Windows<'_>>> =
+        written.iter().map(|one| Windows::new(one, measurement, &periods, decide)).collect();
     visit(&mut |cell| {
-        samples.iter_mut().chain(cores.iter_mut().flatten()).for_each(|sample| sample.offer(cell))
+        samples.iter_mut().chain(cores.iter_mut().flatten()).for_each(|sample| sample.offer(cell));
+        windows.iter_mut().flatten().for_each(|windows| windows.offer(cell));
     })?;
 
     let mut all = Vec::new();
@@ -64,6 +71,11 @@ pub(super) fn judge(
         } else if is_implied && decision.outcome == Outcome::Met {
             // The written objectives report the flaws.
             decision
+        } else if let Some(missed) = &results.stopped_for_objective
+            && decision.outcome == Outcome::Met
+        {
+            let remarks = vec![format!("but the load ended as soon as {missed} could no longer be met")];
+            Decision { outcome: Outcome::Undecided, remarks, ..decision }
         } else {
             decision.blame_machine(results).weigh(measurement.flaws)
         };
@@ -71,12 +83,13 @@ pub(super) fn judge(
         all.push(Judged { objective: objective.to_owned(), outcome, sentence, is_implied });
     };
     let (of_written, of_implied) = samples.split_at(written.len());
-    for (sample, core) in of_written.iter().zip(&cores) {
+    for ((sample, core), windows) in of_written.iter().zip(&cores).zip(windows) {
         let miss = core
             .as_ref()
             .map(|core| decide(core, measurement))
             .filter(|core| core.outcome == Outcome::Missed);
-        add(&sample.objective.text, miss.unwrap_or_else(|| decide(sample, measurement)), false);
+        let decision = windows.map(Windows::finish).or(miss).unwrap_or_else(|| decide(sample, measurement));
+        add(&sample.objective.text, decision, false);
     }
     for sample in of_implied.iter().filter(|sample| sample.failed > 0 || sample.objective.kind.is_none()) {
         let mut decision = decide(sample, measurement);

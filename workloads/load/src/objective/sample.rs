@@ -7,6 +7,7 @@ use crate::http2::Failure;
 use crate::outage::ns;
 use crate::summary::{BenchResults, Row};
 use crate::times::{Times, shortest, to_ms};
+use std::ops::Range;
 
 pub(super) struct Sample<'a> {
     pub(super) objective: &'a Objective,
@@ -14,6 +15,8 @@ pub(super) struct Sample<'a> {
     periods: &'a Periods,
     /// The end of the warm-up.
     first_s: f64,
+    /// It has the rows that start in this time.
+    pub(super) span_s: Range<f64>,
     /// Number of all operations, of the failed ones, and of those among these that got no answer.
     pub(super) count: u64,
     pub(super) failed: u64,
@@ -37,11 +40,13 @@ impl<'a> Sample<'a> {
         results: &'a BenchResults,
         periods: &'a Periods,
     ) -> Sample<'a> {
+        let first_s = results.rows.iter().find(|row| !row.outside).map_or(f64::INFINITY, |row| row.t_s);
         Sample {
             objective,
             results,
             periods,
-            first_s: results.rows.iter().find(|row| !row.outside).map_or(f64::INFINITY, |row| row.t_s),
+            first_s,
+            span_s: first_s..f64::INFINITY,
             count: 0,
             failed: 0,
             unanswered: 0,
@@ -56,7 +61,7 @@ impl<'a> Sample<'a> {
 
     /// Takes the operations of a cell that belong to the sample. The rows after the load count, since they have the slowest ones.
     pub(super) fn offer(&mut self, cell: &Cell<'_>) {
-        if cell.row.t_s < self.first_s || !self.objective.has_kind(cell.kind) {
+        if !self.span_s.contains(&cell.row.t_s) || !self.objective.has_kind(cell.kind) {
             return;
         }
         let Some(op) = cell.row.ops.get(cell.kind) else { return };
@@ -119,7 +124,10 @@ impl<'a> Sample<'a> {
     /// The rows after the warm-up, each with its successful and failed operations of the sample's kinds; `None` for a row of the
     /// other period.
     pub(super) fn rows(&self) -> impl Iterator<Item = (&'a Row, Option<[u64; 2]>)> {
-        self.results.rows.iter().filter(|row| row.t_s >= self.first_s).map(|row| {
+        let rows = &self.results.rows;
+        let [from, to] =
+            [self.span_s.start, self.span_s.end].map(|t_s| rows.partition_point(|row| row.t_s < t_s));
+        rows[from..to].iter().map(|row| {
             let ops = row.ops.iter().filter(|(kind, _)| self.objective.has_kind(kind));
             let sum = ops.fold([0, 0], |[ok, failed], (_, op)| [ok + op.ok, failed + op.failed]);
             (row, self.is_in_period(row, 0).then_some(sum))

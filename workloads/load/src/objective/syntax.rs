@@ -6,6 +6,9 @@ const METRICS: &str = "write a percentile such as p95, or mean, max or outage, t
                        rate>1000";
 const NO_SHARE: &str = "write a share of the operations, such as errors<1%, or errors<=0 for none";
 const RATE_OF_K6: &str = "write rate>1000 for operations per second, or errors<1% for k6's rate of failures";
+const NO_WINDOW: &str =
+    "write one window of at least 100ms, such as every=10s or every=1m; an outage takes none";
+const WINDOW_MS_MIN: f64 = 100.0;
 const NO_UNIT: &str = "add the unit of the time: us, ms or s. k6's limits are in ms";
 
 #[derive(Clone, Debug, PartialEq)]
@@ -14,6 +17,8 @@ pub(crate) struct Objective {
     /// The name of an operation; `None` for all but the events of watches.
     pub(crate) kind: Option<String>,
     pub(crate) period: Period,
+    /// It must hold in every window of this length.
+    pub(crate) window_ms: Option<f64>,
     pub(crate) text: String,
 }
 
@@ -110,8 +115,18 @@ fn objective(text: &str) -> Result<Objective, &'static str> {
         _ => METRICS,
     };
     let bound = bound_at(limit).ok_or_else(remedy)?;
-    let mut objective = Objective { bound, kind: None, period: Period::Whole, text: text.to_owned() };
+    let mut objective =
+        Objective { bound, kind: None, period: Period::Whole, window_ms: None, text: text.to_owned() };
     for filter in filters.split(',').map(str::trim).filter(|filter| !filter.is_empty()) {
+        if let Some(length) = filter.strip_prefix("every").and_then(|rest| rest.trim().strip_prefix('=')) {
+            let minutes_ms = || Some(positive(length.strip_suffix('m')?)? * 60_000.0);
+            let window_ms = time_ms(length).or_else(minutes_ms).filter(|ms| *ms >= WINDOW_MS_MIN);
+            if window_ms.is_none() || objective.window_ms.is_some() || matches!(bound, Bound::Outage(_)) {
+                return Err(NO_WINDOW);
+            }
+            objective.window_ms = window_ms;
+            continue;
+        }
         let is_repeated = match filter {
             "during-faults" => {
                 std::mem::replace(&mut objective.period, Period::DuringFaults) != Period::Whole

@@ -386,3 +386,31 @@ fn request_with_an_unknown_outcome_meets_no_limit() {
     assert_eq!(outcomes(|_| {}), [Met, Met, Met]);
     assert_eq!(outcomes(unknown), [Met, Undecided, Undecided]);
 }
+
+#[test]
+fn bad_spell_misses_an_objective_for_every_window() {
+    // It lies on the border between two windows that follow each other.
+    let spell = |second, _, _| (0, if (4..6).contains(&second) { 200 } else { 5 }, true);
+    for (text, expected, says) in [
+        ("p70<100ms", Met, ""),
+        ("p70{every=4s}<100ms", Missed, "in the worst of 7 windows, the p70 response time was 200"),
+        ("p70{get,every=4s}<300ms", Met, "from 2.0 to 6.0 s"),
+        ("p70{every=1m}<100ms", Undecided, "raise --time-limit"),
+        ("p99.9{every=2s}<1s", Undecided, "it needs 1000"),
+        ("rate{every=2s}>90", Met, "100.0 operations"),
+    ] {
+        let first = judged(text, spell).remove(0);
+        assert!(first.outcome == expected && first.sentence.contains(says), "{first:?}");
+    }
+    for text in ["errors{every=1s}<50%", "rate{every=1s}>50"] {
+        assert_eq!(judged(text, |second, _, _| (0, 5, second != 8))[0].outcome, Missed, "{text}");
+    }
+    assert!(["p99{every=5}<1s", "outage{every=5s}<1s"].iter().all(|text| parse(text).is_err()));
+}
+
+#[test]
+fn load_that_has_ended_for_one_objective_meets_no_other() {
+    let stop = |results: &mut BenchResults| results.stopped_for_objective = Some("max<1ms".to_owned());
+    let judged = judged_with("max<1ms,p50<1s", &[], stop, |_, _, _| (0, 5, true));
+    assert_eq!([judged[0].outcome, judged[1].outcome], [Missed, Undecided]);
+}

@@ -1,47 +1,69 @@
-//! Compares runs of two systems, metric by metric.
+//! Compares the runs of two systems, figure by figure.
 
-use super::bootstrap::draw;
-use super::correlation::correlation_time;
-use super::sample::{Metric, Run};
-use super::student;
-use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
+use super::calm::Calm;
+use super::estimate::{Cause, Design, Estimate, Runs};
+use super::metric::Metric;
+use super::sample::Run;
+use super::sizes::{Sizes, Wanted};
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::fmt;
 
-const DRAWS: usize = 1000;
-/// With so many degrees of freedom, Student's distribution is the normal one.
-const NORMAL_DEGREES: usize = 1000;
+/// A regression is suspected if it shows with this probability of an error.
+const SUSPICION: f64 = 0.05;
+/// No gate waits for a measurement that is so many times as long.
+const FACTOR_MAX: f64 = 1000.0;
 
 /// Criteria for a difference.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Rules {
-    /// Probability of a false alarm over all metrics together.
+    /// The probability that a true change lies beyond one end of its confidence interval.
     pub alpha: f64,
-    /// Smallest relevant change, as a share such as 0.05.
-    pub effect_min: f64,
-    /// Seed of the random samples.
-    pub seed: u64,
+    pub sizes: Sizes,
 }
 
 impl Default for Rules {
     fn default() -> Rules {
-        Rules { alpha: 0.01, effect_min: 0.05, seed: 1 }
+        Rules { alpha: 0.01, sizes: Sizes::default() }
     }
 }
 
-/// Result of a comparison.
+impl Rules {
+    /// For a comparison that is looked at after each pair of runs, and has had this many. Each look shares most of its data with the one
+    /// before it, and so adds ever less risk. The risks of all looks together stay below `alpha`, as `simulation.rs` shows.
+    pub fn at_look(&self, pairs: usize) -> Rules {
+        Rules { alpha: self.alpha / (2 * pairs.max(1)) as f64, ..self.clone() }
+    }
+}
+
+/// Where the confidence interval of a change lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// The second system is better by more than the smallest relevant change.
     Better,
-    /// The second system is worse by more than the smallest relevant change.
     Worse,
-    /// Any difference is below the smallest relevant change.
+    /// Within the size in both directions.
     Same,
-    /// More or longer runs are needed.
+    /// It rules out a regression, and allows an improvement of more than the size.
+    NoWorse,
     Undecided,
+}
+
+impl Verdict {
+    /// `low` and `high` bound a change for the worse.
+    pub(super) fn of(low: f64, high: f64, size: f64) -> Verdict {
+        if low > size {
+            Verdict::Worse
+        } else if high < -size {
+            Verdict::Better
+        } else if high > size {
+            Verdict::Undecided
+        } else if low < -size {
+            Verdict::NoWorse
+        } else {
+            Verdict::Same
+        }
+    }
 }
 
 impl fmt::Display for Verdict {
@@ -50,234 +72,221 @@ impl fmt::Display for Verdict {
             Verdict::Better => "better",
             Verdict::Worse => "worse",
             Verdict::Same => "same",
+            Verdict::NoWorse => "no worse",
             Verdict::Undecided => "undecided",
         })
     }
 }
 
-/// The comparison of one metric.
+/// Why a figure is undecided.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Doubt {
+    pub cause: Cause,
+    /// The factor by which the measurement would have to grow, if its estimates stay.
+    pub factor: Option<f64>,
+}
+
+/// The comparison of one figure. It is displayed as its name.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Comparison {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operation: Option<String>,
     pub metric: Metric,
-    /// Value of the first system.
     pub before: f64,
-    /// Value of the second system.
     pub after: f64,
-    /// Value of the second system divided by that of the first.
+    /// `after` divided by `before`.
     pub ratio: f64,
-    /// Confidence interval of the ratio. The true ratio lies beyond either end with a probability of at most alpha.
+    /// Confidence interval of the ratio.
     pub interval: (f64, f64),
-    /// Probability of such a difference by chance, corrected for the number of metrics.
-    pub p: f64,
-    /// Effective number of independent intervals or rounds of the first and the second system.
-    pub effective: (f64, f64),
-    /// The result.
+    /// The share from which a change is a regression.
+    pub size: f64,
     pub verdict: Verdict,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<Doubt>,
+    /// Whether the comparison passes only if this figure is decided. An optional one becomes required by a suspected regression.
+    pub is_required: bool,
+}
+
+impl fmt::Display for Comparison {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.operation {
+            Some(operation) => write!(f, "{} of {operation}", self.metric),
+            None => self.metric.fmt(f),
+        }
+    }
 }
 
 impl Comparison {
-    /// Whether the confidence interval excludes a relevant change for the worse.
-    pub fn rules_out_regression(&self, rules: Rules) -> bool {
-        let (low, high) = self.interval;
-        let most = 1.0 + rules.effect_min;
-        if self.metric.more_is_better() { low >= 1.0 / most } else { high <= most }
+    fn new(wanted: &Wanted, estimate: Option<&Estimate>, alpha: f64) -> Comparison {
+        let mut comparison = Comparison {
+            operation: wanted.operation.clone(),
+            metric: wanted.metric,
+            before: f64::NAN,
+            after: f64::NAN,
+            ratio: f64::NAN,
+            interval: (0.0, f64::INFINITY),
+            size: wanted.size,
+            verdict: Verdict::Undecided,
+            doubt: Some(Doubt { cause: Cause::NotMeasured, factor: None }),
+            is_required: wanted.is_required,
+        };
+        let Some(estimate) = estimate else { return comparison };
+        [comparison.before, comparison.after] = estimate.values();
+        comparison.ratio = estimate.ratio();
+        comparison.interval = estimate.interval(alpha);
+        comparison.verdict = comparison.verdict_of(comparison.interval);
+        comparison.doubt = (comparison.verdict == Verdict::Undecided).then(|| {
+            let distance = (comparison.worsening(comparison.ratio) - wanted.size.ln_1p()).abs();
+            match estimate.shortfall(alpha, distance) {
+                (cause, factor) if factor < FACTOR_MAX => Doubt { cause, factor: Some(factor) },
+                (cause, _) if distance > wanted.size / 4.0 => Doubt { cause, factor: None },
+                _ => Doubt { cause: Cause::NearSize, factor: None },
+            }
+        });
+        comparison
+    }
+
+    fn worsening(&self, ratio: f64) -> f64 {
+        if self.metric.more_is_better() { -ratio.ln() } else { ratio.ln() }
+    }
+
+    fn verdict_of(&self, (low, high): (f64, f64)) -> Verdict {
+        let [one, other] = [low, high].map(|ratio| self.worsening(ratio));
+        Verdict::of(one.min(other), one.max(other), self.size.ln_1p())
+    }
+
+    /// Whether the estimate is a regression, so that further runs may prove it.
+    pub fn suggests_regression(&self) -> bool {
+        self.worsening(self.ratio) > self.size.ln_1p()
     }
 }
 
-/// Compares runs of two systems, metric by metric. Returns nothing if either has no data.
-pub fn compare(before: &[Run], after: &[Run], rules: Rules) -> Vec<Comparison> {
-    let usable = |runs: &[Run]| runs.iter().any(|run| !run.seconds.is_empty());
-    if !usable(before) || !usable(after) {
-        return Vec::new();
-    }
-    // Each side has its own random stream.
-    let draws = |runs: &[Run], side: u64| {
-        let mut rng = ChaCha8Rng::seed_from_u64(rules.seed);
-        rng.set_stream(side);
-        draw(runs, block(runs), DRAWS, &mut rng)
+/// Compares the figures that the rules ask for. An optional one that a system lacks is left out.
+pub fn compare(sides: [&[Run]; 2], design: Design, rules: &Rules) -> Vec<Comparison> {
+    let kinds: BTreeSet<&String> = sides.into_iter().flatten().flat_map(|run| run.kinds.keys()).collect();
+    let calm =
+        (design == Design::Slices).then(|| Calm::of(sides)).filter(|calm| calm.disturbed_share() > 0.0);
+    let of_figure = |wanted: &Wanted| {
+        // The second value tells whether a regression is suspected.
+        let judge = |calm: Option<&Calm>| {
+            let runs = sides.map(|runs| intervals(runs, wanted.operation.as_ref(), calm));
+            let estimate = Estimate::new(wanted.metric, &runs, design);
+            let comparison = Comparison::new(wanted, estimate.as_ref(), rules.alpha);
+            let is_suspected = comparison.suggests_regression()
+                && estimate
+                    .is_some_and(|one| comparison.verdict_of(one.interval(SUSPICION)) == Verdict::Worse);
+            (comparison, is_suspected)
+        };
+        // A store may itself disturb the machine, through a process that Assay does not see. So all intervals together can accuse it too.
+        let (chosen, is_suspected) = match (judge(None), calm.as_ref().map(|calm| judge(Some(calm)))) {
+            (of_all, None) => of_all,
+            (of_all @ (_, true), Some((_, false))) => of_all,
+            ((all, _), Some((calm, _)))
+                if all.verdict == Verdict::Worse && calm.verdict != Verdict::Worse =>
+            {
+                (all, true)
+            }
+            (_, Some(of_calm)) => of_calm,
+        };
+        Comparison { is_required: chosen.is_required || is_suspected, ..chosen }
     };
-    let (a, b) = (draws(before, 1), draws(after, 2));
-    let compare_metric = |metric: Metric| {
-        let of =
-            |draws: &[[f64; Metric::ALL.len()]]| draws.iter().map(|draw| draw[metric as usize]).collect();
-        let (a, b): (Vec<f64>, Vec<f64>) = (of(&a), of(&b));
-        compare_metric((before, &a), (after, &b), metric, rules)
+    let wanted = rules.sizes.wanted(&kinds.into_iter().collect::<Vec<_>>());
+    wanted.iter().map(of_figure).filter(|one| one.is_required || !one.ratio.is_nan()).collect()
+}
+
+fn intervals<'a>(runs: &'a [Run], operation: Option<&String>, calm: Option<&Calm>) -> Runs<'a> {
+    let of_run = |(number, run): (usize, &'a Run)| {
+        let is_kept = |at: &usize| calm.is_none_or(|calm| calm.is_calm[number].get(*at) == Some(&true));
+        (0..run.intervals.len()).filter(is_kept).map(|at| run.interval(operation, at)).collect()
     };
-    conclude(Metric::ALL.into_iter().map(compare_metric).collect(), rules)
-}
-
-/// Corrects the p-values for the number of metrics, and gives each metric its verdict.
-pub(super) fn conclude(mut compared: Vec<Comparison>, rules: Rules) -> Vec<Comparison> {
-    correct(&mut compared);
-    for comparison in &mut compared {
-        comparison.verdict = verdict(comparison, rules);
-    }
-    compared
-}
-
-/// Length of the bootstrap blocks, in intervals: at least the correlation time, and at least the usual length for this
-/// number of intervals.
-fn block(runs: &[Run]) -> usize {
-    let times = Metric::ALL
-        .into_iter()
-        .flat_map(|metric| runs.iter().map(move |run| correlation_time(&run.series(metric))));
-    let longest = times.fold(1.0, f64::max);
-    longest.max((intervals(runs) as f64 / runs.len() as f64).cbrt()).ceil() as usize
-}
-
-/// Compares one metric, given the runs and the bootstrap samples of each side.
-fn compare_metric(
-    (before, a): (&[Run], &[f64]),
-    (after, b): (&[Run], &[f64]),
-    metric: Metric,
-    rules: Rules,
-) -> Comparison {
-    let first = value_over_all_runs(before, metric);
-    let second = value_over_all_runs(after, metric);
-    let ratio = second / first;
-    let scale = correction([before, after], metric, rules.alpha);
-    let logs = a.iter().zip(b).map(|(a, b)| ratio.ln() + ((b / a).ln() - ratio.ln()) * scale);
-    let mut logs: Vec<f64> = logs.filter(|log| log.is_finite()).collect();
-    logs.sort_by(f64::total_cmp);
-    let mut comparison = Comparison {
-        metric,
-        before: first,
-        after: second,
-        ratio,
-        interval: (0.0, f64::INFINITY),
-        p: 1.0,
-        effective: (effective(before, metric), effective(after, metric)),
-        verdict: Verdict::Undecided,
-    };
-    if logs.len() == DRAWS {
-        let at = |q: f64| logs[((q * DRAWS as f64) as usize).min(DRAWS - 1)].exp();
-        comparison.interval = (at(rules.alpha / 2.0), at(1.0 - rules.alpha / 2.0));
-        let below = logs.iter().filter(|log| **log <= 0.0).count();
-        let above = logs.iter().filter(|log| **log >= 0.0).count();
-        comparison.p = (2.0 * (below.min(above) + 1) as f64 / (DRAWS + 1) as f64).min(1.0);
-    }
-    comparison
-}
-
-fn value_over_all_runs(runs: &[Run], metric: Metric) -> f64 {
-    let seconds: Vec<_> = runs.iter().flat_map(|run| &run.seconds).collect();
-    super::sample::values(&seconds, &mut Vec::new())[metric as usize]
-}
-
-fn intervals(runs: &[Run]) -> usize {
-    runs.iter().map(|run| run.seconds.len()).sum()
-}
-
-fn effective(runs: &[Run], metric: Metric) -> f64 {
-    runs.iter().map(|run| run.seconds.len() as f64 / correlation_time(&run.series(metric))).sum()
-}
-
-/// Factor by which the spread of the samples must be widened. With few independent parts (runs, or blocks of a single
-/// run), drawing with replacement underestimates the variance. The variance is also only estimated, so Student's
-/// distribution replaces the normal one.
-fn correction(sides: [&[Run]; 2], metric: Metric, alpha: f64) -> f64 {
-    let parts = sides.map(|runs| match runs {
-        [run] => (run.seconds.len() as f64 / (2.0 * correlation_time(&run.series(metric)))).max(1.5),
-        runs => runs.len() as f64,
-    });
-    let missed = parts.map(|n| (n / (n - 1.0)).sqrt()).into_iter().fold(1.0, f64::max);
-    let degrees = (parts[0] + parts[1] - 2.0).round().max(1.0) as usize;
-    // The smallest p-value is multiplied by the number of metrics.
-    let p = alpha / (2 * Metric::ALL.len()) as f64;
-    missed * student::quantile(p, degrees) / student::quantile(p, NORMAL_DEGREES)
-}
-
-/// Holm's correction: the smallest of `n` p-values is multiplied by `n`, the next one by `n - 1` and so on, and none
-/// becomes smaller than the previous one.
-fn correct(compared: &mut [Comparison]) {
-    let mut order: Vec<usize> = (0..compared.len()).collect();
-    order.sort_by(|a, b| compared[*a].p.total_cmp(&compared[*b].p));
-    let mut least = 0.0f64;
-    for (rank, at) in order.iter().enumerate() {
-        let corrected = compared[*at].p * (compared.len() - rank) as f64;
-        least = least.max(corrected.min(1.0));
-        compared[*at].p = least;
-    }
-}
-
-fn verdict(comparison: &Comparison, rules: Rules) -> Verdict {
-    let (low, high) = comparison.interval;
-    let least = 1.0 / (1.0 + rules.effect_min);
-    let most = 1.0 + rules.effect_min;
-    if comparison.p < rules.alpha && !(least..=most).contains(&comparison.ratio) {
-        let better = (comparison.ratio > 1.0) == comparison.metric.more_is_better();
-        return if better { Verdict::Better } else { Verdict::Worse };
-    }
-    if low >= least && high <= most { Verdict::Same } else { Verdict::Undecided }
+    runs.iter().enumerate().map(of_run).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::RngExt;
+    use crate::cpu_meter::CpuUse;
 
-    /// A run of 30 s with correlated seconds: rate and latency drift.
-    fn run(rng: &mut ChaCha8Rng, rate: f64, slower: f64) -> Run {
-        let mut wander = 0.0;
-        let seconds: Vec<(f64, Vec<(u64, u64)>)> = (0..30)
-            .map(|_| {
-                wander = 0.7 * wander + 0.05 * (rng.random::<f64>() - 0.5);
-                let per_s = rate * (1.0 + wander);
-                let latencies = (0..30).map(|_| {
-                    let tail = -(1.0 - rng.random::<f64>()).ln();
-                    ((1e6 * slower * (1.0 - wander) * (1.0 + tail)) as u64, 1)
-                });
-                (per_s, latencies.collect())
-            })
-            .collect();
-        Run::new(seconds)
+    const MS: u64 = 1_000_000;
+
+    /// Eight intervals, each with its response times in ms and their counts.
+    fn run(times: impl Fn(usize) -> Vec<(u64, u64)>) -> Run {
+        Run::new(
+            (0..8).map(|at| (1000.0, times(at).into_iter().map(|(ms, count)| (ms * MS, count)).collect())),
+        )
+    }
+
+    fn steady(times: &[(u64, u64)], count: usize) -> Vec<Run> {
+        vec![run(|_| times.to_vec()); count]
+    }
+
+    fn of_figure(figure: &str, before: &[Run], after: &[Run], design: Design, rules: &Rules) -> Comparison {
+        compare([before, after], design, rules).into_iter().find(|one| one.to_string() == figure).unwrap()
     }
 
     #[test]
-    fn equal_systems_rarely_differ() {
-        let mut rng = ChaCha8Rng::seed_from_u64(42);
-        let mut alarms = 0;
-        for seed in 0..100 {
-            let before = run(&mut rng, 10_000.0, 1.0);
-            let after = run(&mut rng, 10_000.0, 1.0);
-            // The smallest relevant change is 0, so that only the statistics are tested.
-            let compared = compare(&[before], &[after], Rules { effect_min: 0.0, seed, ..Rules::default() });
-            let alarmed = compared.iter().any(|one| matches!(one.verdict, Verdict::Better | Verdict::Worse));
-            alarms += u32::from(alarmed);
+    fn change_is_tested_against_the_size() {
+        let rules = Rules { sizes: Sizes::all(0.1), ..Rules::default() };
+        for design in [Design::Slices, Design::Turns, Design::Apart] {
+            for (ms, verdict) in [
+                (80, Verdict::Better),
+                (91, Verdict::NoWorse),
+                (107, Verdict::Same),
+                (110, Verdict::Undecided),
+                (115, Verdict::Worse),
+            ] {
+                let p50 = of_figure("p50", &steady(&[(100, 99)], 8), &steady(&[(ms, 99)], 8), design, &rules);
+                assert_eq!(p50.verdict, verdict, "{design:?}: {p50:?}");
+            }
         }
-        assert!(alarms <= 5, "{alarms} false alarms in 100");
     }
 
     #[test]
-    fn a_change_is_found_and_has_a_direction() {
-        let mut rng = ChaCha8Rng::seed_from_u64(7);
-        let mut runs = |rate, slower| (0..5).map(|_| run(&mut rng, rate, slower)).collect::<Vec<_>>();
-        let base = runs(10_000.0, 1.0);
-        let worse = compare(&base, &runs(8000.0, 1.5), Rules::default());
-        assert!(worse.iter().take(3).all(|one| one.verdict == Verdict::Worse), "{worse:?}");
-        assert!((worse[0].ratio - 0.8).abs() < 0.05 && (worse[1].ratio - 1.5).abs() < 0.1);
-        let better = compare(&base, &runs(12_500.0, 0.6), Rules::default());
-        assert!(better.iter().take(3).all(|one| one.verdict == Verdict::Better), "{better:?}");
-        let same = compare(&base, &runs(10_050.0, 1.0), Rules { effect_min: 0.2, ..Rules::default() });
-        assert!(same.iter().take(2).all(|one| one.verdict == Verdict::Same), "{same:?}");
-        assert!(compare(&base, &[], Rules::default()).is_empty());
+    fn small_alpha_still_finds_a_regression() {
+        let rules = Rules { alpha: 0.0005, ..Rules::default() };
+        let p50 = of_figure("p50", &steady(&[(20, 50)], 3), &steady(&[(100, 10)], 3), Design::Apart, &rules);
+        assert_eq!(p50.verdict, Verdict::Worse);
     }
 
     #[test]
-    fn metrics_are_corrected_by_holms_method() {
-        let one = |p| Comparison {
-            metric: Metric::P50,
-            before: 1.0,
-            after: 1.0,
-            ratio: 1.0,
-            interval: (1.0, 1.0),
-            p,
-            effective: (1.0, 1.0),
-            verdict: Verdict::Same,
+    fn undecided_figure_has_its_cause() {
+        let rules = Rules { sizes: "5%,mean:5%,cpu:5%".parse().unwrap(), ..Rules::default() };
+        let cause = |figure, before: &[Run], after: &[Run]| {
+            of_figure(figure, before, after, Design::Slices, &rules).doubt.map(|doubt| doubt.cause)
         };
-        let mut compared = [one(0.01), one(0.04), one(0.03), one(0.9)];
-        correct(&mut compared);
-        let ps: Vec<f64> = compared.iter().map(|one| (one.p * 1000.0).round() / 1000.0).collect();
-        assert_eq!(ps, [0.04, 0.09, 0.09, 0.9]);
+        let [few, two, eight] = [(1, 8), (99, 2), (99, 8)].map(|(each, runs)| steady(&[(100, each)], runs));
+        assert_eq!(cause("p97", &few, &few), Some(Cause::FewRequests));
+        assert_eq!(cause("p50", &two, &two), Some(Cause::FewStarts));
+        let uneven = [steady(&[(70, 99)], 4), steady(&[(130, 99)], 4)].concat();
+        assert_eq!(cause("mean", &eight, &uneven), Some(Cause::StartsDiffer));
+        assert_eq!(cause("cpu", &eight, &eight), Some(Cause::NotMeasured));
+    }
+
+    #[test]
+    fn suspected_regression_of_an_optional_figure_must_be_decided() {
+        let [before, after] = [100, 130].map(|ms| steady(&[(10, 980), (ms, 20)], 3));
+        let p99 = of_figure("p99", &before, &after, Design::Slices, &Rules::default().at_look(30));
+        assert_eq!((p99.verdict, p99.is_required), (Verdict::Undecided, true));
+    }
+
+    #[test]
+    fn neighbour_hides_no_regression_and_excuses_none() {
+        let rules = Rules { sizes: Sizes::all(0.1), ..Rules::default() };
+        // The slowest twentieth takes the first time while the machine is calm, and the second one else.
+        let runs = |tails: [u64; 2]| {
+            let mut one = run(|at| vec![(1, 950), (tails[usize::from(at >= 5)], 50)]);
+            for (at, interval) in one.intervals.iter_mut().enumerate() {
+                let busy_share = if at >= 5 { 1.0 } else { 0.0 };
+                interval.cpu = Some(CpuUse { busy_share, ..CpuUse::default() });
+            }
+            vec![one; 8]
+        };
+        for (tails, verdict) in
+            [([10, 90], Verdict::Same), ([12, 90], Verdict::Worse), ([10, 900], Verdict::Worse)]
+        {
+            let figure = if tails[1] > 90 { "p99" } else { "p97" };
+            let tail = of_figure(figure, &runs([10, 90]), &runs(tails), Design::Slices, &rules);
+            assert_eq!(tail.verdict, verdict, "{tail:?}");
+        }
     }
 }

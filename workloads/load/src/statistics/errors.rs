@@ -32,19 +32,10 @@ impl ErrorComparison {
     pub fn has_risen(&self) -> bool {
         self.after - self.before > CHANGE_MIN
     }
-
-    /// Whether the confidence interval excludes a relevant rise.
-    pub fn rules_out_regression(&self, rules: Rules) -> bool {
-        self.interval.1 <= relevant_change(self.before, rules)
-    }
-}
-
-fn relevant_change(before: f64, rules: Rules) -> f64 {
-    (rules.effect_min * before).max(CHANGE_MIN)
 }
 
 /// Compares the errors of each kind of operation that both systems received.
-pub fn compare_errors(before: &[Run], after: &[Run], rules: Rules) -> Vec<ErrorComparison> {
+pub fn compare_errors(before: &[Run], after: &[Run], rules: &Rules) -> Vec<ErrorComparison> {
     let operations: BTreeSet<&String> = before.iter().flat_map(|run| run.outcomes.keys()).collect();
     let p = rules.alpha / (2 * operations.len().max(1)) as f64;
     let compare = |operation: &String| {
@@ -56,13 +47,7 @@ pub fn compare_errors(before: &[Run], after: &[Run], rules: Rules) -> Vec<ErrorC
             student::quantile(p, (one.parts + other.parts - 2.0).round().max(1.0) as usize) * deviation;
         let (before, after) = (one.total.error_share(), other.total.error_share());
         let interval = ((after - before - margin).max(-1.0), (after - before + margin).min(1.0));
-        let relevant = relevant_change(before, rules);
-        let verdict = match interval {
-            (low, _) if low > 0.0 && after - before > relevant => Verdict::Worse,
-            (_, high) if high < 0.0 && before - after > relevant => Verdict::Better,
-            (low, high) if -relevant <= low && high <= relevant => Verdict::Same,
-            _ => Verdict::Undecided,
-        };
+        let verdict = Verdict::of(interval.0, interval.1, (rules.sizes.usual() * before).max(CHANGE_MIN));
         Some(ErrorComparison { operation: operation.clone(), before, after, interval, verdict })
     };
     operations.into_iter().filter_map(compare).collect()
@@ -127,7 +112,7 @@ mod tests {
             (runs(&[0]), vec![run(&burst)], Verdict::Undecided),
             (runs(&[0, 0, 0]), vec![run(&[1]), run(&[0; 10]), run(&[0; 10])], Verdict::Same),
         ] {
-            let compared = compare_errors(&before, &after, Rules::default());
+            let compared = compare_errors(&before, &after, &Rules::default());
             let verdicts: Vec<_> = compared.iter().map(|one| (one.operation.as_str(), one.verdict)).collect();
             assert_eq!(verdicts, [("get", Verdict::Same), ("put", verdict)], "{compared:?}");
         }

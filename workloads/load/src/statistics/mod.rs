@@ -1,22 +1,27 @@
-//! Decides whether two benchmarks differ. Accounts for correlated intervals, for testing several metrics at once, and
-//! for the smallest relevant change.
+//! Decides whether a figure of one system is worse than that of another by more than a given size.
 //!
-//! Sources: latte (effective sample size by batch means); Künsch, "The Jackknife and the Bootstrap for General
-//! Stationary Observations" (moving blocks); Holm, "A Simple Sequentially Rejective Multiple Test Procedure";
-//! Tukey and McLaughlin, "Less Vulnerable Confidence and Significance Procedures" (the trimmed mean of rounds).
-mod bootstrap;
+//! Sources: Woodruff, "Confidence Intervals for Medians and Other Position Measures"; Kott, "The Delete-a-Group Jackknife"; Zou and
+//! Donner, "Construction of confidence limits about effect measures" (the sum of two margins); Jennison and Turnbull, "Interim Analyses:
+//! the Repeated Confidence Interval Approach"; latte (effective sample size by batch means).
+mod calm;
 mod compare;
 mod correlation;
 mod errors;
-mod latencies;
-mod rounds;
+mod estimate;
+mod metric;
+mod pool;
 mod sample;
+#[cfg(test)]
+mod simulation;
+mod sizes;
 mod student;
 mod trend;
 
-pub use compare::{Comparison, Rules, Verdict, compare};
+pub use calm::Calm;
+pub use compare::{Comparison, Doubt, Rules, Verdict, compare};
 pub use errors::{ErrorComparison, compare_errors};
-pub use latencies::{LatencyComparison, Method, compare_latencies};
-pub use rounds::{ROUNDS_MAX, ROUNDS_MIN, compare_rounds};
-pub use sample::{Metric, Run, percentile_curve};
+pub use estimate::{Cause, Design};
+pub use metric::Metric;
+pub use sample::{Run, percentile_curve};
+pub use sizes::{Sizes, share};
 pub use trend::{Change, Figure, changes};

@@ -1,72 +1,58 @@
-//! The intervals of a run, in a form that is fast to resample.
+//! The intervals of a run, in a form that is fast to pool.
 
+use super::metric::Metric;
+use super::pool::Pool;
+use crate::cpu_meter::CpuUse;
 use crate::files::{Cell, HLOG, read_results, visit_cells};
 use crate::http2::Failure;
 use crate::interval::histogram;
-use crate::summary::{BenchResults, OpSummary, Quantiles, curve};
+use crate::summary::{BenchResults, OpSummary, Row, curve};
 use crate::times::{Times, shortest};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::Path;
 
-/// Ratio between consecutive latency steps, smaller than any relevant change.
-const STEP: f64 = 1.02;
+/// The logarithm of the ratio between consecutive latency steps, smaller than any relevant change.
+const STEP: f64 = 0.01;
 
-/// The compared metrics.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Metric {
-    /// Operations that succeeded per second.
-    Throughput,
-    /// Median of the response time.
-    P50,
-    /// 99th percentile of the response time.
-    P99,
-    /// 99.9th percentile of the response time.
-    P999,
-}
-
-impl Metric {
-    pub const ALL: [Metric; 4] = [Metric::Throughput, Metric::P50, Metric::P99, Metric::P999];
-
-    /// Whether a comparison passes only if it rules out a regression of this metric. Few runs hold enough operations to decide p99.9.
-    pub fn must_be_decided(self) -> bool {
-        self != Metric::P999
-    }
-
-    /// Whether higher values are better.
-    pub fn more_is_better(self) -> bool {
-        match self {
-            Metric::Throughput => true,
-            Metric::P50 | Metric::P99 | Metric::P999 => false,
-        }
-    }
-}
-
-impl fmt::Display for Metric {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Metric::Throughput => "throughput",
-            Metric::P50 => "p50",
-            Metric::P99 => "p99",
-            Metric::P999 => "p99.9",
-        })
-    }
-}
-
-/// One interval: its throughput, and the number of operations per latency step (see [`STEP`]).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct IntervalSample {
-    pub per_s: f64,
+    /// Number of successful operations, and the time that they had.
+    pub ok: f64,
+    pub length_s: f64,
+    /// The number of operations per latency step, ascending.
     pub latencies: Vec<(u16, u64)>,
+    /// CPU time of the servers.
+    pub servers_s: Option<f64>,
+    pub cpu: Option<CpuUse>,
+}
+
+/// Stands for an interval of a kind of operation that a run lacks.
+static EMPTY: IntervalSample =
+    IntervalSample { ok: 0.0, length_s: 0.0, latencies: Vec::new(), servers_s: None, cpu: None };
+
+impl IntervalSample {
+    /// `times` are pairs of ns and a count.
+    fn of_times(times: Vec<(u64, u64)>) -> IntervalSample {
+        let step = |(ns, count): (u64, u64)| (((ns as f64).max(1.0).ln() / STEP) as u16, count);
+        let mut steps: Vec<(u16, u64)> = times.into_iter().map(step).collect();
+        steps.sort_unstable();
+        let merged = steps.chunk_by(|one, other| one.0 == other.0);
+        let latencies = merged.map(|same| (same[0].0, same.iter().map(|(_, count)| count).sum())).collect();
+        IntervalSample { latencies, ..IntervalSample::default() }
+    }
+
+    /// The number of response times.
+    pub(super) fn count(&self) -> f64 {
+        self.latencies.iter().map(|(_, count)| count).sum::<u64>() as f64
+    }
 }
 
 /// The measured intervals of a run, without the warm-up.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Run {
-    pub(super) seconds: Vec<IntervalSample>,
-    /// The same for each kind of operation that has response times.
-    pub(super) kinds: BTreeMap<String, Run>,
+    pub(super) intervals: Vec<IntervalSample>,
+    /// Their response times alone, for each kind of operation that has any.
+    pub(super) kinds: BTreeMap<String, Vec<IntervalSample>>,
     /// For each kind of operation, its outcomes in each interval.
     pub(super) outcomes: BTreeMap<String, Vec<Outcomes>>,
 }
@@ -120,31 +106,21 @@ fn without_refusals(cell: &Cell<'_>) -> Times {
 /// The response times of all these runs: pairs of a percentile and a time in ms.
 pub fn percentile_curve(runs: &[Run]) -> Vec<(f64, f64)> {
     let mut all = histogram();
-    for (step, count) in runs.iter().flat_map(|run| &run.seconds).flat_map(|second| &second.latencies) {
-        all.saturating_record_n((step_ms(*step) * 1e6) as u64, *count);
+    for (step, count) in runs.iter().flat_map(|run| &run.intervals).flat_map(|interval| &interval.latencies) {
+        all.saturating_record_n((step_ms(f64::from(*step) + 0.5) * 1e6) as u64, *count);
     }
     curve(&all)
 }
 
-fn step(ns: f64) -> u16 {
-    (ns.max(1.0).ln() / STEP.ln()) as u16
-}
-
-pub(super) fn step_ms(step: u16) -> f64 {
-    STEP.powf(f64::from(step) + 0.5) / 1e6
+pub(super) fn step_ms(step: f64) -> f64 {
+    (step * STEP).exp() / 1e6
 }
 
 impl Run {
-    /// Creates a run from the throughput of each interval, and its latencies in ns with their counts.
+    /// Creates a run from the throughput of each second, and its latencies in ns with their counts.
     pub fn new(seconds: impl IntoIterator<Item = (f64, Vec<(u64, u64)>)>) -> Run {
-        let seconds = seconds.into_iter().map(|(per_s, latencies)| {
-            let mut steps: BTreeMap<u16, u64> = BTreeMap::new();
-            for (ns, count) in latencies {
-                *steps.entry(step(ns as f64)).or_default() += count;
-            }
-            IntervalSample { per_s, latencies: steps.into_iter().collect() }
-        });
-        Run { seconds: seconds.collect(), ..Run::default() }
+        let interval = |(ok, times)| IntervalSample { ok, length_s: 1.0, ..IntervalSample::of_times(times) };
+        Run { intervals: seconds.into_iter().map(interval).collect(), ..Run::default() }
     }
 
     /// Reads a run's folder.
@@ -157,88 +133,72 @@ impl Run {
         let Some(first) = rows.first() else {
             return Err(format!("{} holds no interval that counts", dir.display()));
         };
-        let mut seconds: Vec<_> = rows.iter().map(|row| (row.ok as f64 / row.length_s, Vec::new())).collect();
-        // Only the latencies of a kind are compared.
-        let empty = seconds.clone();
+        let empty = vec![Vec::new(); rows.len()];
+        let mut all = empty.clone();
         let mut kinds = BTreeMap::new();
+        // The successes of each interval, and the sum of all its response times in s.
+        let mut work = vec![[0.0; 2]; rows.len()];
         // The slowest operations end after the load. They count for its last interval.
         let mut visit = |cell: &Cell<'_>| {
             if cell.row.t_s >= first.t_s {
                 let at = rows.partition_point(|row| row.t_s <= cell.row.t_s).saturating_sub(1);
                 let times: Vec<_> = without_refusals(cell).buckets().collect();
                 if !times.is_empty() {
-                    kinds.entry(cell.kind.to_owned()).or_insert_with(|| empty.clone())[at].1.extend(&times);
+                    kinds.entry(cell.kind.to_owned()).or_insert_with(|| empty.clone())[at].extend(&times);
                 }
-                seconds[at].1.extend(times);
+                all[at].extend(times);
+                if cell.kind != crate::bench::EVENT {
+                    let count: u64 = cell.response.iter().map(|(_, count)| count).sum();
+                    work[at][0] +=
+                        count.saturating_sub(cell.row.ops.get(cell.kind).map_or(0, |op| op.failed)) as f64;
+                    work[at][1] +=
+                        cell.response.iter().map(|(ns, count)| *ns as f64 / 1e9 * *count as f64).sum::<f64>();
+                }
             }
         };
         visit_cells(&dir.join(HLOG), &results.rows, &mut visit).map_err(|error| error.to_string())?;
-        let kinds = kinds.into_iter().map(|(kind, seconds)| (kind, Run::new(seconds))).collect();
-        Ok((Run { kinds, outcomes: outcomes(&results), ..Run::new(seconds) }, results))
+        let clients = rows.iter().map(|row| row.in_flight_max).max().unwrap_or(0).max(1) as f64;
+        let interval = |((row, times), [ok, busy_s]): ((&&Row, _), [f64; 2])| {
+            // The last requests of a closed loop's slice end after it, so its clients have worked for longer than the slice.
+            let is_overrun = results.is_sliced && results.target_per_s.is_none();
+            let [ok, length_s] =
+                if is_overrun { [ok, busy_s / clients] } else { [row.ok as f64, row.length_s] };
+            let servers_s = if results.is_sliced {
+                row.cpu.and_then(|cpu| cpu.servers_s)
+            } else {
+                results.server_cpu_us_per_op.map(|us| us / 1e6 * (row.ok + row.failed) as f64)
+            };
+            IntervalSample { ok, length_s, servers_s, cpu: row.cpu, ..IntervalSample::of_times(times) }
+        };
+        let intervals = rows.iter().zip(all).zip(work).map(interval).collect();
+        let of_kind = |(kind, times): (String, Vec<_>)| {
+            (kind, times.into_iter().map(IntervalSample::of_times).collect())
+        };
+        let kinds = kinds.into_iter().map(of_kind).collect();
+        Ok((Run { intervals, kinds, outcomes: outcomes(&results) }, results))
+    }
+
+    /// For servers that also serve the other system.
+    pub fn forget_cpu(&mut self) {
+        self.intervals.iter_mut().for_each(|interval| interval.servers_s = None);
+    }
+
+    /// One interval of all operations, or of one kind.
+    pub(super) fn interval(&self, kind: Option<&String>, at: usize) -> &IntervalSample {
+        kind.map_or(Some(&self.intervals), |kind| self.kinds.get(kind)).map_or(&EMPTY, |all| &all[at])
     }
 
     /// One value per interval, to measure their correlation.
     pub(super) fn series(&self, metric: Metric) -> Vec<f64> {
-        let mut counts = Vec::new();
-        self.seconds.iter().map(|second| values(&[second], &mut counts)[metric as usize]).collect()
+        self.intervals.iter().map(|interval| Pool::of(metric, &[interval]).value()).collect()
     }
 
     pub(super) fn total(&self) -> Outcomes {
         self.outcomes.values().flatten().copied().fold(Outcomes::default(), Outcomes::plus)
     }
 
-    /// The metric over the whole run.
+    /// The metric over the whole run; 0 if the run lacks it.
     pub fn value(&self, metric: Metric) -> f64 {
-        self.values()[metric as usize]
-    }
-
-    pub(super) fn values(&self) -> Values {
-        values(&self.seconds.iter().collect::<Vec<_>>(), &mut Vec::new())
-    }
-}
-
-/// Every metric, in the order of [`Metric::ALL`].
-pub(super) type Values = [f64; Metric::ALL.len()];
-
-/// Every metric over some intervals. `counts` is a reusable buffer.
-pub(super) fn values(seconds: &[&IntervalSample], counts: &mut Vec<u64>) -> Values {
-    counts.clear();
-    let mut total = 0;
-    // The steps within an interval are ascending.
-    let least = seconds.iter().filter_map(|second| second.latencies.first()).map(|(step, _)| *step).min();
-    let least = least.unwrap_or(0);
-    for (step, count) in seconds.iter().flat_map(|second| &second.latencies) {
-        let step = usize::from(*step - least);
-        if counts.len() <= step {
-            counts.resize(step + 1, 0);
-        }
-        counts[step] += count;
-        total += count;
-    }
-    let mut values = [0.0; Metric::ALL.len()];
-    values[0] = seconds.iter().map(|second| second.per_s).sum::<f64>() / seconds.len().max(1) as f64;
-    // One pass suffices, as the quantiles are ascending.
-    let quantiles = [0.5, 0.99, 0.999];
-    let (mut seen, mut next) = (0, 0);
-    for (step, count) in counts.iter().enumerate() {
-        seen += count;
-        while next < quantiles.len() && seen > 0 && seen as f64 >= total as f64 * quantiles[next] {
-            values[next + 1] = step_ms(least + u16::try_from(step).unwrap_or(0));
-            next += 1;
-        }
-    }
-    values
-}
-
-impl Metric {
-    /// Reads the metric from a summary, in ms or operations per second.
-    pub fn of(self, results: &BenchResults) -> f64 {
-        let Quantiles { p50_ms, p99_ms, p999_ms, .. } = results.all.response;
-        match self {
-            Metric::Throughput => results.per_s,
-            Metric::P50 => p50_ms,
-            Metric::P99 => p99_ms,
-            Metric::P999 => p999_ms,
-        }
+        Pool::of(metric, &self.intervals.iter().collect::<Vec<_>>()).value()
     }
 }

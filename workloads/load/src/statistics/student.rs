@@ -2,11 +2,7 @@
 
 use std::f64::consts::{FRAC_PI_2, PI};
 
-/// The probability that a variable of the distribution exceeds `t` >= 0. Abramowitz and Stegun, 26.7.3 and 26.7.4.
-pub(super) fn tail(t: f64, degrees: usize) -> f64 {
-    tail_of_angle((t / (degrees as f64).sqrt()).atan(), degrees)
-}
-
+/// The probability that a variable of the distribution exceeds `tan(angle) * sqrt(degrees)`. Abramowitz and Stegun, 26.7.3 and 26.7.4.
 fn tail_of_angle(angle: f64, degrees: usize) -> f64 {
     let (sin, cos) = angle.sin_cos();
     let is_odd = degrees % 2 == 1;
@@ -44,7 +40,6 @@ mod tests {
             (0.025, 1000, 1.962),
         ] {
             assert!((quantile(p, degrees) - t).abs() < 0.001, "{degrees}: {}", quantile(p, degrees));
-            assert!((tail(t, degrees) / p - 1.0).abs() < 0.002, "{degrees}: {}", tail(t, degrees));
         }
     }
 }

@@ -5,7 +5,8 @@
 
 use super::compare::Rules;
 use super::correlation::{correlation_time, mean, variance};
-use super::sample::{Metric, Run};
+use super::metric::Metric;
+use super::sample::Run;
 use super::student;
 use std::fmt;
 
@@ -94,14 +95,14 @@ impl Change {
 }
 
 /// The changes in a series, in their order. Each point has one run or several.
-pub fn changes(points: &[&[Run]], rules: Rules) -> Vec<Change> {
+pub fn changes(points: &[&[Run]], rules: &Rules) -> Vec<Change> {
     let mut all: Vec<Change> =
         Figure::ALL.into_iter().flat_map(|figure| changes_of(figure, points, rules)).collect();
     all.sort_by_key(|change| change.at);
     all
 }
 
-fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
+fn changes_of(figure: Figure, points: &[&[Run]], rules: &Rules) -> Vec<Change> {
     if points.len() < 2 {
         return Vec::new();
     }
@@ -130,7 +131,7 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: Rules) -> Vec<Change> {
         let strengths = borders.windows(3).map(|three| {
             let [before, after] = [&logs[three[0]..three[1]], &logs[three[1]..three[2]]];
             let needed = least * (1.0 / before.len() as f64 + 1.0 / after.len() as f64).sqrt();
-            (mean(after) - mean(before)).abs() / needed.max(rules.effect_min.ln_1p())
+            (mean(after) - mean(before)).abs() / needed.max(rules.sizes.usual().ln_1p())
         });
         match strengths.enumerate().min_by(|(_, one), (_, other)| one.total_cmp(other)) {
             Some((at, strength)) if strength < 1.0 => borders.remove(at + 1),
@@ -168,7 +169,7 @@ mod tests {
         };
         let runs: Vec<Run> = levels_ms.iter().map(run).collect();
         let points: Vec<&[Run]> = runs.chunks(1).collect();
-        let all = changes(&points, Rules::default());
+        let all = changes(&points, &Rules::default());
         all.iter().filter(|change| change.figure == Figure::Of(Metric::P50)).map(|change| change.at).collect()
     }
 

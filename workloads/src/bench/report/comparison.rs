@@ -1,7 +1,7 @@
 //! A comparison as text.
 
 use super::text::short;
-use crate::bench::comparison::{Compared, Figures, flaws};
+use crate::bench::comparison::{Compared, flaws};
 use judge::{Check, Conclusion};
 use load::statistics::{Comparison, ErrorComparison, Metric, Verdict};
 use report::inert_line;
@@ -14,24 +14,35 @@ pub(super) struct Row {
     pub verdict: Verdict,
     /// The ratio, between the ends of its interval. A share of errors has none.
     pub ratios: Option<[f64; 3]>,
+    /// The share from which a change of the ratio counts.
+    pub size: f64,
 }
 
 pub(super) fn rows(compared: &Compared) -> impl Iterator<Item = Row> {
-    let Figures { metrics, latencies, errors } = &compared.figures;
-    let overall = metrics.iter().map(|one| metric_row(one.metric.to_string(), one));
-    let of_kinds = latencies.iter().map(|one| metric_row(inert_line(&one.to_string()), &one.comparison));
-    overall.chain(of_kinds).chain(errors.iter().map(error_row))
+    compared.figures.timings().map(metric_row).chain(compared.figures.errors.iter().map(error_row))
 }
 
-/// A sentence for each round that does not count.
-pub(super) fn left_out(compared: &Compared) -> impl Iterator<Item = String> {
-    compared.left_out.iter().map(|(round, why)| format!("round {round} does not count: {why}"))
+/// The notes, and a sentence for each pair that does not count.
+pub(super) fn notes(compared: &Compared) -> impl Iterator<Item = String> {
+    let left_out = compared.left_out.iter().map(|(pair, why)| format!("pair {pair} does not count: {why}"));
+    compared.notes.iter().map(|note| inert_line(note)).chain(left_out)
 }
 
-fn metric_row(
-    name: String,
-    &Comparison { metric, before, after, ratio, interval: (low, high), verdict, .. }: &Comparison,
-) -> Row {
+/// The state of a comparison that goes on, in one line.
+pub(crate) fn progress(compared: &Compared) -> String {
+    let required = compared.figures.timings().filter(|one| one.is_required).map(metric_row);
+    let changes: Vec<String> = required.map(|row| format!("{} {}", row.cells[0], row.cells[3])).collect();
+    let open = compared.figures.timings().filter(|one| one.is_required).filter_map(|one| one.doubt);
+    let slowest = open.zip(&compared.undecided).max_by(|(one, _), (other, _)| {
+        one.factor.unwrap_or(f64::INFINITY).total_cmp(&other.factor.unwrap_or(f64::INFINITY))
+    });
+    let state = slowest.map_or(compared.sentence.clone(), |(_, why)| format!("undecided in {why}"));
+    format!("{}; {state}", changes.join(", "))
+}
+
+fn metric_row(comparison: &Comparison) -> Row {
+    let &Comparison { metric, before, after, ratio, interval: (low, high), size, verdict, .. } = comparison;
+    let name = inert_line(&comparison.to_string());
     let interval = match [low, high].map(percent) {
         [Some(low), Some(high)] => format!("{low} to {high} %"),
         _ => "unbounded".to_owned(),
@@ -39,7 +50,7 @@ fn metric_row(
     let change = percent(ratio).map_or("-".to_owned(), |change| format!("{change} %"));
     let cells =
         [name, with_unit(metric, before), with_unit(metric, after), change, interval, verdict.to_string()];
-    Row { cells, verdict, ratios: Some([low, ratio, high]) }
+    Row { cells, verdict, ratios: Some([low, ratio, high]), size }
 }
 
 fn error_row(errors: &ErrorComparison) -> Row {
@@ -52,11 +63,16 @@ fn error_row(errors: &ErrorComparison) -> Row {
         format!("{:+.2} to {:+.2} points", 100.0 * low, 100.0 * high),
         verdict.to_string(),
     ];
-    Row { cells, verdict, ratios: None }
+    Row { cells, verdict, ratios: None, size: 0.0 }
 }
 
 pub(crate) fn with_unit(metric: Metric, value: f64) -> String {
-    if metric == Metric::Throughput { format!("{value:.0}/s") } else { format!("{} ms", short(value)) }
+    match metric {
+        _ if value.is_nan() => "-".to_owned(),
+        Metric::Throughput => format!("{value:.0}/s"),
+        Metric::Percentile(_) | Metric::Mean | Metric::Cpu if value < 1.0 => format!("{value:.3} ms"),
+        Metric::Percentile(_) | Metric::Mean | Metric::Cpu => format!("{} ms", short(value)),
+    }
 }
 
 /// The change that a ratio means. A factor beyond 1000 only says that nothing is known.
@@ -76,7 +92,8 @@ pub(crate) fn text(compared: &Compared, check: &Check) -> String {
     let (verdict, sentence) = outcome(compared, check);
     let mut lines = vec![format!("verdict    {verdict}  {sentence}")];
     lines.extend(flaws(std::slice::from_ref(compared)).map(|flaw| format!("           {flaw}")));
-    lines.extend(left_out(compared).map(|sentence| format!("note       {sentence}")));
+    lines.extend(compared.undecided.iter().map(|why| format!("undecided  {why}")));
+    lines.extend(notes(compared).map(|sentence| format!("note       {sentence}")));
     lines.push(format!("\nbefore     {}\nafter      {}", compared.before, compared.after));
     let all = [COLUMNS.map(str::to_owned)].into_iter().chain(rows(compared).map(|row| row.cells));
     lines.extend(all.map(|[name, before, after, change, interval, result]| {
@@ -88,25 +105,25 @@ pub(crate) fn text(compared: &Compared, check: &Check) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::comparison::tests::{bench, bench_with_puts};
+    use crate::bench::comparison::tests::{bench, bench_with_puts, in_turns};
     use crate::bench::comparison::{Gate, System, judge};
     use crate::bench::report::comparison_page::page;
 
     #[test]
     fn text_and_page_have_the_verdict_and_the_intervals() {
         let systems = [("a <store>", 7000), ("b", 2000)]
-            .map(|(name, rate)| System { name: name.into(), entries: vec![bench(rate, 0, 0); 3] });
-        let compared = [Compared::of_rounds(&systems[0], &systems[1], Default::default(), Gate::Worse)];
+            .map(|(name, rate)| System { name: name.into(), entries: vec![bench(rate, 0, 0); 4] });
+        let compared = [in_turns(systems.each_ref(), &Gate::default())];
         let check = judge(&compared);
         let text = text(&compared[0], &check);
         assert!(
             text.starts_with("verdict    anomaly  a regression of more than 5 % in throughput\n\n"),
             "{text}"
         );
-        assert!(text.contains("-50.0 %") && text.contains("-52.0 to -47.9 %  worse"), "{text}");
+        assert!(text.contains("-50.0 %") && text.contains("-51.1 to -48.9 %  worse"), "{text}");
         let page = page(&compared[0], [&systems[0], &systems[1]], &check, "");
         assert!(
-            page.contains("a &lt;store&gt;") && page.contains("-52.0 to -47.9 %") && !page.contains("NaN"),
+            page.contains("a &lt;store&gt;") && page.contains("-51.1 to -48.9 %") && !page.contains("NaN"),
             "{page}"
         );
     }
@@ -117,8 +134,8 @@ mod tests {
             name: String::new(),
             entries: vec![bench_with_puts(7000, 0, 0, Some(ns)); 6],
         });
-        for new in [Compared::of_rounds, Compared::of_benches] {
-            let compared = [new(&before, &after, Default::default(), Gate::Worse)];
+        for new in [in_turns, Compared::of_benches] {
+            let compared = [new([&before, &after], &Gate::default())];
             assert_eq!(compared[0].sentence, "a regression of more than 5 % in p50 of put, p99 of put");
             let check = judge(&compared);
             for shown in [text(&compared[0], &check), page(&compared[0], [&before, &after], &check, "")] {

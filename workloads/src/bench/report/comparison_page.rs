@@ -1,6 +1,6 @@
 //! A comparison as one self-contained HTML page.
 
-use super::comparison::{COLUMNS, Row, left_out, outcome, rows};
+use super::comparison::{COLUMNS, Row, notes, outcome, rows};
 use super::page::{curve, numbered, problems};
 use crate::bench::comparison::{Compared, System, flaws};
 use judge::Check;
@@ -22,7 +22,12 @@ pub(crate) fn page(compared: &Compared, sides: [&System; 2], check: &Check, comm
         verdict: Some(verdict),
         is_accepted: false,
         sentence,
-        remarks: left_out(compared).collect(),
+        remarks: compared
+            .undecided
+            .iter()
+            .map(|why| format!("undecided in {why}"))
+            .chain(notes(compared))
+            .collect(),
         facts: vec![
             ("before", compared.before.clone()),
             ("after", compared.after.clone()),
@@ -39,7 +44,7 @@ pub(crate) fn page(compared: &Compared, sides: [&System; 2], check: &Check, comm
             div.figures {
                 (curve([("before", "a", &percentile_curve(&before)), ("after", "d", &percentile_curve(&after))]))
                 @if before.len() + after.len() > 2 {
-                    @for metric in [Metric::P50, Metric::P99, Metric::Throughput] { (by_run(metric, &before, &after)) }
+                    @for metric in [Metric::P50, Metric::P97, Metric::Throughput] { (by_run(metric, &before, &after)) }
                 }
             }
         }
@@ -48,7 +53,7 @@ pub(crate) fn page(compared: &Compared, sides: [&System; 2], check: &Check, comm
 
 fn differences(compared: &Compared) -> Html {
     let rows: Vec<Row> = rows(compared).collect();
-    let effect = compared.rules.effect_min.ln_1p();
+    let effect = rows.iter().map(|row| row.size.ln_1p()).fold(0.0, f64::max);
     // All changes fit. An interval may be far wider, and is cut off.
     let changes = rows.iter().filter_map(|row| Some(row.ratios?[1].ln().abs())).filter(|log| log.is_finite());
     let reach = changes.fold(2.0 * effect, f64::max).max(0.01) * 1.5;
@@ -56,8 +61,8 @@ fn differences(compared: &Compared) -> Html {
     html! { section #differences {
         h2 { "Differences" }
         p.note {
-            "A bar is the confidence interval of a change, and its dot the estimate. The grey band has the changes of up to "
-            (label(compared.rules.effect_min * 100.0)) " %, which do not count. Higher values lie to the right."
+            "A bar is the confidence interval of a change, and its dot the estimate. The grey band has the changes that are too "
+            "small to count. Higher values lie to the right."
         }
         div.wide { table.numbers {
             tr { @for name in COLUMNS { th { (name) } } th {} }
@@ -65,7 +70,7 @@ fn differences(compared: &Compared) -> Html {
                 @for cell in &row.cells { td { (cell) } }
                 td { @if let Some([low, ratio, high]) = row.ratios.filter(|ratios| !ratios[1].is_nan()).map(|ratios| ratios.map(f64::ln)) {
                     svg width=(WIDTH) height="18" style=(format!("display:block;color:var(--{})", colour(row.verdict))) aria-hidden="true" {
-                        rect.fault x=(label(x(-effect))) width=(label(x(effect) - x(-effect))) height="18" {}
+                        rect.fault x=(label(x(-row.size.ln_1p()))) width=(label(x(row.size.ln_1p()) - x(-row.size.ln_1p()))) height="18" {}
                         line.grid x1=(x(0.0)) x2=(x(0.0)) y2="18" {}
                         line x1=(label(x(low))) x2=(label(x(high))) y1="9" y2="9" stroke="currentColor" stroke-width="3" {}
                         circle cx=(label(x(ratio))) cy="9" r="4.5" fill="currentColor" {}
@@ -81,7 +86,7 @@ fn colour(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Better => "ok",
         Verdict::Worse => "info",
-        Verdict::Same => "blue",
+        Verdict::Same | Verdict::NoWorse => "blue",
         Verdict::Undecided => "fail",
     }
 }

@@ -1,4 +1,4 @@
-//! The result of a search for the highest rate that meets an objective, with the curve of latency over throughput.
+//! The result of a search for the highest rate that meets an objective, with the curve of latency over the rate.
 
 use super::page::{machine, problems};
 use super::text::short;
@@ -33,19 +33,20 @@ impl Search<'_> {
     /// The two rates, each with the number of its measurements.
     pub(crate) fn headline(&self) -> String {
         let Search { found, slo, .. } = self;
-        let lower = match found.rate.map(|rate| found.at(rate)) {
+        let [rate, broken_at] =
+            if self.early_end.is_some() { found.so_far() } else { [found.rate, found.broken_at] };
+        let lower = match rate.map(|rate| found.at(rate)) {
             Some(at) => format!("{0}/s keeps {slo} in {1} of {1} measurements", number(at.rate), at.kept()),
             None => format!("no rate is known to keep {slo} every time"),
         };
-        if let Some(why) = self.early_end {
-            return format!("{}; {lower}", report::inert_line(why));
-        }
-        let upper = match found.broken_at.map(|rate| found.at(rate)) {
+        let lower =
+            self.early_end.map_or(lower.clone(), |why| format!("{}; {lower}", report::inert_line(why)));
+        let upper = match broken_at.map(|rate| found.at(rate)) {
             Some(at) if at.broken() == 0 => format!("{}/s could not be measured", number(at.rate)),
             Some(at) => {
                 format!("{}/s breaks it in {} of {}", number(at.rate), at.broken(), at.broken() + at.kept())
             }
-            None if found.rate.is_none() => return lower,
+            None if rate.is_none() || self.early_end.is_some() => return lower,
             None => "no rate that was tried breaks it every time".to_owned(),
         };
         let once = if found.lower_breaks() == 1 { "; a lower rate broke it once" } else { "" };
@@ -59,9 +60,7 @@ impl Search<'_> {
         let reasons = results.reasons.iter().filter(|reason| !reason.ends_with(&headline));
         lines.extend(reasons.map(|reason| format!("INVALID    {}", report::inert_line(reason))));
         lines.push(String::new());
-        let rates = self.found.rates();
-        for [figures @ .., outcome] in [COLUMNS.map(str::to_owned)].into_iter().chain(rates.iter().map(cells))
-        {
+        for [figures @ .., outcome] in [COLUMNS.map(str::to_owned)].into_iter().chain(rows(self.found)) {
             lines.push(format!("{}  {outcome}", figures.map(|figure| format!("{figure:>11}")).concat()));
         }
         lines.push(format!("\nreport     {}", dir.join(report::PAGE).display()));
@@ -70,7 +69,7 @@ impl Search<'_> {
     }
 }
 
-/// Two rates may be only 2 % apart.
+/// Two rates may be only 4 % apart.
 fn number(rate: f64) -> String {
     if rate < 100.0 { format!("{rate:.1}") } else { format!("{rate:.0}") }
 }
@@ -79,16 +78,26 @@ fn median(at: &AtRate<'_>, figure: fn(&Probe) -> f64) -> f64 {
     at.spread(figure)[1]
 }
 
-/// A row below [`COLUMNS`], with the medians of the measurements at one rate.
-fn cells(at: &AtRate<'_>) -> [String; COLUMNS.len()] {
-    let [_, p99_ms, worst_ms] = at.spread(|probe| probe.response.p99_ms);
+/// The curves of p50 and p99, in ms.
+fn curves(found: &Found) -> [Vec<f64>; 2] {
+    [found.rising(|probe| probe.response.p50_ms), found.rising(|probe| probe.response.p99_ms)]
+}
+
+/// A row below [`COLUMNS`] for each rate.
+fn rows(found: &Found) -> Vec<[String; COLUMNS.len()]> {
+    let [p50, p99] = curves(found);
+    found.rates().iter().zip(p50).zip(p99).map(|((at, p50_ms), p99_ms)| cells(at, p50_ms, p99_ms)).collect()
+}
+
+fn cells(at: &AtRate<'_>, p50_ms: f64, p99_ms: f64) -> [String; COLUMNS.len()] {
+    let [.., worst_ms] = at.spread(|probe| probe.response.p99_ms);
     let counts = [(at.kept(), "kept"), (at.broken(), "broken"), (at.invalid(), "INVALID")];
     let outcomes =
         counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}"));
     [
         number(at.rate),
         number(median(at, |probe| probe.per_s)),
-        short(median(at, |probe| probe.response.p50_ms)),
+        short(p50_ms),
         short(p99_ms),
         short(worst_ms),
         format!("{:.2} %", median(at, |probe| probe.errors) * 100.0),
@@ -100,18 +109,17 @@ fn cells(at: &AtRate<'_>) -> [String; COLUMNS.len()] {
 pub(crate) fn judged_curve_html(search: &Search<'_>, results: &Results) -> String {
     let found = search.found;
     let rates = found.rates();
-    let over = |x: fn(&AtRate<'_>) -> f64, name, class, y: fn(&AtRate<'_>) -> f64| Line {
+    // An overloaded store serves less, so a curve over its throughput would turn back.
+    let line = |name, class, values: Vec<f64>| Line {
         name,
         class,
-        points: rates.iter().map(|at| (x(at), Some(y(at)))).collect(),
+        points: rates.iter().zip(values).map(|(at, value)| (at.rate, Some(value))).collect(),
     };
-    let done: fn(&AtRate<'_>) -> f64 = |at| median(at, |probe| probe.per_s);
-    let latencies = [
-        over(done, "p50", "a", |at| median(at, |probe| probe.response.p50_ms)),
-        over(done, "p99", "c", |at| median(at, |probe| probe.response.p99_ms)),
-        over(done, "worst p99", "b", |at| at.spread(|probe| probe.response.p99_ms)[2]),
-    ];
-    let served = [over(|at| at.rate, "done", "a", done), over(|at| at.rate, "due", "e", |at| at.rate)];
+    let each = |value: fn(&AtRate<'_>) -> f64| rates.iter().map(value).collect();
+    let [p50, p99] = curves(found);
+    let latencies = [line("p50", "a", p50), line("p99", "c", p99)];
+    let served =
+        [line("done", "a", each(|at| median(at, |probe| probe.per_s))), line("due", "e", each(|at| at.rate))];
     let across =
         Across { end: rates.last().map_or(0.0, |at| at.rate), label: |rate| format!("{}/s", label(rate)) };
     let band = html! { @if let Some((lower, upper)) = found.rate.zip(found.broken_at) {
@@ -134,16 +142,16 @@ pub(crate) fn judged_curve_html(search: &Search<'_>, results: &Results) -> Strin
             h2 { "Curves" }
             @if results.verdict == Conclusion::Valid { p.note { "The capacity lies in the grey band." } }
             div.figures {
-                (across.plot_over("Response time over throughput, ms", &band, &latencies, &Axis::over(&latencies, Scale::Log)))
+                (across.plot_over("Response time over due rate, ms", &band, &latencies, &Axis::over(&latencies, Scale::Log)))
                 (across.plot_over("Throughput over due rate, per second", &band, &served, &Axis::over(&served, Scale::Linear)))
             }
         }
         section #rates {
             h2 { "Rates" }
-            p.note { "Each figure is the median of the measurements at its rate." }
+            p.note { "Each figure is the median of the measurements at its rate. Rates at which p50 or p99 would fall share the median of all theirs." }
             div.wide { table.numbers {
                 tr { @for name in COLUMNS { th { (name) } } }
-                @for at in &rates { tr { @for cell in cells(at) { td { (cell) } } } }
+                @for row in rows(found) { tr { @for cell in row { td { (cell) } } } }
             } }
         }
     })

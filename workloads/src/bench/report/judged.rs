@@ -28,6 +28,12 @@ pub(crate) struct JudgedBench {
     /// The entry of `notes` that is about the failovers.
     #[serde(skip)]
     pub failovers: Option<String>,
+    /// The estimated bytes that the user's own requests have written to a running store.
+    #[serde(skip)]
+    pub written_bytes: u64,
+    /// The processes behind the endpoints of a running store.
+    #[serde(skip)]
+    pub listeners: Vec<u32>,
     #[serde(flatten)]
     pub figures: BenchResults,
 }

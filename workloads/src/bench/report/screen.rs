@@ -54,8 +54,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
         figures.ops.values().map(|op| op.failed).sum::<u64>().saturating_sub(figures.all.failed);
     errors.extend((lost_events > 0).then(|| format!("{lost_events} events of watches never came")));
     let longest_s = figures.faults.iter().map(|fault| fault.silence_s).reduce(f64::max);
-    let faults =
-        longest_s.map(|s| format!("{}; the longest outage took about {s:.1} s", figures.faults.len()));
+    let faults = longest_s.map(|s| format!("{}; the longest outage took {s:.2} s", figures.faults.len()));
     let check = figures.check.as_ref().map(|check| {
         let keys = if check.keys > 0 { check.keys.to_string() } else { "all".to_owned() };
         format!("{} operations on {keys} keys", check.operations)
@@ -102,16 +101,9 @@ mod tests {
         let judged = JudgedBench {
             verdict: Conclusion::Unknown,
             sentence: "the reason".into(),
-            reasons: Vec::new(),
-            checks: Vec::new(),
-            objectives: Vec::new(),
-            proofs: Vec::new(),
             notes: vec!["a note".into(); 20],
-            left_out: Vec::new(),
-            lag: None,
-            route_flaws: Vec::new(),
-            failovers: None,
             figures,
+            ..JudgedBench::default()
         };
         let text = judged_screen(&judged, Path::new("out"), false);
         assert_eq!(text.lines().count(), 25, "{text}");
@@ -120,7 +112,7 @@ mod tests {
                 && text.ends_with("again      assay bench\n")
         );
         assert!(
-            text.contains("all response") && text.contains("40; the longest outage took about 1.5 s"),
+            text.contains("all response") && text.contains("40; the longest outage took 1.50 s"),
             "{text}"
         );
     }

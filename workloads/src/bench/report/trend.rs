@@ -131,7 +131,7 @@ mod tests {
         };
         let points =
             [("<new>", 4, 2000, true), ("a", 1, 7000, true), ("b", 2, 7000, true), ("late", 3, 10, false)];
-        let trend = Trend::new(points.map(point).into(), Default::default());
+        let trend = Trend::new(points.map(point).into(), &Default::default());
         let text = text(&trend, &Check::default());
         assert!(
             text.contains("\ntrend      throughput got worse at run 4, <new>: from 10000/s to 5000/s\n\n"),

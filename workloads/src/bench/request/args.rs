@@ -5,6 +5,7 @@ use super::url::UrlArgs;
 use clap::builder::{StringValueParser, TypedValueParser};
 use clap::{ValueEnum, value_parser};
 use harness::duration;
+use load::statistics::Sizes;
 use load::{
     Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,
     Workload,
@@ -50,7 +51,7 @@ fn allow_beside_url(arg: clap::Arg) -> clap::Arg {
 #[command(mut_arg("cluster", |arg| arg.help("Where the nodes run, as in `assay run`. Only etcd and Assay's server can run on other machines")))]
 #[command(mut_arg("nodes", |arg| arg.help("Number of nodes to start [default: 3, or as in the system file]").value_parser(value_parser!(usize))))]
 #[command(mut_arg("workload", |arg| arg.help(WORKLOAD).value_name("NAME|FILE")))]
-#[command(mut_arg("time_limit", |arg| arg.help("Duration of the measurement").default_value("10s")))]
+#[command(mut_arg("time_limit", |arg| arg.help("Duration of the measurement. With --vs or --slo it is that of each run, and shorter by default").default_value("10s")))]
 #[command(mut_arg("deadline", |arg| arg.help("Timeout of an operation").default_value("5s")))]
 #[command(mut_arg("seed", |arg| arg.help("Seed of all random choices").default_value("1")))]
 #[command(mut_arg("faults", |arg| arg.help(FAULTS).conflicts_with_all(["endpoints", "slo", "suite"])))]
@@ -143,24 +144,25 @@ pub(crate) struct BenchArgs {
     #[command(flatten)]
     pub(crate) access: Access,
     /// Exit with 1 unless the store keeps up with --rate and meets these objectives. Example: p95<20ms,errors<0.1%. There are also mean,
-    /// max, outage<2s and rate>900; and p99{get}, p99{during-faults}, p99{outside-faults}. Without a limit for errors, no operation may fail.
+    /// max, outage<2s and rate>900; and p99{get}, p99{during-faults}, p99{outside-faults}, p99{every=10s}. Without a limit for errors, no operation may fail.
     /// The flag may be repeated.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["slo", "suite"])]
     pub(crate) require: Vec<Slo>,
     /// Search for the highest rate that meets an objective, starting at --rate. Example: p99<10ms,errors<0.1%.
     #[arg(long, value_name = "OBJECTIVE", conflicts_with_all = ["clients", "vs", "suite"])]
     pub(crate) slo: Option<Slo>,
-    /// Compare with another store in alternating runs. It is assay, etcd, etcd:FOLDER, assay:PROGRAM, endpoints:URLS,
-    /// store:NAME, system-file:FILE, program:FILE, compose-file:FILE, or env:NAME=VALUE for the same system file with other variables.
+    /// Compare with another system, under the same requests in alternating slices. It is assay, etcd, etcd:FOLDER, assay:PROGRAM,
+    /// store:NAME, system-file:FILE, program:FILE, compose-file:FILE, or the first one with a change: url:URL, endpoints:ADDRESSES,
+    /// env:NAME=VALUE, image:SERVICE=IMAGE.
     #[arg(long, value_name = "STORE", conflicts_with = "suite")]
     pub(crate) vs: Option<String>,
-    /// Number of run pairs for --vs [default: 6, and more until the comparison is decided, for up to 10 minutes].
+    /// Number of pairs of runs for --vs [default: until the comparison is decided, for up to 10 minutes].
     #[arg(long, value_name = "N")]
     pub(crate) rounds: Option<usize>,
-    /// With --vs: exit with 1 if the second system's throughput, latency or errors are worse by this share, such as 5%, and with 3
-    /// if that is not ruled out.
-    #[arg(long, value_name = "SHARE", value_parser = share, requires = "vs")]
-    pub(crate) fail_on_regression: Option<f64>,
+    /// With --vs: exit with 1 if a figure of the second system is worse by more than this share, and with 3 if that is not ruled out. Or
+    /// name the figures that count, as in p50:5%,p99:25%,cpu:10% [default: 5%].
+    #[arg(long, value_name = "SIZES", requires = "vs")]
+    pub(crate) fail_on_regression: Option<Sizes>,
     /// With --vs: exit with 3 if anything is undecided, and with 1 if anything is worse.
     #[arg(long, requires = "vs")]
     pub(crate) fail_on_undecided: bool,
@@ -202,15 +204,6 @@ pub(crate) enum ClientArg {
     Tonic,
 }
 
-/// Parses `5%` or `0.05`.
-pub(crate) fn share(text: &str) -> Result<f64, String> {
-    let (number, unit) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 0.01));
-    let share = number.trim().parse::<f64>().ok().map(|value| value * unit);
-    share
-        .filter(|share| (0.0..=10.0).contains(share))
-        .ok_or_else(|| format!("`{text}` is no share: write 5% or 0.05"))
-}
-
 /// Upper limits that are reasonable on one machine.
 const CONNECTIONS_MAX: usize = 10_000;
 const THREADS_MAX: usize = 64;
@@ -241,7 +234,8 @@ impl BenchArgs {
     }
 
     pub(crate) fn starts_store(&self) -> bool {
-        self.vs.iter().chain([&self.first_system()]).any(|system| !system.starts_with("endpoints:"))
+        let is_running = |system: &String| system.starts_with("endpoints:") || system.starts_with("url:");
+        !self.vs.iter().chain([&self.first_system()]).all(is_running)
     }
 
     /// Whether `--latency` applies to servers. After `--program` it applies only to programs.
@@ -256,6 +250,10 @@ impl BenchArgs {
 
     pub(crate) fn objective(&self) -> Option<Slo> {
         self.required().or_else(|| self.slo.clone())
+    }
+
+    pub(crate) fn uses_tonic(&self) -> bool {
+        self.client == ClientArg::Tonic
     }
 
     pub(crate) fn workload_name(&self) -> &str {

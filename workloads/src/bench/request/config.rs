@@ -120,6 +120,10 @@ impl BenchArgs {
         for (name, value) in config {
             // A system file and a list of hosts have their own default number of nodes.
             let is_needed = ALWAYS.contains(&name.as_str())
+                // Without them, the runs of a comparison or a search are shorter.
+                || (["time-limit", "warmup"].contains(&name.as_str())
+                    && (self.vs.is_some() || self.slo.is_some())
+                    && self.given.has(&format!("--{name}")))
                 || (name == "nodes" && (self.has_adapters() || !self.remote.hosts.is_empty()));
             if is_needed || defaults.get(name) != Some(value) {
                 words.flag(flag_of(name), value);

@@ -91,9 +91,9 @@ impl BenchArgs {
                 "--endpoints needs etcd's API, a --system-file or a ready store; leave one of them out",
             ),
             (
-                is_running && self.store.has_system_file(),
+                self.http.url.is_some() && !self.vs.as_ref().is_some_and(|other| other.starts_with("url:")),
                 "vs",
-                "measure each running store alone, and give the folders to `assay compare`",
+                "only a URL takes the same request; write --vs url:URL",
             ),
             (
                 self.store.program.is_some() && !systems.is_empty(),

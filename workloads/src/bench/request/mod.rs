@@ -8,6 +8,6 @@ mod shared;
 mod url;
 mod workers;
 
-pub(crate) use args::{BenchArgs, Suite, share};
+pub(crate) use args::{BenchArgs, Suite};
 pub(crate) use config::flag_of;
-pub(crate) use protocol::has_containers;
+pub(crate) use protocol::{Subject, has_containers};

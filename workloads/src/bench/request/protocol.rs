@@ -6,8 +6,18 @@ use load::{Adapters, Size, Workload};
 use run::failure::Failure;
 use run::ready_stores::Entry;
 use run::request;
-use run::request::{Request, StoreName};
+use run::request::{Request, Running, StoreName};
+use serde_json::json;
+use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::PathBuf;
+
+/// The flags that name one system behind the protocol.
+pub(crate) struct Subject {
+    pub store: request::Store,
+    pub running: Running,
+    pub url: Option<String>,
+}
 
 impl BenchArgs {
     /// The flags that mean the same in `assay run`.
@@ -23,26 +33,48 @@ impl BenchArgs {
         })
     }
 
-    /// The second store, if `--vs` names a program or a file.
+    pub(crate) fn first_subject(&self) -> Subject {
+        Subject {
+            store: self.store.clone(),
+            running: Running { access: self.access.clone(), ..self.run.running.clone() },
+            url: self.http.url.clone(),
+        }
+    }
+
     pub(crate) fn second_store(&self) -> Result<Option<request::Store>, Failure> {
+        Ok(self.second_subject()?.map(|subject| subject.store))
+    }
+
+    /// The system of `--vs`, unless it has etcd's API.
+    pub(crate) fn second_subject(&self) -> Result<Option<Subject>, Failure> {
         let Some((kind, rest)) = self.vs.as_deref().and_then(|text| text.split_once(':')) else {
             return Ok(None);
         };
-        let mut store = self.store.clone();
+        let mut subject = self.first_subject();
+        let Subject { store, running, .. } = &mut subject;
         let file = PathBuf::from(rest);
-        let needs =
-            |flag| Err(Failure::Usage(format!("--vs {kind}:{rest} needs {flag} for the first system")));
+        let needs = |flag| Err(Failure::Usage(format!("--vs {kind}:... needs {flag} for the first system")));
         match kind {
-            "env" if !store.has_system_file() => return needs("--system-file"),
+            "url" if self.http.url.is_none() => return needs("--url"),
+            "url" => subject = self.with_other_url(rest)?.first_subject(),
+            "endpoints" if store.has_system_file() && !running.endpoints.is_empty() => {
+                running.endpoints = rest.split(',').map(str::to_owned).collect();
+            }
+            "env" if !store.has_system_file() && store.compose_file.is_empty() && store.program.is_none() => {
+                return needs("--system-file, --compose-file or --program");
+            }
             "env" => {
                 let changed = variables(rest)?;
                 store.env.retain(|(name, _)| changed.iter().all(|(other, _)| other != name));
                 store.env.extend(changed);
             }
-            "compose-file" if store.compose_file.is_empty() => return needs("--compose-file"),
+            "compose-file" | "image" if store.compose_file.is_empty() => return needs("--compose-file"),
             "compose-file" => store.compose_file = vec![file],
+            "image" => store.compose_file.push(file_with_images(rest)?),
             "store" | "system-file" | "program" => {
-                store = request::Store { env: store.env, ..request::Store::default() };
+                *store = request::Store { env: store.env.clone(), ..request::Store::default() };
+                *running = Running::default();
+                running.access.quota = self.access.quota;
                 match kind {
                     "store" => store.name = Some(StoreName::named(ready_store(rest)?.name.to_owned())),
                     "program" => store.program = Some(file),
@@ -51,7 +83,7 @@ impl BenchArgs {
             }
             _ => return Ok(None),
         }
-        Ok(Some(store))
+        Ok(Some(subject))
     }
 
     /// Whether a system of this command speaks the protocol.
@@ -145,6 +177,28 @@ fn system_file(store: &request::Store) -> Result<Option<SystemFile>, Failure> {
 pub(crate) fn has_containers(store: &request::Store) -> Result<bool, Failure> {
     Ok(!store.compose_file.is_empty()
         || system_file(store)?.is_some_and(|file| file.image.is_some() || file.compose_files().is_some()))
+}
+
+/// Writes a compose file that replaces images, for `SERVICE=IMAGE,SERVICE=IMAGE`. Its name follows from its text, since each process of a
+/// comparison asks for it.
+fn file_with_images(text: &str) -> Result<PathBuf, Failure> {
+    let mut services = serde_json::Map::new();
+    for part in text.split(',') {
+        let names = part.split_once('=').filter(|(service, image)| !service.is_empty() && !image.is_empty());
+        let (service, image) =
+            names.ok_or_else(|| Failure::Usage(format!("--vs image:{text}: write image:SERVICE=IMAGE")))?;
+        services.insert(service.to_owned(), json!({ "image": image }));
+    }
+    // JSON is YAML.
+    let content = json!({ "services": services }).to_string();
+    let mut hasher = DefaultHasher::new();
+    content.hash(&mut hasher);
+    let file =
+        std::path::absolute(run::out::results()?)?.join(format!("images-{:016x}.yml", hasher.finish()));
+    if !fs::read_to_string(&file).is_ok_and(|found| found == content) {
+        fs::write(&file, content)?;
+    }
+    Ok(file)
 }
 
 /// Parses `NAME=VALUE,NAME=VALUE`. A value may contain commas.

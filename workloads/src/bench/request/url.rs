@@ -27,7 +27,7 @@ pub(crate) struct UrlArgs {
 }
 
 /// The flags that name a store, or its load.
-const OF_STORES: [&str; 12] = [
+const OF_STORES: [&str; 11] = [
     "subject",
     "endpoints",
     "etcd_bin",
@@ -38,7 +38,6 @@ const OF_STORES: [&str; 12] = [
     "mix",
     "preload",
     "check",
-    "vs",
     "suite",
 ];
 
@@ -151,6 +150,16 @@ impl UrlArgs {
 }
 
 impl BenchArgs {
+    /// The same arguments for another URL. The login in the first URL stays with that one.
+    pub(super) fn with_other_url(&self, url: &str) -> Result<BenchArgs, Failure> {
+        let mut args = self.clone();
+        let first = args.http.url.replace(url.to_owned());
+        if first.as_deref().and_then(Url::parse).is_some_and(|first| first.login.is_some()) {
+            args.access.user = None;
+        }
+        args.with_url_as_store().map_err(|failure| failure.map(|text| text.replace("--url:", "--vs url:")))
+    }
+
     pub(crate) fn with_url_as_store(&self) -> Result<BenchArgs, Failure> {
         let mut args = self.clone();
         let Some(text) = &self.http.url else { return Ok(args) };

@@ -40,9 +40,12 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
     }
     // It may start this program again, in namespaces.
     let session = Session::new(args, program)?;
+    if let Some(order) = &session.order {
+        return session.follow(order).map_err(|failure| args.http.blame(failure));
+    }
     warn_if_not_optimised();
-    match (args.vs.as_ref().zip(session.second.as_ref()), &args.slo) {
-        (Some((name, second)), _) => session.versus(name, second),
+    match (&args.vs, &args.slo) {
+        (Some(other), _) => session.versus(other),
         (None, Some(slo)) => session.objective(slo),
         (None, None) => {
             let judged = session

@@ -1,35 +1,30 @@
-//! Compares two systems in alternating runs.
+//! Compares two systems, and adds pairs of runs until the comparison is decided.
 
-use crate::bench::comparison::{self, Compared, Entry, Gate, System};
+use crate::bench::comparison::{self, Compared, Gate, Look, PAIRS_MAX};
 use crate::bench::report as shown;
-use crate::bench::{Session, Setup};
-use judge::{Anomaly, Check, Conclusion, Results};
-use load::statistics::{Metric, ROUNDS_MAX, ROUNDS_MIN, Rules, Run};
-use report::inert_line;
+use crate::bench::{Pairs, Session};
+use judge::{Check, Conclusion, Results};
+use load::statistics::Rules;
 use run::failure::Failure;
 use run::output::{print, print_json, tell_ci};
 use run::request::Format;
-use std::io::Write;
+use std::io::{self, Write};
 use std::time::{Duration, Instant};
-use std::{fs, io};
 
-/// Without `--rounds`, no further round begins after this time.
+/// Without `--rounds`, no further pair begins after this time.
 const TIME_MAX: Duration = Duration::from_secs(600);
-
-/// The runs so far.
-#[derive(Default)]
-struct Rounds {
-    systems: [System; 2],
-    anomalies: Vec<Anomaly>,
-}
+/// A neighbour that never rests may hide a regression. For so long, a comparison waits for calm before it passes.
+const CALM_WAIT: Duration = Duration::from_secs(120);
+/// Fewer pairs do not show that further ones are useless.
+const PAIRS_MIN: usize = 4;
 
 impl Session<'_> {
     fn versus_command(&self, other: &str) -> String {
         let mut config = self.config(&self.first);
         config.insert("vs".to_owned(), other.to_owned());
         config.extend(self.args.rounds.map(|rounds| ("rounds".to_owned(), rounds.to_string())));
-        if let Some(share) = self.args.fail_on_regression {
-            config.insert("fail-on-regression".to_owned(), share.to_string());
+        if let Some(sizes) = &self.args.fail_on_regression {
+            config.insert("fail-on-regression".to_owned(), sizes.to_string());
         }
         if let Some(path) = self.args.run.server.etcd_bin.as_ref()
             && other == "etcd"
@@ -40,110 +35,85 @@ impl Session<'_> {
         self.args.command(self.program, &config) + undecided
     }
 
-    /// Runs two systems alternately until the comparison is decided, or its rounds or its time are used up.
-    pub(super) fn versus(&self, other: &str, second: &Setup) -> Result<u8, Failure> {
-        let usual = Rules::default();
-        let rules = Rules { effect_min: self.args.fail_on_regression.unwrap_or(usual.effect_min), ..usual };
-        let gate = Gate::of(self.args.fail_on_undecided);
-        let compare = |[before, after]: &[System; 2]| Compared::of_rounds(before, after, rules, gate);
+    pub(super) fn versus(&self, other: &str) -> Result<u8, Failure> {
         let begun = Instant::now();
-        let mut rounds = Rounds::default();
-        let wanted = self.args.rounds.unwrap_or(ROUNDS_MIN);
-        // A round that does not count is played again.
-        for done in 0..self.args.rounds.map_or(ROUNDS_MAX, |rounds| rounds.saturating_mul(2)) {
-            if done >= wanted {
-                let so_far = compare(&rounds.systems);
-                let counted = done - so_far.left_out.len();
-                let is_short = counted < wanted && so_far.flaws.is_empty();
-                let may_add = self.args.rounds.is_none() && so_far.is_open && begun.elapsed() < TIME_MAX;
-                if !(is_short || may_add) || !rounds.anomalies.is_empty() {
-                    break;
-                }
-                let _ = writeln!(
-                    secrets::stderr(),
-                    "undecided after {counted} rounds; adding one, or Ctrl-C shows the result so far"
-                );
-            }
-            match self.round(done, second, &mut rounds)? {
-                None => {}
-                // The further rounds were optional.
-                Some(_) if done >= wanted => break,
-                Some(why) => return Err(Failure::Unknown(why)),
-            }
-        }
-        let Rounds { mut systems, anomalies } = rounds;
-        // Two builds of one version describe themselves alike.
-        if systems[0].name == systems[1].name {
-            systems[1].name.push_str(" (--vs)");
-        }
-        let compared = [compare(&systems)];
+        let mut pairs = Pairs::begin(self)?;
+        let compared = [self.add_until_decided(&mut pairs)?];
         let mut check = comparison::judge(&compared);
-        if !anomalies.is_empty() {
+        if !pairs.anomalies.is_empty() {
             check.verdict = Conclusion::Anomaly;
-            check.anomalies.extend(anomalies);
+            check.anomalies.append(&mut pairs.anomalies);
         }
         let command = self.versus_command(other);
         let text = shown::comparison::text(&compared[0], &check);
         let page = self.dir.join(report::PAGE);
         secrets::write(
             &page,
-            shown::comparison_page::page(&compared[0], systems.each_ref(), &check, &command),
+            shown::comparison_page::page(&compared[0], pairs.systems.each_ref(), &check, &command),
         )?;
         self.write_comparison(&compared, &check, &text)?;
-        let count = systems[0].entries.len() - compared[0].left_out.len();
+        let count = pairs.count() - compared[0].left_out.len();
         match self.args.run.output.format {
             Format::Json => print_json(&compared)?,
             Format::Text => print(&format!(
-                "\n{text}\nrounds     {count}\nreport     {}\nagain      {command}\n",
+                "\n{text}\npairs      {count}, in {} s\nreport     {}\nagain      {command}\n",
+                begun.elapsed().as_secs(),
                 page.display()
             ))?,
         }
         Ok(check.verdict.exit_code())
     }
 
-    /// Measures both systems once. Returns why the round ended early, in which case its runs do not count.
-    fn round(&self, done: usize, second: &Setup, rounds: &mut Rounds) -> Result<Option<String>, Failure> {
-        let mut entries = Vec::new();
-        // In the order ABBA, a slow drift of the machine's speed affects both systems equally.
-        for (turn, side) in [done % 2, 1 - done % 2].into_iter().enumerate() {
-            let dir = self.dir.join(format!("{}-{}", 2 * done + turn + 1, ["a", "b"][side]));
-            fs::create_dir_all(&dir)?;
-            let interrupted = || "interrupted before there was anything to compare".to_owned();
-            let name = format!("round {}, {}", done + 1, ["before", "after"][side]);
-            let judged = match self.measure([&self.first, second][side], &dir, Some(&name)) {
-                Err(_) if self.is_stopped() => return Ok(Some(interrupted())),
-                judged => judged?,
+    /// It also ends when its pairs or its time are used up.
+    fn add_until_decided(&self, pairs: &mut Pairs<'_>) -> Result<Compared, Failure> {
+        let rules =
+            Rules { sizes: self.args.fail_on_regression.clone().unwrap_or_default(), ..Rules::default() };
+        let begun = Instant::now();
+        // The runs for the objectives stay only if they rule out `valid`.
+        let is_settled = pairs.count() > 0;
+        loop {
+            if !is_settled && !pairs.is_over() {
+                pairs.add()?;
+            }
+            let count = pairs.count();
+            let is_short = count < self.args.rounds.unwrap_or(1);
+            if let (0, Some(why)) = (count, &pairs.early_end) {
+                return Err(Failure::Unknown(why.clone()));
+            }
+            let elapsed = begun.elapsed();
+            // A fixed number of pairs is looked at once.
+            let is_fixed = self.args.rounds.is_some() && !is_short;
+            let rules = if is_fixed { rules.clone() } else { rules.at_look(count) };
+            let gate = Gate { rules, fails_on_undecided: self.args.fail_on_undecided };
+            let waits_for_calm = self.args.rounds.is_none() && elapsed < CALM_WAIT;
+            let look = Look { design: pairs.design, elapsed, waits_for_calm };
+            let mut compared = Compared::of_pairs(pairs.systems.each_ref(), &gate, look);
+            let goes_on = match self.args.rounds {
+                // A pair that does not count is measured again.
+                Some(wanted) => is_short || count - compared.left_out.len() < wanted && count < 2 * wanted,
+                // One burst of errors may be the bad luck of a start.
+                None if count == 1 => true,
+                None => {
+                    compared.verdict == Conclusion::Unknown
+                        && (compared.is_open || count < PAIRS_MIN)
+                        && count < PAIRS_MAX
+                        && elapsed < TIME_MAX
+                }
             };
-            if judged.verdict == Conclusion::Anomaly {
-                let sentence = inert_line(&format!("{}: {}", dir.display(), judged.sentence));
-                rounds.anomalies.push(Anomaly {
-                    kind: "failed-run".to_owned(),
-                    sentence,
-                    ..Anomaly::default()
-                });
+            if is_settled || pairs.is_over() || !goes_on {
+                if !self.is_stopped() {
+                    compared.notes.extend(pairs.early_end.clone());
+                }
+                return Ok(compared);
             }
-            if judged.figures.partial || self.is_stopped() {
-                return Ok(Some(judged.figures.stopped_for_quota.unwrap_or_else(interrupted)));
-            }
-            let (run, _) = Run::read(&dir).map_err(Failure::Unknown)?;
-            let figures = [Metric::Throughput, Metric::P50, Metric::P99].map(|metric| {
-                format!("{metric} {}", shown::comparison::with_unit(metric, run.value(metric)))
-            });
-            let entry = Entry::of_round(
-                run,
-                &dir,
-                &judged.figures,
-                &judged.objectives,
-                &judged.route_flaws,
-                judged.lag.as_deref(),
+            report::StatusLine::clear();
+            let _ = writeln!(
+                secrets::stderr(),
+                "pair {count}, {} s: {}",
+                elapsed.as_secs(),
+                shown::comparison::progress(&compared)
             );
-            let mark = if entry.is_sound() { "" } else { ", INVALID" };
-            let _ = writeln!(secrets::stderr(), "{name}: {}{mark}", figures.join(", "));
-            entries.push((side, entry));
-            rounds.systems[side].name = inert_line(&judged.figures.target);
         }
-        entries.into_iter().for_each(|(side, entry)| rounds.systems[side].entries.push(entry));
-        Ok(None)
     }
 
     /// Writes `compare.json`, and the result for CI, which the files of the single runs do not show.
