@@ -1,6 +1,6 @@
 //! The output files of a benchmark: histogram logs, percentile tables, CSV and JSON lines.
 
-use super::interval::{Interval, histogram};
+use super::interval::Interval;
 use super::summary::{BenchResults, Row};
 use super::times::to_ms;
 use base64::Engine;
@@ -169,12 +169,7 @@ fn visit_hlog(path: &Path, mut visit: impl FnMut(&str, f64, Histogram<u64>)) -> 
         let histogram: Histogram<u64> = deserializer
             .deserialize(&mut &coded[..])
             .map_err(|error| wrong(format!("holds no histogram: {error}")))?;
-        // Copies the values into a histogram with the usual bounds, so that it can be added to others.
-        let mut usual = self::histogram();
-        for value in histogram.iter_recorded() {
-            usual.saturating_record_n(value.value_iterated_to(), value.count_at_value());
-        }
-        visit(interval.tag().map_or("", |tag| tag.as_str()), start.as_secs_f64(), usual);
+        visit(interval.tag().map_or("", |tag| tag.as_str()), start.as_secs_f64(), histogram);
     }
     Ok(())
 }

@@ -153,15 +153,21 @@ impl Row {
     /// Summarizes an interval.
     pub fn of(interval: &Interval, names: &[&str], length_s: f64, outside: bool) -> Row {
         let all = interval.all();
+        let ops = summaries(names, &interval.tallies);
+        // A pass over a histogram is the dearest part of a row.
+        let [response, service] = match ops.values().next() {
+            Some(only) if interval.tallies.len() == 1 => [only.response, only.service],
+            Some(_) | None => [&all.response, &all.service].map(Quantiles::of),
+        };
         Row {
             t_s: interval.index as f64 * length_s,
             length_s,
             outside,
-            ops: summaries(names, &interval.tallies),
+            ops,
             ok: all.ok,
             failed: all.failed(),
-            response: Quantiles::of(&all.response),
-            service: Quantiles::of(&all.service),
+            response,
+            service,
             backlog_max: interval.backlog_max,
             in_flight_max: interval.in_flight_max,
             lag_p99_ms: to_ms(interval.lag.value_at_quantile(0.99)),

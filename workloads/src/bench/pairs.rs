@@ -9,9 +9,9 @@ use load::statistics::{Design, Metric, Run};
 use load::{Kind, Load, Shape, Slices};
 use run::failure::Failure;
 use std::io::Write;
-use std::path::PathBuf;
-use std::thread;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 /// Without `--warmup`. Both systems are equally cold.
 const WARMUP: Duration = Duration::from_millis(500);
@@ -189,6 +189,9 @@ impl<'a> Pairs<'a> {
             if results.is_sliced {
                 self.session.show_later(&results.rows, ["before", "after"][side]);
             }
+            if outcome.entry.is_valid() {
+                remove_data(&dirs[side]);
+            }
             load_s += results.measured_s;
             self.operations += results.rows.iter().map(|row| row.ok + row.failed).sum::<u64>();
             self.written_bytes[side] = outcome.written_bytes;
@@ -200,6 +203,18 @@ impl<'a> Pairs<'a> {
             self.systems[1].name.push_str(" (--vs)");
         }
         Ok(load_s)
+    }
+}
+
+/// The data of a hundred starts could fill the disk.
+fn remove_data(dir: &Path) {
+    let entries = fs::read_dir(dir.join("nodes")).into_iter().flatten().flatten();
+    for data in
+        entries.map(|entry| entry.path()).filter(|path| path.extension().is_some_and(|end| end == "data"))
+    {
+        if let Err(error) = fs::remove_dir_all(&data) {
+            tracing::debug!(%error, "the data of a node stays");
+        }
     }
 }
 

@@ -57,10 +57,12 @@ pub(super) fn judge(
         .collect();
     let mut windows: Vec<Option<Windows<'_>>> =
         written.iter().map(|one| Windows::new(one, measurement, &periods, decide)).collect();
-    visit(&mut |cell| {
-        samples.iter_mut().chain(cores.iter_mut().flatten()).for_each(|sample| sample.offer(cell));
-        windows.iter_mut().flatten().for_each(|windows| windows.offer(cell));
-    })?;
+    if !samples.is_empty() {
+        visit(&mut |cell| {
+            samples.iter_mut().chain(cores.iter_mut().flatten()).for_each(|sample| sample.offer(cell));
+            windows.iter_mut().flatten().for_each(|windows| windows.offer(cell));
+        })?;
+    }
 
     let mut all = Vec::new();
     let mut add = |objective: &str, decision: Decision, is_implied| {

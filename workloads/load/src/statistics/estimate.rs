@@ -131,10 +131,13 @@ impl Estimate {
         // Further starts also bring degrees of freedom.
         let later = Variance { degrees: starts.degrees.max(2 * STARTS_FEW), ..starts };
         let factor = (of_noise.hypot(later.margin(p)) / distance).powi(2);
-        match starts.degrees + 1 {
-            _ if starts.margin(p) < of_noise => (Cause::Noise, factor),
-            count @ ..STARTS_FEW => (Cause::FewStarts, factor.max(STARTS_FEW as f64 / count as f64)),
-            _ => (Cause::StartsDiffer, factor),
+        let for_starts = STARTS_FEW as f64 / (starts.degrees + 1) as f64;
+        if for_starts > factor.max(1.0) {
+            (Cause::FewStarts, for_starts)
+        } else if later.margin(p) > of_noise {
+            (Cause::StartsDiffer, factor)
+        } else {
+            (Cause::Noise, factor)
         }
     }
 }
