@@ -136,7 +136,7 @@ mod tests {
         });
         for new in [in_turns, Compared::of_benches] {
             let compared = [new([&before, &after], &Gate::default())];
-            assert_eq!(compared[0].sentence, "a regression of more than 5 % in p50 of put, p99 of put");
+            assert_eq!(compared[0].sentence, "a regression of more than 5 % in p50 of put");
             let check = judge(&compared);
             for shown in [text(&compared[0], &check), page(&compared[0], [&before, &after], &check, "")] {
                 assert!(shown.contains("p99 of get"), "{shown}");

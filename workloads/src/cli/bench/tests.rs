@@ -173,7 +173,7 @@ const EFFECTS: &[(&str, &str)] = &[
     ("--slo p99<1s", "aepsockm"),
     ("--vs assay", "aepsclk"),
     ("--vs url:http://other.invalid/ --url http://store.invalid/", "l"),
-    ("--vs endpoints:other.invalid:1 --endpoints store.invalid:1", "slk"),
+    ("--vs endpoints:other.invalid:1 --endpoints store.invalid:1", "eslk"),
     ("--rounds 5", "v"),
     ("--fail-on-regression 5%", "v"),
     ("--fail-on-undecided", "v"),
