@@ -29,10 +29,17 @@ pub struct Subject {
     final_limit: Option<Duration>,
     /// The default of `--faults` for a store without a system file.
     assumed_faults: Option<String>,
+    is_application: bool,
 }
 
 fn numbered(nodes: usize) -> Vec<String> {
     (1..=nodes).map(|number| format!("n{number}")).collect()
+}
+
+/// Whether the first `members` containers are stateless, and a later one is not.
+fn is_application(replicas: &[Replica], members: usize) -> bool {
+    let (nodes, targets) = replicas.split_at(members);
+    nodes.iter().all(|node| node.is_stateless) && targets.iter().any(|target| !target.is_stateless)
 }
 
 /// The names of the containers as nodes, and the number of those that belong to the services `served`.
@@ -127,12 +134,10 @@ impl Subject {
         // A folder such as `.` would read badly in a sentence.
         let named = files.paths.first().filter(|path| path.file_name().is_some()).cloned();
         let name = named.or_else(|| files.list().ok()?.into_iter().next()).unwrap_or_default();
-        Subject::new(
-            Compose { files, served, targets, adapter, data, no_disk, start_limit, has_fixed_addresses },
-            &name,
-            ids,
-            members,
-        )
+        let form =
+            Compose { files, served, targets, adapter, data, no_disk, start_limit, has_fixed_addresses };
+        let is_application = is_application(&replicas, members);
+        Ok(Subject { is_application, ..Subject::new(form, &name, ids, members)? })
     }
 
     /// The store of a system file with `[compose]`.
@@ -149,8 +154,9 @@ impl Subject {
         let outlines = Outline::all(&files, &services).await;
         table.set_outlines(outlines.map_err(|error| RunError::Setting(error.to_string()))?);
         let (ids, members) = names_of(&table.survey.replicas, &table.nodes);
-        let placement = Placement::ThisMachine(Kind::Compose);
-        Subject::new(System { file: Arc::new(file), placement }, path, ids, members)
+        let is_application = is_application(&table.survey.replicas, members);
+        let form = System { file: Arc::new(file), placement: Placement::ThisMachine(Kind::Compose) };
+        Ok(Subject { is_application, ..Subject::new(form, path, ids, members)? })
     }
 
     fn new(
@@ -171,6 +177,7 @@ impl Subject {
             has_own_client: false,
             final_limit: None,
             assumed_faults: None,
+            is_application: false,
         })
     }
 
@@ -212,6 +219,11 @@ impl Subject {
     /// Whether several runs of the user's compose files can each have all that the files ask for.
     pub fn has_movable_containers(&self) -> bool {
         self.form.has_movable_containers()
+    }
+
+    /// Whether the nodes are containers that keep their data in a target, such as a service in front of its database.
+    pub fn is_application(&self) -> bool {
+        self.is_application
     }
 
     pub fn stateful_set(&self) -> Option<&StatefulSet> {
@@ -368,5 +380,25 @@ impl Subject {
         let mut turns = Turns::default();
         (turns.nodes, turns.members) = (self.ids.len(), self.members);
         turns
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn application_has_stateless_nodes_and_a_target_with_data() {
+        let replica = |is_stateless| Replica {
+            name: String::new(),
+            service: String::new(),
+            no_disk: None,
+            is_stateless,
+        };
+        assert!(is_application(&[true, true, false].map(replica), 2));
+        // A store may keep its data in the container itself, and must then be asked for its folder.
+        assert!(!is_application(&[true].map(replica), 1));
+        assert!(!is_application(&[true, true].map(replica), 1));
+        assert!(!is_application(&[true, false, false].map(replica), 2));
     }
 }

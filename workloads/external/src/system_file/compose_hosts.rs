@@ -151,6 +151,7 @@ mod tests {
             name: name.into(),
             service: service.into(),
             no_disk: None,
+            is_stateless: false,
         };
         file.compose.as_mut().unwrap().survey.replicas =
             [("db-1", "db"), ("db-2", "db"), ("log", "log")].map(replica).into();

@@ -44,6 +44,12 @@ impl Shown {
     }
 }
 
+/// The part of [`BASIC`] that can touch a store which is no program. For a node without data, a power loss is a kill.
+pub(crate) fn basic_faults(subject: &Subject) -> Vec<&'static str> {
+    let has_disks = !subject.is_application();
+    BASIC.split(',').filter(|name| has_disks || !name.starts_with("disk-")).collect()
+}
+
 /// Gives the store the promise that a search assumes, unless the request names faults. Must be called before any thread starts.
 pub fn assume_promise(request: &Request, tested: Arc<dyn StoreKind>) -> Result<Arc<dyn StoreKind>, Failure> {
     // `assay test` has the defaults of Maelstrom.
@@ -54,15 +60,19 @@ pub fn assume_promise(request: &Request, tested: Arc<dyn StoreKind>) -> Result<A
         _ if !is_open || subject.system_file().is_some() || subject.stateful_set().is_some() => {
             return Ok(tested);
         }
-        _ if !subject.can_run_offline() => BASIC.to_owned(),
+        _ if !subject.can_run_offline() => basic_faults(subject).join(","),
         Ok(faults) => faults,
         Err(_) => hand_over(observe(request, subject)?.faults()),
     };
     Ok(Arc::new(subject.clone().with_assumed_faults(faults)))
 }
 
-/// The faults of [`BASIC`] that a program does not get, with the reason.
+/// The faults of [`BASIC`] that a program or an application does not get, with the reason.
 pub(crate) fn unassumed(subject: &Subject) -> Vec<String> {
+    if subject.is_application() {
+        let what = "power losses: the nodes have no writable volume, and a target gets no disk; test the target as a store of its own";
+        return vec![what.to_owned()];
+    }
     let Some(faults) = subject.assumed_faults() else { return Vec::new() };
     if faults == "none" {
         let why = "the program has answered nothing in a run without a network, like the adapter of a running store";

@@ -26,6 +26,8 @@ pub struct Replica {
     pub service: String,
     /// Why its data cannot be put on a disk, as far as the files and the local images tell.
     pub no_disk: Option<String>,
+    /// Whether it has neither a writable volume nor a named data folder.
+    pub is_stateless: bool,
 }
 
 /// The facts that a run needs before it creates anything.
@@ -200,7 +202,8 @@ impl Config {
                     "the service `{name}` has no address of its own (network_mode: {mode}); put it on a network"
                 )));
             }
-            let replica = |own| Replica { name: own, service: name.clone(), no_disk: None };
+            let replica =
+                |own| Replica { name: own, service: name.clone(), no_disk: None, is_stateless: false };
             all.extend(self.replica_names(name).into_iter().map(replica));
         }
         Ok(all)
@@ -213,6 +216,16 @@ impl Config {
         image: Option<&str>,
         named: Option<&str>,
     ) -> Result<String, String> {
+        let (own, all) = self.describe_mounts(service, image).await;
+        volume::choose(&own, &all, named).map_err(|why| format!("the service `{service}` {why}"))
+    }
+
+    pub(super) async fn has_writable_volume(&self, service: &str, image: Option<&str>) -> bool {
+        volume::writable(&self.describe_mounts(service, image).await.0).next().is_some()
+    }
+
+    /// The first container of a service and all containers, as the engine would describe their mounts.
+    async fn describe_mounts(&self, service: &str, image: Option<&str>) -> (Value, Vec<Value>) {
         let format = "{{range $path, $_ := .Config.Volumes}}{{println $path}}{{end}}";
         let declared = match image {
             Some(image) => docker(["image", "inspect", "--format", format, image]).await.unwrap_or_default(),
@@ -232,8 +245,8 @@ impl Config {
                 all.push(json!({ "Id": format!("{name} {number}"), "Name": name, "Mounts": mounts }));
             }
         }
-        let own = all.iter().find(|container| container["Name"] == service).unwrap_or(&Value::Null);
-        volume::choose(own, &all, named).map_err(|why| format!("the service `{service}` {why}"))
+        let own = all.iter().find(|container| container["Name"] == service).cloned();
+        (own.unwrap_or_default(), all)
     }
 
     /// Time limit for any one service to come up.

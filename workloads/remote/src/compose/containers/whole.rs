@@ -72,9 +72,10 @@ impl Containers {
         let config = Config::read(compose, files, services).await?;
         let mut replicas = config.replicas(services)?;
         services::derive(&config, "", &mut Vec::new())?;
-        for Replica { service, no_disk, .. } in &mut replicas {
-            *no_disk =
-                config.data_folder(service, config.service(service)["image"].as_str(), data).await.err();
+        for Replica { service, no_disk, is_stateless, .. } in &mut replicas {
+            let image = config.service(service)["image"].as_str();
+            *no_disk = config.data_folder(service, image, data).await.err();
+            *is_stateless = no_disk.is_some() && !config.has_writable_volume(service, image).await;
         }
         Ok(config.survey(replicas))
     }

@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::request::model::refused;
 use crate::request::{Cluster, Concurrency, Nodes, Profile, Request};
 use crate::runner::{PreparedStore, may_be_secret};
-use crate::setup::assumed::unassumed;
+use crate::setup::assumed::{basic_faults, unassumed};
 use crate::setup::faults::{fault_names, faults_of};
 use crate::setup::promise;
 use crate::setup::rounds::{Choice, Space, Workload};
@@ -50,7 +50,7 @@ impl StoreKind for Subject {
             Some((Some(names), _)) => (names, Origin::UsersFile),
             Some((None, file)) => {
                 let custom = self.faults("custom").is_ok().then_some("custom");
-                let names = [promise::BASIC].into_iter().chain(custom).chain(file.clock_faults());
+                let names = basic_faults(self).into_iter().chain(custom).chain(file.clock_faults());
                 (names.collect::<Vec<_>>().join(","), Origin::Assumed)
             }
             None => (self.assumed_faults().unwrap_or("none").to_owned(), Origin::Assumed),
