@@ -368,7 +368,7 @@ impl Compared {
             }
         } else if disturbed > 0.0 {
             compared.notes.push(format!(
-                "other programs were busy during {disturbed} % of the load; a pass rests on the calm time"
+                "other programs were busy during {disturbed} % of the load; figures that they changed rest on the calmer time"
             ));
         }
         compared.is_open &= 2 * sound[0].len() >= runs[0].len();

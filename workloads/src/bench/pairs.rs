@@ -18,7 +18,7 @@ const WARMUP: Duration = Duration::from_millis(500);
 /// Without `--time-limit`, the runs from these numbers on have this load. Short ones end a clear case soon, and long ones lose less time
 /// to their starts.
 const LENGTHS: [(usize, Duration); 3] =
-    [(0, Duration::from_secs(1)), (2, Duration::from_secs(2)), (8, Duration::from_secs(4))];
+    [(0, Duration::from_secs(1)), (2, Duration::from_secs(2)), (16, Duration::from_secs(4))];
 /// How often the runs for `--require` are made if they leave an objective undecided.
 const OBJECTIVE_TRIES: usize = 3;
 

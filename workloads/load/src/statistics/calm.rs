@@ -1,23 +1,26 @@
 //! Finds the intervals in which other programs left the machine alone.
 //!
 //! Beside a busy neighbour, the slowest requests are those that waited for a core. These waits are the same for both systems, so they hide
-//! a regression, and they are many times as noisy as the store. The choice looks only at the CPU time of other programs, and never at a
-//! response time, so it favours neither system.
+//! a regression, and they are many times as noisy as the store. A selection follows only from the CPU time of other programs, so it favours
+//! neither system.
 
 use super::sample::{IntervalSample, Run};
 
 /// The calmest intervals, this share of all, give the level of the other programs at rest. That includes the parts of a store that
 /// Assay does not see.
 const CALMEST: f64 = 0.1;
-/// An interval is calm up to this share of the machine above that level.
-const TOLERANCE: f64 = 0.1;
+/// An interval is calm up to the first of these shares of the machine above that level. The others bound wider selections.
+const TOLERANCES: [f64; 3] = [0.1, 0.3, 0.6];
 /// From this level on, a neighbour has never rested.
 const CROWDED: f64 = 0.35;
 
+/// Tells for each interval of each pair of runs whether it counts.
+pub(super) type Selection = Vec<Vec<bool>>;
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Calm {
-    /// For each interval of each pair of runs.
-    pub(super) is_calm: Vec<Vec<bool>>,
+    /// See [`levels`], for each pair of runs.
+    levels: Vec<Vec<Option<f64>>>,
     /// The share of the machine that other programs took in the calmest intervals.
     pub others_share: f64,
 }
@@ -30,14 +33,26 @@ impl Calm {
         let mut known: Vec<f64> = levels.iter().flatten().flatten().copied().collect();
         known.sort_by(f64::total_cmp);
         let others_share = known.get((known.len() as f64 * CALMEST) as usize).copied().unwrap_or_default();
-        let is_calm = |level: &Option<f64>| level.is_none_or(|level| level <= others_share + TOLERANCE);
-        Calm { is_calm: levels.iter().map(|pair| pair.iter().map(is_calm).collect()).collect(), others_share }
+        Calm { levels, others_share }
+    }
+
+    /// From the calm intervals to ever more disturbed ones. None has all intervals.
+    pub(super) fn selections(&self) -> Vec<Selection> {
+        let up_to = |tolerance: f64| {
+            let is_kept =
+                |level: &Option<f64>| level.is_none_or(|level| level <= self.others_share + tolerance);
+            self.levels.iter().map(|pair| pair.iter().map(is_kept).collect()).collect()
+        };
+        let mut all: Vec<Selection> = TOLERANCES.map(up_to).into();
+        all.dedup();
+        all.retain(|selection| selection.iter().flatten().any(|is_kept| !is_kept));
+        all
     }
 
     /// The share of the intervals that are not calm.
     pub fn disturbed_share(&self) -> f64 {
-        let all = || self.is_calm.iter().flatten();
-        all().filter(|is_calm| !**is_calm).count() as f64 / all().count().max(1) as f64
+        let calmest = self.selections().into_iter().next().unwrap_or_default().concat();
+        calmest.iter().filter(|is_calm| !**is_calm).count() as f64 / calmest.len().max(1) as f64
     }
 
     /// Whether even the calmest intervals had a busy neighbour.
@@ -82,7 +97,8 @@ mod tests {
     #[test]
     fn only_the_work_of_other_programs_disturbs() {
         let mixed = calm("..ss..nn..");
-        let marks: String = mixed.is_calm[0].iter().map(|is_calm| if *is_calm { '.' } else { 'x' }).collect();
+        let marks: String =
+            mixed.selections()[0][0].iter().map(|is_calm| if *is_calm { '.' } else { 'x' }).collect();
         assert_eq!((marks.as_str(), mixed.is_crowded()), (".....xxxx.", false));
         let crowded = calm("nnnnnn");
         assert_eq!((crowded.disturbed_share(), crowded.is_crowded()), (0.0, true));

@@ -1,6 +1,6 @@
 //! Compares the runs of two systems, figure by figure.
 
-use super::calm::Calm;
+use super::calm::{Calm, Selection};
 use super::estimate::{Cause, Design, Estimate, Runs};
 use super::metric::Metric;
 use super::sample::Run;
@@ -11,6 +11,8 @@ use std::fmt;
 
 /// A regression is suspected if it shows with this probability of an error.
 const SUSPICION: f64 = 0.05;
+/// A neighbour hides little of a regression if it changes a figure by less than this share of the size.
+const SHIFT_MAX: f64 = 0.5;
 /// No gate waits for a measurement that is so many times as long.
 const FACTOR_MAX: f64 = 1000.0;
 
@@ -164,39 +166,61 @@ impl Comparison {
 /// Compares the figures that the rules ask for. An optional one that a system lacks is left out.
 pub fn compare(sides: [&[Run]; 2], design: Design, rules: &Rules) -> Vec<Comparison> {
     let kinds: BTreeSet<&String> = sides.into_iter().flatten().flat_map(|run| run.kinds.keys()).collect();
-    let calm =
-        (design == Design::Slices).then(|| Calm::of(sides)).filter(|calm| calm.disturbed_share() > 0.0);
+    let selections = if design == Design::Slices { Calm::of(sides).selections() } else { Vec::new() };
     let of_figure = |wanted: &Wanted| {
-        // The second value tells whether a regression is suspected.
-        let judge = |calm: Option<&Calm>| {
-            let runs = sides.map(|runs| intervals(runs, wanted.operation.as_ref(), calm));
-            let estimate = Estimate::new(wanted.metric, &runs, design);
-            let comparison = Comparison::new(wanted, estimate.as_ref(), rules.alpha);
-            let is_suspected = comparison.suggests_regression()
-                && estimate
-                    .is_some_and(|one| comparison.verdict_of(one.interval(SUSPICION)) == Verdict::Worse);
-            (comparison, is_suspected)
+        let view = |selection: Option<&Selection>| {
+            let runs = sides.map(|runs| intervals(runs, wanted.operation.as_ref(), selection));
+            View::new(wanted, Estimate::new(wanted.metric, &runs, design).as_ref(), rules.alpha)
         };
-        // A store may itself disturb the machine, through a process that Assay does not see. So all intervals together can accuse it too.
-        let (chosen, is_suspected) = match (judge(None), calm.as_ref().map(|calm| judge(Some(calm)))) {
-            (of_all, None) => of_all,
-            (of_all @ (_, true), Some((_, false))) => of_all,
-            ((all, _), Some((calm, _)))
-                if all.verdict == Verdict::Worse && calm.verdict != Verdict::Worse =>
-            {
-                (all, true)
-            }
-            (_, Some(of_calm)) => of_calm,
-        };
-        Comparison { is_required: chosen.is_required || is_suspected, ..chosen }
+        choose(&selections.iter().map(Some).chain([None]).map(view).collect::<Vec<_>>())
     };
     let wanted = rules.sizes.wanted(&kinds.into_iter().collect::<Vec<_>>());
     wanted.iter().map(of_figure).filter(|one| one.is_required || !one.ratio.is_nan()).collect()
 }
 
-fn intervals<'a>(runs: &'a [Run], operation: Option<&String>, calm: Option<&Calm>) -> Runs<'a> {
+/// One figure in a selection of the intervals.
+struct View {
+    comparison: Comparison,
+    /// Whether it points to a regression.
+    is_suspected: bool,
+}
+
+impl View {
+    fn new(wanted: &Wanted, estimate: Option<&Estimate>, alpha: f64) -> View {
+        let comparison = Comparison::new(wanted, estimate, alpha);
+        let is_suspected = comparison.suggests_regression()
+            && estimate.is_some_and(|one| comparison.verdict_of(one.interval(SUSPICION)) == Verdict::Worse);
+        View { comparison, is_suspected }
+    }
+
+    /// The logarithm of the figure, midway between the systems.
+    fn level(&self) -> f64 {
+        self.comparison.before.ln().midpoint(self.comparison.after.ln())
+    }
+
+    fn width(&self) -> f64 {
+        self.comparison.interval.1 / self.comparison.interval.0
+    }
+}
+
+/// `views` go from the calm intervals to all. The most exact one counts, of those in which other programs have hardly changed the figure.
+fn choose(views: &[View]) -> Comparison {
+    let [calm, all] = [&views[0], &views[views.len() - 1]];
+    let is_like_calm = |view: &&View| (view.level() - calm.level()).abs() <= SHIFT_MAX * calm.comparison.size;
+    let exact = views.iter().filter(is_like_calm).min_by(|one, other| one.width().total_cmp(&other.width()));
+    // A store may itself disturb the machine, through a process that Assay does not see. So all intervals together can accuse it too.
+    let gravity = |view: &&View| (view.comparison.verdict == Verdict::Worse, view.is_suspected);
+    let chosen = [calm, all, exact.unwrap_or(calm)].into_iter().max_by_key(gravity).unwrap_or(calm);
+    Comparison {
+        is_required: chosen.comparison.is_required || chosen.is_suspected,
+        ..chosen.comparison.clone()
+    }
+}
+
+fn intervals<'a>(runs: &'a [Run], operation: Option<&String>, selection: Option<&Selection>) -> Runs<'a> {
     let of_run = |(number, run): (usize, &'a Run)| {
-        let is_kept = |at: &usize| calm.is_none_or(|calm| calm.is_calm[number].get(*at) == Some(&true));
+        let is_kept =
+            |at: &usize| selection.is_none_or(|selection| selection[number].get(*at) == Some(&true));
         (0..run.intervals.len()).filter(is_kept).map(|at| run.interval(operation, at)).collect()
     };
     runs.iter().enumerate().map(of_run).collect()
