@@ -6,9 +6,9 @@ use super::cpu_meter::CpuMeter;
 use super::drive::{Load, Plan, drive_part};
 use super::end::End;
 use super::files::{Journal, write_results};
-use super::interval::{Interval, Tally};
+use super::interval::{EVENT, Interval, Tally};
 use super::mix::{Kind, Workload};
-use super::objective::Lookout;
+use super::objective::{Extent, Lookout};
 use super::outage::Timeline;
 use super::part::{Part, PartResults};
 use super::preload::{PreloadError, preload};
@@ -23,7 +23,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 use std::{fmt, io};
 
-pub(super) const EVENT: &str = "watch-event";
 /// Beside a load in slices, the work on the rows and the readings of the servers would delay the requests of whichever system has its turn.
 /// So both are put off for up to this many intervals, and this time.
 const HELD_MAX: usize = 256;
@@ -203,6 +202,16 @@ impl Bench {
         })
     }
 
+    fn extent(&self) -> Extent {
+        let Plan { load, warmup, duration, deadline, may_be_extended, .. } = &self.plan;
+        let [warmup_s, end_s, deadline_s] = [warmup, duration, deadline].map(Duration::as_secs_f64);
+        let due = match load {
+            Load::Open { shape, .. } => Some(shape.count_at(end_s) - shape.count_at(warmup_s)),
+            Load::Closed { .. } => None,
+        };
+        Extent { warmup_s, end_s, deadline_s, due, may_be_extended: *may_be_extended }
+    }
+
     fn collector(&self, names: Vec<&'static str>) -> Collected {
         let length_s = self.plan.interval.as_secs_f64();
         let first = (self.plan.warmup.as_secs_f64() / length_s).ceil() as u64;
@@ -231,7 +240,7 @@ impl Bench {
         let mut meter = is_sliced.then(|| CpuMeter::new(&self.watched, find.as_ref()));
         let period = if is_sliced { SLICED_SAMPLING } else { Sampler::PERIOD };
         let sampler = Sampler::follow(self.watched.clone(), find, period);
-        let mut lookout = self.plan.objective.as_ref().map(|slo| Lookout::new(slo.parts(), &self.plan));
+        let mut lookout = self.plan.objective.as_ref().map(|slo| Lookout::new(slo.parts(), self.extent()));
         let mut stopped_for_objective = None;
         let machine = MachineUse::now();
         let mut add = |collected: &mut Collected, interval: Interval| {

@@ -1,20 +1,8 @@
 //! Reads the CPU times of the machine, the generator and the servers after each interval of a load in slices.
 
 use super::adapter::ADAPTER_SUFFIX;
-use super::resources::{FindProcess, MachineUse, MonitoredServer, detached, tree_cpu_s};
-use serde::{Deserialize, Serialize};
+use super::resources::{CpuUse, FindProcess, MachineUse, MonitoredServer, detached, tree_cpu_s};
 use std::time::Instant;
-
-/// The use of the CPU during one interval.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct CpuUse {
-    /// Share of the machine's CPU time that was not idle. It includes the time that a hypervisor gave to other machines.
-    pub busy_share: f64,
-    /// The share of the generator, the adapters and the servers of this load.
-    pub own_share: f64,
-    /// CPU time of the servers, in s; `None` if they are not visible.
-    pub servers_s: Option<f64>,
-}
 
 pub(super) struct CpuMeter {
     /// The first processes of the trees of the servers, and of the adapters.

@@ -1,11 +1,13 @@
 //! Measurements: histograms and counters of one interval, or of a whole run.
 
-use super::cpu_meter::CpuUse;
 use super::http2::{Answer, Failure};
 use super::node_times::NodeTimes;
+use super::resources::CpuUse;
 use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
 
+/// The name of the tally of the watches.
+pub(crate) const EVENT: &str = "watch-event";
 /// Upper limit of the histograms, in ns. Longer times count as this.
 pub(crate) const LATENCY_NS_MAX: u64 = 600_000_000_000;
 pub(super) const DIGITS: u8 = 3;

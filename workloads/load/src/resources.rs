@@ -54,6 +54,17 @@ impl Usage {
     }
 }
 
+/// The use of the CPU during one interval.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct CpuUse {
+    /// Share of the machine's CPU time that was not idle. It includes the time that a hypervisor gave to other machines.
+    pub busy_share: f64,
+    /// The share of the generator, the adapters and the servers of this load.
+    pub own_share: f64,
+    /// CPU time of the servers, in s; `None` if they are not visible.
+    pub servers_s: Option<f64>,
+}
+
 /// CPU time of the whole machine and of this process, in s.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct MachineUse {

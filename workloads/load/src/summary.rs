@@ -1,13 +1,12 @@
 //! The results of a benchmark, as stored in `results.json`, and checks whether the generator was fast enough.
 
 use super::compactor::Compactions;
-use super::cpu_meter::CpuUse;
 use super::flaw::{Flaw, FlawKind};
 use super::http2::Failure;
 use super::interval::{Interval, LATENCY_NS_MAX, Tally, histogram};
 use super::node_times::NodeTimes;
 use super::outage::Outage;
-use super::resources::Usage;
+use super::resources::{CpuUse, Usage};
 use super::times::to_ms;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 use super::decision::{Decision, Despite, Measurement, Outcome};
 use super::sample::Sample;
 use super::syntax::Period;
-use crate::bench::EVENT;
+use crate::interval::EVENT;
 use crate::summary::BenchResults;
 
 /// A store that completes a smaller share of the due operations is not keeping up.

@@ -1,7 +1,7 @@
 //! The objectives that hold where the user has written none.
 
 use super::syntax::{Bound, Objective, Period};
-use crate::bench::EVENT;
+use crate::interval::EVENT;
 use crate::summary::BenchResults;
 
 /// The share of each kind of operation that may fail outside faults, if the user has written no objective at all.

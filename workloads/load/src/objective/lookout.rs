@@ -6,10 +6,8 @@ use super::implied;
 use super::response_time::{operations_needed, rank};
 use super::syntax::{Bound, Objective, Period};
 use super::windows::rows_and_step;
-use crate::bench::EVENT;
-use crate::drive::{Load, Plan};
 use crate::http2::Failure;
-use crate::interval::Interval;
+use crate::interval::{EVENT, Interval};
 use crate::summary::{BenchResults, Row};
 use crate::times::to_ms;
 
@@ -17,6 +15,18 @@ use crate::times::to_ms;
 const SAVED_S_MIN: f64 = 10.0;
 /// By then, each node has had requests.
 const MEASURED_S_MIN: f64 = 1.0;
+
+/// A load as it is planned. Times count from the start of its warm-up.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Extent {
+    pub warmup_s: f64,
+    pub end_s: f64,
+    /// The timeout of a request.
+    pub deadline_s: f64,
+    /// The number of operations after the warm-up; `None` for a closed loop.
+    pub due: Option<f64>,
+    pub may_be_extended: bool,
+}
 
 /// The operations of an objective's kinds, from the end of the warm-up to the end of a row.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,34 +51,25 @@ pub(crate) struct Lookout {
 }
 
 impl Lookout {
-    pub(crate) fn new(written: &[Objective], plan: &Plan) -> Lookout {
-        let [warmup_s, end_s] = [plan.warmup, plan.duration].map(|time| time.as_secs_f64());
-        let total = match &plan.load {
-            Load::Open { shape, .. } if !plan.may_be_extended => {
-                let due = shape.count_at(end_s) - shape.count_at(warmup_s);
-                // Random arrivals may exceed their rate.
-                Some((due + 4.0 * due.sqrt()) as u64)
-            }
-            Load::Open { .. } | Load::Closed { .. } => None,
-        };
+    pub(crate) fn new(written: &[Objective], extent: Extent) -> Lookout {
+        let Extent { warmup_s, end_s, deadline_s, due, may_be_extended } = extent;
+        // Random arrivals may exceed their rate.
+        let total = if may_be_extended { None } else { due.map(|due| (due + 4.0 * due.sqrt()) as u64) };
         // The failures of a fault are the reason for the bench, so only a written limit ends it.
-        let implied = if plan.may_be_extended {
-            Vec::new()
-        } else {
-            implied::errors(written, &BenchResults::default())
-        };
+        let implied =
+            if may_be_extended { Vec::new() } else { implied::errors(written, &BenchResults::default()) };
         let all = written
             .iter()
             .chain(&implied)
             .filter(|one| one.period == Period::Whole && one.ambiguity().is_none());
         Lookout {
             objectives: all.map(|one| (one.clone(), vec![Sums::default()])).collect(),
-            settled_s: if warmup_s > 0.0 { warmup_s + plan.deadline.as_secs_f64() } else { -1.0 },
+            settled_s: if warmup_s > 0.0 { warmup_s + deadline_s } else { -1.0 },
             warmup_s,
             end_s,
             total,
             lag_ms: 0.0,
-            is_closed: matches!(plan.load, Load::Closed { .. }),
+            is_closed: due.is_none(),
         }
     }
 
@@ -165,18 +166,20 @@ impl Lookout {
 mod tests {
     use super::super::parse;
     use super::*;
-    use crate::mix::Workload;
-    use crate::schedule::{Arrivals, Shape};
-    use std::time::Duration;
 
     const MS: u64 = 1_000_000;
 
     /// A load of 100 puts per second for 100 s. From the second 10 on, `count` of them end in each second, with these times in ms, and
     /// `failed` of those fail. Returns the second in which the load ends early.
     fn stop_of(text: &str, [count, lag, service, failed]: [u64; 4]) -> Option<u64> {
-        let load = Load::Open { shape: Shape::Constant { per_s: 100.0 }, arrivals: Arrivals::Uniform };
-        let plan = Plan::new(Vec::new(), Workload::named("put").unwrap(), load, Duration::from_secs(100));
-        let mut lookout = Lookout::new(&parse(text).unwrap(), &plan);
+        let extent = Extent {
+            warmup_s: 0.0,
+            end_s: 100.0,
+            deadline_s: 5.0,
+            due: Some(10_000.0),
+            may_be_extended: false,
+        };
+        let mut lookout = Lookout::new(&parse(text).unwrap(), extent);
         (0..20).find(|second| {
             let [count, lag, service, failed] =
                 if *second < 10 { [100, 0, 1, 0] } else { [count, lag, service, failed] };

@@ -20,7 +20,7 @@ mod windows;
 pub use decision::{Measurement, Outcome};
 pub use judge::Judged;
 pub(super) use judge::judge_files;
-pub(super) use lookout::Lookout;
+pub(super) use lookout::{Extent, Lookout};
 pub(super) use periods::patience_s;
 pub(super) use response_time::operations_needed;
 pub(super) use syntax::{Bound, Objective, Period, parse};

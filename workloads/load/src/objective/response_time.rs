@@ -3,8 +3,8 @@
 use super::decision::{Decision, Despite, Measurement, Outcome};
 use super::sample::Sample;
 use super::syntax::Period;
-use crate::bench::EVENT;
 use crate::flaw::FlawKind;
+use crate::interval::EVENT;
 use crate::times::Times;
 use crate::watchers::LAST_EVENTS_LIMIT;
 

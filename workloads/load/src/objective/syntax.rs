@@ -1,6 +1,6 @@
 //! Objectives as users write them, such as `p95{get,during-faults}<10ms`.
 
-use crate::bench::EVENT;
+use crate::interval::EVENT;
 
 const METRICS: &str = "write a percentile such as p95, or mean, max or outage, then `<` and a time such as 10ms; or errors<0.1%, or \
                        rate>1000";

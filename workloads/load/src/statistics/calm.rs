@@ -78,7 +78,7 @@ fn levels(one: &Run, other: &Run) -> Vec<Option<f64>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cpu_meter::CpuUse;
+    use crate::resources::CpuUse;
 
     /// Each letter is an interval: `n` has a busy neighbour, and `s` a busy store.
     fn calm(letters: &str) -> Calm {

@@ -229,7 +229,7 @@ fn intervals<'a>(runs: &'a [Run], operation: Option<&String>, selection: Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cpu_meter::CpuUse;
+    use crate::resources::CpuUse;
 
     const MS: u64 = 1_000_000;
 

@@ -2,10 +2,10 @@
 
 use super::metric::Metric;
 use super::pool::Pool;
-use crate::cpu_meter::CpuUse;
 use crate::files::{Cell, HLOG, read_results, visit_cells};
 use crate::http2::Failure;
-use crate::interval::histogram;
+use crate::interval::{EVENT, histogram};
+use crate::resources::CpuUse;
 use crate::summary::{BenchResults, OpSummary, Row, curve};
 use crate::times::{Times, shortest};
 use std::collections::BTreeMap;
@@ -147,7 +147,7 @@ impl Run {
                     kinds.entry(cell.kind.to_owned()).or_insert_with(|| empty.clone())[at].extend(&times);
                 }
                 all[at].extend(times);
-                if cell.kind != crate::bench::EVENT {
+                if cell.kind != EVENT {
                     let count: u64 = cell.response.iter().map(|(_, count)| count).sum();
                     work[at][0] +=
                         count.saturating_sub(cell.row.ops.get(cell.kind).map_or(0, |op| op.failed)) as f64;

@@ -5,7 +5,7 @@
 use super::compare::{Rules, Verdict, compare};
 use super::estimate::Design;
 use super::sample::Run;
-use crate::cpu_meter::CpuUse;
+use crate::resources::CpuUse;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

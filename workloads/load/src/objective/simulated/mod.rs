@@ -6,7 +6,7 @@ mod naive;
 mod store;
 
 use super::{Bound, Judged, Objective, Outcome, Period, parse};
-use crate::bench::EVENT;
+use crate::interval::EVENT;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -1,7 +1,7 @@
 //! The outcome of an objective, calculated from the single operations of a simulated store.
 
 use super::store::{END, EVERY, NEVER, Operation, ROW, Store, WARMUP};
-use crate::bench::EVENT;
+use crate::interval::EVENT;
 use crate::objective::Outcome::{self, Met, Missed, Undecided};
 use crate::objective::{Bound, Objective, Period};
 use std::ops::RangeInclusive;

@@ -1,8 +1,8 @@
 //! A store whose behaviour follows from a seed, and the measurement of a load on it.
 
-use crate::bench::EVENT;
 use crate::files::Cell;
 use crate::http2::Failure;
+use crate::interval::EVENT;
 use crate::objective::judge::judge;
 use crate::objective::{Judged, Measurement, Objective};
 use crate::outage::{Outage, Timeline};
