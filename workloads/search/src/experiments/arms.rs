@@ -1,6 +1,6 @@
 //! The steps of the two arms of an experiment.
 
-use crate::shrink::{Draft, FailingRun, around, label};
+use crate::shrink::{Draft, FailingRun, around, label, whole};
 use cluster::faults::Fault;
 use judge::{Signature, has_effect_of};
 use run::request::Request;
@@ -24,20 +24,26 @@ pub(super) fn drafts(
         run.results.decisive_signatures().into_iter().filter(|(_, other)| other.is_same_finding(seen));
     let shortest =
         alike.min_by(|(one, _), (other, _)| length_s(one.span_s).total_cmp(&length_s(other.span_s)));
-    let parts = match shortest {
-        Some((anomaly, _)) if run.obstacle().is_none() => around(run, anomaly),
-        Some(_) | None => Vec::new(),
-    };
+    let Some((anomaly, _)) = shortest else { return Default::default() };
+    if run.obstacle().is_some() {
+        return Default::default();
+    }
+    let parts = around(run, anomaly);
     let has_only_other_settings =
         item.accepts(&Signature { settings: item.settings.clone(), ..seen.clone() });
+    let versions = |part: &Draft| {
+        if has_only_other_settings { vec![part.clone()] } else { with_faults_of(item, part, allowed) }
+    };
+    let mut all: Vec<Draft> =
+        parts.iter().filter(|part| !part.faults().is_empty()).flat_map(versions).collect();
+    // The item's fault may have done its harm long before the witness.
+    if all.is_empty() {
+        all = whole(run, anomaly).iter().flat_map(versions).collect();
+    }
     let mut of_entry = Vec::new();
-    for part in parts.iter().filter(|part| !part.faults().is_empty()) {
-        let versions =
-            if has_only_other_settings { vec![part.clone()] } else { with_faults_of(item, part, allowed) };
-        for version in versions.iter().map(|version| with_settings_of(item, version, allowed)) {
-            if !of_entry.contains(&version) {
-                of_entry.push(version);
-            }
+    for version in all.iter().map(|version| with_settings_of(item, version, allowed)) {
+        if !of_entry.contains(&version) {
+            of_entry.push(version);
         }
     }
     let controls = parts.iter().filter_map(|part| without_faults_of(item, seen, part));

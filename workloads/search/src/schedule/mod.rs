@@ -298,7 +298,7 @@ impl<'a> Schedule<'a> {
             }
             Job::Round(round) if is_cut_off => {
                 self.cells.take_back(round.seed);
-                self.doubt_recovery(&out)
+                trial.is_ok_and(|trial| self.doubt_recovery(&trial.results, &out))
             }
             _ if is_interrupted == Some(true) && self.take_back_overrun(job, limit, &out) => true,
             Job::Probe(variant) => self.add_probe(variant, trial, &out),
@@ -328,13 +328,18 @@ impl<'a> Schedule<'a> {
     }
 
     /// A store that may be stuck must not pass because the time is over. Returns whether the round in this folder leaves that doubt.
-    fn doubt_recovery(&mut self, out: &Path) -> bool {
-        let is_first =
-            trial::has_waited(out) && !self.setting.stop.is_stopped() && !self.has_doubted_recovery;
+    fn doubt_recovery(&mut self, results: &Results, out: &Path) -> bool {
+        // A server that does not come back holds its round up before any wait.
+        let changes_s = results.faults.iter().map(|fault| fault.end_s.unwrap_or(fault.start_s));
+        let is_overdue = changes_s.reduce(f64::max).is_some_and(|last_s| {
+            !results.is_virtual() && results.run.duration_s - last_s >= 2.0 * self.ending().as_secs_f64()
+        });
+        let is_stuck = trial::has_waited(out) || is_overdue;
+        let is_first = is_stuck && !self.setting.stop.is_stopped() && !self.has_doubted_recovery;
         if is_first {
             self.has_doubted_recovery = true;
             self.outcome.doubt(format!(
-                "the time ended while a round waited for the store to recover; see {}, or give such a wait a minute or two with --shrink-time",
+                "the time ended while a round waited for the store to recover; see whether it does with `assay run --replay {}`",
                 out.display()
             ));
         }
@@ -396,13 +401,17 @@ impl<'a> Schedule<'a> {
             && (self.under_load + self.of_cells == 0 || may_retry || self.running.iter().any(is_first))
     }
 
+    /// The usual time from the end of a round's faults to its verdict.
+    fn ending(&self) -> Duration {
+        let ending = self.budget.overhead() + self.space.failover.unwrap_or_default();
+        if self.setting.time_limit < KEPT_LIMIT_MIN { ending } else { ending.max(ENDING_MIN) }
+    }
+
     /// A slow store needs its time to recover from the last faults, so these end before the limit.
     fn wind_up_time(&self) -> Instant {
         let Setting { start, time_limit, .. } = self.setting;
-        let ending = self.budget.overhead() * 3 / 2 + self.space.failover.unwrap_or_default();
-        let ending = if time_limit < KEPT_LIMIT_MIN { ending } else { ending.max(ENDING_MIN) };
         let [earliest, latest] = WIND_UP.map(|share| time_limit.mul_f64(share));
-        start + (last_moment(start, time_limit) - start).saturating_sub(ending).clamp(earliest, latest)
+        start + (last_moment(start, time_limit) - start).saturating_sub(self.ending()).clamp(earliest, latest)
     }
 
     fn next_order(&mut self) -> Option<Order<Job>> {

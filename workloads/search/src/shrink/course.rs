@@ -223,9 +223,10 @@ impl<'a> Course<'a, '_> {
             parts.retain(|part| !part.faults().is_empty());
         }
         let parts: Vec<Draft> = parts.iter().map(Draft::with_recovery).collect();
+        let whole = self.run.results.clearest_anomaly().map(|(.., anomaly)| starts::whole(self.run, anomaly));
         let mut trials = self.trials(Way::Once)?;
         trials.use_share(0.7);
-        let start = trials.first_failing([with_repeats(&parts), starts::whole(self.run)].concat());
+        let start = trials.first_failing([with_repeats(&parts), whole.unwrap_or_default()].concat());
         let reduced = start.map(|(_, hit)| reduce(&mut trials, hit, self.liberties()));
         self.tries += trials.count;
         reduced.ok_or_else(|| {
@@ -245,7 +246,10 @@ impl<'a> Course<'a, '_> {
         };
         let reduced = start.map(|hit| {
             let mut reduced = reduce(&mut trials, hit, self.liberties());
-            reduced.are_faults_needed |= real.is_some_and(|real| real.are_faults_needed);
+            if let Some(real) = real {
+                reduced.are_faults_needed |= real.are_faults_needed;
+                reduced.signs.extend_from_slice(&real.signs);
+            }
             exact::examine(&mut trials, reduced)
         });
         self.tries += trials.count;

@@ -22,4 +22,4 @@ pub(crate) use failing::FailingRun;
 pub use failing::scenario_name;
 pub(crate) use rate::Reliability;
 pub use rate::{count_replays, repeat_flag};
-pub(crate) use starts::around;
+pub(crate) use starts::{around, whole};

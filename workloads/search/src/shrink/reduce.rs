@@ -34,20 +34,25 @@ pub(super) struct Reduced {
     pub(super) reliability: Reliability,
     /// Whether the draft has passed without each of its kinds of faults.
     pub(super) are_faults_needed: bool,
+    /// The anomalies of all tries that have shown the finding.
+    pub(super) signs: Vec<Signature>,
 }
 
 impl Reduced {
-    /// The items of `findings.toml` for its anomalies.
+    /// The items of `findings.toml` for its anomalies. The symptom and the size of a loss vary from run to run, so those of all tries
+    /// count that had no other faults or settings.
     pub(super) fn needs(&self) -> Vec<Signature> {
-        let item = |(_, mut seen): (_, Signature)| {
-            if self.are_faults_needed {
-                seen.faults.append(&mut seen.earlier);
-            }
-            let settings =
-                self.draft.variables().iter().map(|(name, value)| format!("{name}={value}")).collect();
-            Signature { settings, ..seen.to_item() }
+        let faults = self.draft.faults();
+        let own = self.run.signatures();
+        let is_alike = |sign: &&Signature| {
+            own.iter().any(|one| one.anomaly == sign.anomaly && one.settings == sign.settings)
+                && !sign.follows(|fault| !faults.contains(fault))
         };
-        self.run.results.decisive_signatures().into_iter().map(item).collect()
+        let item = |seen: &Signature| {
+            let earlier = if self.are_faults_needed { &seen.earlier } else { &seen.faults };
+            Signature { faults: &seen.faults | earlier, ..seen.to_item() }
+        };
+        own.iter().chain(self.signs.iter().filter(is_alike)).map(item).collect()
     }
 }
 
@@ -204,7 +209,8 @@ impl Reducer<'_, '_> {
                 Some(larger) if run.is_none() && !was_alone => self.best = larger,
                 Some(_) | None => {
                     let run = run.unwrap_or_else(|| runs.swap_remove(0));
-                    return Reduced { draft, run, reliability, are_faults_needed };
+                    let signs = std::mem::take(&mut self.trials.signs);
+                    return Reduced { draft, run, reliability, are_faults_needed, signs };
                 }
             }
             are_faults_needed = false;

@@ -53,9 +53,8 @@ pub(crate) fn around(run: &FailingRun, anomaly: &Anomaly) -> Vec<Draft> {
     })
 }
 
-/// All steps or faults up to the clearest anomaly.
-pub(super) fn whole(run: &FailingRun) -> Vec<Draft> {
-    let Some((.., anomaly)) = run.results.clearest_anomaly() else { return Vec::new() };
+/// All steps or faults up to one of the run's anomalies.
+pub(crate) fn whole(run: &FailingRun, anomaly: &Anomaly) -> Vec<Draft> {
     let end_s = anomaly.span_s.map_or(f64::INFINITY, |[_, end_s]| end_s);
     drafts(run, anomaly, |results| {
         if followed_file(run, anomaly).is_some() {

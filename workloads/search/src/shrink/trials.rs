@@ -7,11 +7,12 @@ use crate::doubt::has_doubt;
 use crate::episode_run::EpisodeRun;
 use cluster::faults::PlanFile;
 use harness::scenario::{Executed, Reach};
-use judge::{DoubtKind, Results};
+use judge::{DoubtKind, Results, Signature};
 use report::StatusLine;
 use run::failure::Failure;
 use run::folder::RunFolder;
 use run::request::Request;
+use run::runner::varied;
 use run::trial;
 use run::trial::{Order, Pool};
 use std::collections::BTreeSet;
@@ -59,6 +60,15 @@ impl Run {
         (self.folder.clone(), std::mem::take(&mut self.results))
     }
 
+    /// Those of its anomalies, with the settings that do not have their defaults.
+    pub(super) fn signatures(&self) -> Vec<Signature> {
+        let varied = varied(&self.request).unwrap_or_default();
+        let settings: BTreeSet<String> =
+            varied.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let all = self.results.decisive_signatures().into_iter();
+        all.map(|(_, seen)| Signature { settings: settings.clone(), ..seen }).collect()
+    }
+
     /// The line of the step during which the wrong answer came; beyond all lines if there is none.
     pub(super) fn last_needed_line(&self) -> usize {
         let span_s = self.results.clearest_anomaly().and_then(|(.., anomaly)| anomaly.span_s);
@@ -102,6 +112,8 @@ pub(super) struct Trials<'a> {
     /// Whether any run has got answers. Until then, the reason why one could not begin.
     pub(super) has_served: bool,
     pub(super) refusal: Option<Failure>,
+    /// The anomalies of all runs that have shown the finding, with their settings.
+    pub(super) signs: Vec<Signature>,
     /// The candidates that have passed.
     rejected: Vec<Draft>,
 }
@@ -131,6 +143,7 @@ impl<'a> Trials<'a> {
             pace: Duration::ZERO,
             has_served: false,
             refusal: None,
+            signs: Vec::new(),
             rejected: Vec::new(),
         })
     }
@@ -194,6 +207,7 @@ impl<'a> Trials<'a> {
         if fails {
             self.start_up = trial.start_up;
             self.pace = trial.took;
+            self.signs.extend(run.signatures());
         }
         if run.results.total().ok > 0 {
             self.has_served = true;
