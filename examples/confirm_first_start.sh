@@ -40,14 +40,22 @@ start_zookeeper() {
 # The session is a synced entry of the log.
 works_zookeeper() { /usr/bin/python3 -c 'from kazoo.client import KazooClient; KazooClient("127.0.0.1:12181").start(3)'; }
 
+# A single node survives.
+rabbitmq_node() {
+    mkdir -p "$1"
+    printf '%s\n' "listeners.tcp.1 = 127.0.0.1:1567$2" cluster_formation.classic_config.nodes.{1=n1,2=n2}@127.0.0.1 >"$work/n$2.conf"
+    HOME=$work RABBITMQ_NODENAME=n$2@127.0.0.1 RABBITMQ_USE_LONGNAME=true RABBITMQ_DIST_PORT=2667$2 RABBITMQ_MNESIA_BASE=$1 \
+        RABBITMQ_CONFIG_FILE=$work/n$2.conf RABBITMQ_ENABLED_PLUGINS_FILE=$work/plugins RABBITMQ_LOGS=- RABBITMQ_LOG_BASE=$work \
+        ERL_AFLAGS='+S 1 +sbwt none +sbwtdcpu none +sbwtdio none' ERL_CRASH_DUMP_SECONDS=0 rabbitmq-server &
+}
+listens() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 start_rabbitmq() {
     echo '[].' >"$work/plugins"
     epmd &
-    HOME=$work RABBITMQ_NODENAME=rabbit@127.0.0.1 RABBITMQ_USE_LONGNAME=true RABBITMQ_LOGS=- RABBITMQ_LOG_BASE=$work \
-        ERL_AFLAGS='+S 1 +sbwt none +sbwtdcpu none +sbwtdio none' RABBITMQ_MNESIA_BASE=$data \
-        RABBITMQ_ENABLED_PLUGINS_FILE=$work/plugins ERL_CRASH_DUMP_SECONDS=0 rabbitmq-server &
+    rabbitmq_node "$data/first" 1
+    rabbitmq_node "$data/second" 2
 }
-works_rabbitmq() { (exec 3<>/dev/tcp/127.0.0.1/5672) 2>/dev/null; }
+works_rabbitmq() { listens 15671 && listens 15672; }
 
 start_redis-cluster() {
     for port in 1638{1..6}; do
