@@ -26,8 +26,12 @@ use tokio::time::timeout;
 /// Path of the engine's socket in the harness's container.
 const SOCKET: &str = "/var/run/docker.sock";
 
-/// Timeout of a request. Creating and starting a container takes about 200 ms, and ten times as long on a busy machine.
+/// Timeout of a request that only reads.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Timeout of other requests. Creating and starting a container takes about 200 ms, but waits for the disk, and so can take a minute
+/// while the daemon builds images.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Timeout for pulling an image.
 const PULL_TIMEOUT: Duration = Duration::from_secs(300);
@@ -406,10 +410,11 @@ impl Engine {
         self.exchange(Method::POST, path, None).await.map(drop)
     }
 
-    /// Sends a request, and reads the whole response within [`ANSWER_TIMEOUT`].
+    /// Sends a request, and reads the whole response.
     async fn exchange(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Bytes, EngineError> {
+        let limit = if method == Method::GET { ANSWER_TIMEOUT } else { CHANGE_TIMEOUT };
         let whole = async { collected(checked(self.send(method, path, body).await?).await?).await };
-        within(ANSWER_TIMEOUT, whole).await
+        within(limit, whole).await
     }
 
     /// Sends a request on a new connection.
