@@ -7,6 +7,7 @@ mod interruption;
 mod machine;
 mod offline;
 mod private_folders;
+mod project_files;
 mod shared_files;
 
 use crate::failure::Failure;
@@ -19,11 +20,12 @@ pub use interruption::{GRACE, Interruption};
 use machine::Machine;
 pub use machine::Width;
 pub(crate) use offline::run_offline;
+use project_files::ProjectFiles;
 pub use shared_files::shared_file;
 use std::path::{Path, PathBuf};
 use std::task::Poll;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use judge::{Conclusion, Results};
 
@@ -74,6 +76,8 @@ pub struct Pool<T> {
     /// Whether the latest run to start was such an order.
     is_reserved: bool,
     machine: Machine,
+    /// Set from the first run on, if the runs could share them.
+    project_files: Option<ProjectFiles>,
     stop: Stop,
     shows_progress: bool,
     end: Option<Instant>,
@@ -92,6 +96,7 @@ impl<T> Pool<T> {
             repeats: Vec::new(),
             is_reserved: false,
             machine: Machine::new(width),
+            project_files: None,
             stop: stop.clone(),
             shows_progress: false,
             end: None,
@@ -205,6 +210,9 @@ impl<T> Pool<T> {
             return Err(cannot_begin("it was stopped while it waited for the other runs".to_owned()));
         }
         self.is_reserved = order.is_alone;
+        if self.machine.may_share_files() && self.project_files.is_none() {
+            self.project_files = ProjectFiles::of(&order.request, &order.out);
+        }
         Child::start(
             Path::new(THIS_PROGRAM),
             &order.request,
@@ -229,6 +237,12 @@ impl<T> Pool<T> {
                 // A run that has just started may have spoiled the one that has ended.
                 child.observe_files(has_one_ended && child.age() < YOUNG);
             }
+        }
+        if let Some(files) = &mut self.project_files
+            && (has_one_ended || !risen.is_empty())
+            && let Some(file) = files.look(has_one_ended)
+        {
+            shared_files::record(file);
         }
         let processes = Processes::read();
         let spent = self.running.iter_mut().map(|(child, _)| child.measure(&processes)).sum();
@@ -282,7 +296,13 @@ impl<T> Pool<T> {
         let took = child.age();
         let start_up = child.start_up().unwrap_or(took);
         let mut results = child.results();
-        if let Some(file) = shared_file()
+        let suspect = match (&self.project_files, &results) {
+            (Some(files), Ok(results)) if results.verdict == Conclusion::Anomaly => {
+                files.suspect_since(SystemTime::now() - took)
+            }
+            _ => None,
+        };
+        if let Some(file) = shared_file().or(suspect)
             && child.had_neighbours
             && !results.as_ref().is_ok_and(|results| results.verdict == Conclusion::Valid)
         {

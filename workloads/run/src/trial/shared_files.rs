@@ -21,8 +21,12 @@ pub fn shared_file() -> Option<&'static Path> {
 /// Looks at the run with this process and folder.
 pub(super) fn observe(pid: u32, out: &Path) {
     if let Some(file) = WRITERS.lock().add(&proc::family(pid, |_| {}), out) {
-        SHARED.get_or_init(|| file);
+        record(file);
     }
+}
+
+pub(super) fn record(file: PathBuf) {
+    SHARED.get_or_init(|| file);
 }
 
 /// The files outside their own folders that runs have had open for writing, each with the first such run.

@@ -20,6 +20,11 @@ fn descriptors(pids: &[u32]) -> Option<Vec<PathBuf>> {
     Some(all)
 }
 
+/// The names of all that a process has open. There are none if it belongs to another user.
+pub fn open_files(pid: u32) -> Vec<PathBuf> {
+    descriptors(&[pid]).into_iter().flatten().flat_map(fs::read_link).collect()
+}
+
 /// The regular files that these processes have open for writing, by their names there, without standard output and error.
 pub fn written_files(pids: &[u32]) -> Vec<(PathBuf, fs::Metadata)> {
     let written = |link: PathBuf| {

@@ -15,7 +15,9 @@ mod watchdog;
 pub use arrivals::TimedLog;
 pub use arrivals::log_arrivals;
 pub use cleanup::Cleanup;
-pub use descriptors::{listening_process, owns_listener, tcp_listeners, udp_listeners, written_files};
+pub use descriptors::{
+    listening_process, open_files, owns_listener, tcp_listeners, udp_listeners, written_files,
+};
 pub use log::last_lines;
 pub use log::{Output, log_tail};
 pub use orphans::{has_ended, orphans};
