@@ -3,6 +3,7 @@
 pub mod findings;
 pub mod in_compose;
 
+use crate::failure::Failure;
 use external::SystemFile;
 use report::shell::quote;
 
@@ -18,6 +19,9 @@ pub struct Entry {
 
 /// The catalogue of etcd, which has no system file.
 pub const ETCD_FINDINGS: &str = include_str!("../stores/etcd/findings.toml");
+
+/// The stores whose system files give a server on a loopback address a random password.
+const WITH_PASSWORD: [&str; 2] = ["postgresql", "redis"];
 
 /// Lists the stores, each with the files that it has besides the usual ones. One with a `driver` has no adapter.
 macro_rules! stores {
@@ -106,6 +110,22 @@ impl Entry {
         self.files.iter().filter_map(|(name, text)| Some((name.strip_suffix(".scenario.toml")?, *text)))
     }
 
+    /// Refuses to fall back to the loopback interface without a password. Most servers let a client write files or run commands.
+    /// `cause` tells why the nodes get no network of their own.
+    ///
+    /// # Errors
+    /// Unless the store has a password there.
+    pub fn check_loopback(&self, cause: &str) -> Result<(), Failure> {
+        if WITH_PASSWORD.contains(&self.name) {
+            return Ok(());
+        }
+        Err(Failure::Usage(format!(
+            "--store {}: every user of this machine could reach its servers without a password, because {cause}; if you trust these \
+             users, add --cluster local",
+            self.name
+        )))
+    }
+
     pub fn system_file(&self) -> SystemFile {
         let mut file = SystemFile::built_in(self.files).expect("a test reads every system file");
         let assay = std::env::current_exe().map_or("assay".into(), |path| quote(&path.to_string_lossy()));
@@ -140,6 +160,15 @@ mod tests {
             let built_in = built_in.chain(is_known.then(|| "compose.toml".to_owned()));
             assert_eq!(names(&examples.join(store.name)), built_in.collect(), "{}", store.name);
         }
+    }
+
+    #[test]
+    fn only_stores_with_a_random_password_fall_back_to_loopback() {
+        for store in STORES.iter().filter(|store| store.check_loopback("").is_ok()) {
+            assert!(store.files[0].1.contains("/dev/urandom"), "{}", store.name);
+        }
+        let refusal = Entry::named("consul").unwrap().check_loopback("of a test").unwrap_err().to_string();
+        assert!(refusal.contains("because of a test") && refusal.ends_with("--cluster local"), "{refusal}");
     }
 
     #[test]

@@ -186,6 +186,12 @@ impl BenchArgs {
         let is_local = self.run.hosts.cluster == Cluster::Auto
             && !has_containers(&store)?
             && self.needs_own_network()?;
+        if let Some(ready) = store.ready_store()
+            && is_local
+            && running.endpoints.is_empty()
+        {
+            ready.check_loopback("--metrics or the other system needs the machine's network")?;
+        }
         let mut request = Request { store, ..self.request() };
         request.hosts.cluster = if is_local { Cluster::Local } else { self.run.hosts.cluster };
         request.hosts.nodes = self.run.hosts.nodes.clone();
@@ -284,8 +290,7 @@ impl BenchArgs {
             _ => {
                 return Err(Failure::Usage(format!(
                     "{flag}: there is no store `{text}`; write assay, etcd, etcd:FOLDER, assay:PROGRAM or \
-                     endpoints:URL,URL; --store also takes the ready stores of `assay list`, and --vs takes store:NAME, \
-                     system-file:FILE, program:FILE, compose-file:FILE, url:URL, env:NAME=VALUE and image:SERVICE=IMAGE"
+                     endpoints:URL,URL; --store also takes the ready stores of `assay list`"
                 )));
             }
         };

@@ -143,6 +143,12 @@ pub fn open_here(request: &Request, notes: &mut Vec<String>) -> Result<Subject, 
     if let Some((file, name)) = store.read_system_file()? {
         notes.extend(store.recognised()?.into_iter().flat_map(|found| found.assumptions.clone()));
         let subject = system(file, name, &store.env, request.hosts.cluster, request.given_nodes(), notes)?;
+        if let Some(ready) = store.ready_store()
+            && request.hosts.cluster == Cluster::Auto
+            && subject.placement().is_some_and(|hosts| hosts.is(Kind::Local))
+        {
+            ready.check_loopback("network namespaces are unavailable (see `assay manual clusters`)")?;
+        }
         if let Some((file, _)) = subject.system_file() {
             // The search has checked the software, but a round may have drawn another version.
             let is_installed = request.series.is_of_search
