@@ -31,6 +31,8 @@ pub(crate) struct Pairs<'a> {
     pub anomalies: Vec<Anomaly>,
     /// Why no further pair can follow.
     pub early_end: Option<String>,
+    /// Whether both systems have the same address.
+    pub is_one_server: bool,
     /// The number of runs that have a folder.
     folders: usize,
     /// The least time that a pair has needed beside its load.
@@ -48,6 +50,7 @@ impl<'a> Pairs<'a> {
             design: Design::Turns,
             anomalies: Vec::new(),
             early_end: None,
+            is_one_server: false,
             folders: 0,
             overhead: None,
             operations: 0,
@@ -200,6 +203,7 @@ impl<'a> Pairs<'a> {
         }
         // Two builds of one version describe themselves alike.
         if self.systems[0].name == self.systems[1].name {
+            self.is_one_server = self.session.first.is_running;
             self.systems[1].name.push_str(" (--vs)");
         }
         Ok(load_s)

@@ -86,11 +86,16 @@ fn curves(found: &Found) -> [Vec<f64>; 2] {
 /// A row below [`COLUMNS`] for each rate.
 fn rows(found: &Found) -> Vec<[String; COLUMNS.len()]> {
     let [p50, p99] = curves(found);
-    found.rates().iter().zip(p50).zip(p99).map(|((at, p50_ms), p99_ms)| cells(at, p50_ms, p99_ms)).collect()
+    let mut worst_ms = 0.0_f64;
+    let row = |((at, p50_ms), p99_ms): ((&AtRate<'_>, f64), f64)| {
+        // The curves pool a rate with lower ones, so the worst figure must cover those too.
+        worst_ms = worst_ms.max(at.spread(|probe| probe.response.p99_ms)[2]);
+        cells(at, [p50_ms, p99_ms, worst_ms])
+    };
+    found.rates().iter().zip(p50).zip(p99).map(row).collect()
 }
 
-fn cells(at: &AtRate<'_>, p50_ms: f64, p99_ms: f64) -> [String; COLUMNS.len()] {
-    let [.., worst_ms] = at.spread(|probe| probe.response.p99_ms);
+fn cells(at: &AtRate<'_>, [p50_ms, p99_ms, worst_ms]: [f64; 3]) -> [String; COLUMNS.len()] {
     let counts = [(at.kept(), "kept"), (at.broken(), "broken"), (at.invalid(), "INVALID")];
     let outcomes =
         counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}"));

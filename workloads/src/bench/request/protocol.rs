@@ -12,6 +12,10 @@ use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::PathBuf;
 
+/// The words before the colon in `--vs`.
+const KINDS: [&str; 10] =
+    ["url", "endpoints", "image", "compose-file", "env", "store", "system-file", "program", "etcd", "assay"];
+
 /// The flags that name one system behind the protocol.
 pub(crate) struct Subject {
     pub store: request::Store,
@@ -39,6 +43,36 @@ impl BenchArgs {
             running: Running { access: self.access.clone(), ..self.run.running.clone() },
             url: self.http.url.clone(),
         }
+    }
+
+    /// Lets `--vs` leave out the kind of its system, if that is a URL or a running store like the first one.
+    pub(crate) fn with_kind_of_second(&self) -> Result<BenchArgs, Failure> {
+        let mut args = self.clone();
+        let Some(text) = &self.vs else { return Ok(args) };
+        let first_word = text.split(':').next().unwrap_or_default();
+        let kind = if KINDS.contains(&first_word)
+            && (text.contains(':') || ["etcd", "assay"].contains(&first_word))
+        {
+            return Ok(args);
+        } else if self.http.url.is_some() {
+            "url"
+        } else if !self.run.running.endpoints.is_empty() && text.contains(':') {
+            "endpoints"
+        } else {
+            // The text may be a URL with a password.
+            return Err(Failure::Usage(format!(
+                "--vs: there is no store `{first_word}`; write store:NAME, system-file:FILE, program:FILE, compose-file:FILE, etcd, \
+                 etcd:FOLDER, assay or assay:PROGRAM, or change the first system with url:URL, endpoints:ADDRESSES, env:NAME=VALUE or \
+                 image:SERVICE=IMAGE"
+            )));
+        };
+        args.vs = Some(format!("{kind}:{text}"));
+        Ok(args)
+    }
+
+    /// Names `--vs` in a failure of the second system, which has got its address like a first one.
+    pub(crate) fn blame_second(&self, failure: Failure) -> Failure {
+        failure.map(|text| text.replace("--endpoints:", "--vs:"))
     }
 
     pub(crate) fn second_store(&self) -> Result<Option<request::Store>, Failure> {

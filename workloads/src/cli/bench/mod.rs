@@ -25,7 +25,7 @@ fn warn_if_not_optimised() {
 }
 
 pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
-    let args = &args.with_url_as_store()?.with_workload_of_file()?.in_effect()?;
+    let args = &args.with_kind_of_second()?.with_url_as_store()?.with_workload_of_file()?.in_effect()?;
     print_notes(&args.notes);
     if args.workload_name() == "list" {
         let lines = Workload::NAMES.map(|(name, what)| format!("{name:<20}{what}\n"));
@@ -41,7 +41,9 @@ pub(super) fn bench(args: &BenchArgs, program: &str) -> Result<u8, Failure> {
     // It may start this program again, in namespaces.
     let session = Session::new(args, program)?;
     if let Some(order) = &session.order {
-        return session.follow(order).map_err(|failure| args.http.blame(failure));
+        return session.follow(order).map_err(|failure| {
+            if order.is_second { args.blame_second(failure) } else { args.http.blame(failure) }
+        });
     }
     warn_if_not_optimised();
     match (&args.vs, &args.slo) {

@@ -72,6 +72,20 @@ fn invalid_arguments_are_refused_with_a_remedy() {
 }
 
 #[test]
+fn second_system_may_leave_out_the_kind_of_the_first() {
+    let second = |words: &str| {
+        let args = parse(&words.split(' ').collect::<Vec<_>>()).unwrap().with_kind_of_second();
+        args.map_or_else(|failure| failure.to_string(), |args| args.vs.unwrap())
+    };
+    assert_eq!(second("--url http://a.invalid --vs http://b.invalid"), "url:http://b.invalid");
+    assert_eq!(second("--endpoints a.invalid:1 --vs b.invalid:1"), "endpoints:b.invalid:1");
+    assert_eq!(second("--endpoints a.invalid:1 --vs etcd"), "etcd");
+    assert!(
+        second("--store redis --vs store").starts_with("--vs: there is no store `store`; write store:NAME")
+    );
+}
+
+#[test]
 fn every_required_objective_counts() {
     let required = |words: &[&str]| parse(words).unwrap().required().map(|slo| slo.to_string());
     assert_eq!(required(&["--require", "p99<10ms", "--require", "p50<1s"]).unwrap(), "p99<10ms,p50<1s");

@@ -104,6 +104,12 @@ impl Session<'_> {
                 if !self.is_stopped() {
                     compared.notes.extend(pairs.early_end.clone());
                 }
+                if pairs.is_one_server {
+                    compared.notes.push(
+                        "both systems have the same address, so the server was compared with itself"
+                            .to_owned(),
+                    );
+                }
                 return Ok(compared);
             }
             report::StatusLine::clear();
