@@ -197,6 +197,10 @@ impl Run {
         self.outcomes.values().flatten().copied().fold(Outcomes::default(), Outcomes::plus)
     }
 
+    pub fn has_only_errors(&self) -> bool {
+        self.total().ok == 0 && self.total().failed > 0
+    }
+
     /// The metric over the whole run; 0 if the run lacks it.
     pub fn value(&self, metric: Metric) -> f64 {
         Pool::of(metric, &self.intervals.iter().collect::<Vec<_>>()).value()

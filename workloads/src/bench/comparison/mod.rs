@@ -199,7 +199,7 @@ impl Compared {
         if obstacle.is_some() {
             figures.leave_timings_open();
         }
-        let sound = sides.map(|side| side.runs_where(|at| side.entries[at].is_sound()));
+        let sound = sides.map(|side| side.runs_where(|at| side.entries[at].can_show_regression()));
         let regressions = confirmed(&figures, sides, &sound, design, gate);
         Compared::new(sides, figures, &regressions, gate, obstacle, None)
     }
@@ -236,8 +236,9 @@ impl Compared {
     fn of_all_pairs(sides: [&System; 2], gate: &Gate, look: Look) -> Compared {
         let runs = sides.map(System::runs);
         let figures = Figures::new(&runs, look.design, gate);
-        let sound =
-            sides.map(|side| side.runs_where(|at| sides.iter().all(|side| side.entries[at].is_sound())));
+        let sound = sides.map(|side| {
+            side.runs_where(|at| sides.iter().all(|side| side.entries[at].can_show_regression()))
+        });
         let regressions = confirmed(&figures, sides, &sound, look.design, gate);
         let calm = Calm::of([&runs[0], &runs[1]]);
         let [others, disturbed] =

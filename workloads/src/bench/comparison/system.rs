@@ -83,6 +83,11 @@ impl Entry {
     pub(crate) fn is_sound(&self) -> bool {
         self.flaws.is_empty()
     }
+
+    /// A run without any success has no timings that a flaw could distort, and its errors are the store's.
+    pub(super) fn can_show_regression(&self) -> bool {
+        self.is_sound() || !self.is_spoilt && self.run.has_only_errors()
+    }
 }
 
 fn describe_flaw(dir: &Path, why: &str) -> String {

@@ -108,6 +108,14 @@ fn regression_counts_if_the_sound_runs_show_it_too() {
 }
 
 #[test]
+fn system_that_fails_every_request_is_a_regression() {
+    let [working, broken] = [bench(10_000, 1, 0), flawed(&bench(0, 0, 30))].map(|run| system(&[(&run, 3)]));
+    for new in [Compared::of_benches, in_turns] {
+        assert_eq!([status(new, &working, &broken), status(new, &broken, &working)], [1, 3]);
+    }
+}
+
+#[test]
 fn system_with_more_errors_is_never_better() {
     let before = system(&[(&bench(10_000, 1, 0), 5)]);
     for (failed, is_better) in [(0, true), (3, false)] {
