@@ -35,6 +35,8 @@ pub struct Options {
     pub model: Option<&'static str>,
     /// Whether the check of linearizability reports an anomaly for each key, and not only the first few.
     pub reports_each_key: bool,
+    /// Whether the check with a model's steps goes on after an anomaly, and counts all answers that the model refuses.
+    pub measures_harm: bool,
     /// Stops all checks soon after it is set.
     pub cancel: Cancel,
 }
@@ -51,6 +53,7 @@ impl Default for Options {
             shared_store: false,
             model: None,
             reports_each_key: false,
+            measures_harm: false,
             cancel: Cancel::default(),
         }
     }

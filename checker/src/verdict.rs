@@ -1,6 +1,6 @@
 //! The results of checks and their evidence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -250,6 +250,9 @@ pub struct Witness {
     /// For a plain register, what all answers of the key show.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub symptom: Option<Symptom>,
+    /// For a user's model, the rules that the history breaks.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub rules: BTreeSet<String>,
 }
 
 /// The count of acknowledged writes that no node has any more.

@@ -62,21 +62,21 @@ def check_order(document: list[Op]) -> Anomaly | None:
         values = sequence(op)
         for value in values:
             if value is not None and (value not in updates or op.precedes(updates[value])):
-                return Anomaly(f"{subject} changed to {value}, which no update had written.", op)
+                return Anomaly(f"{subject} changed to {value}, which no update had written.", op, affected=1)
             if value is not None and updates[value].outcome == "fail":
-                return Anomaly(f"{subject} changed to {value}, although that update failed.", updates[value], op)
+                return Anomaly(f"{subject} changed to {value}, although that update failed.", updates[value], op, affected=1)
         for at, new in enumerate(values[1:]):
             link = (op, values[at], new)
             for other in by_old.setdefault(values[at], link), by_new.setdefault(new, link):
                 if other[1:] != link[1:]:
                     text = f"{subject} has a lost, repeated or misplaced change: {claim(*other)}, but {claim(*link)}."
-                    return Anomaly(text, *dict.fromkeys([other[0], op]))
+                    return Anomaly(text, *dict.fromkeys([other[0], op]), affected=1)
     value, newest = None, None
     while value in by_old:
         op, _, value = by_old[value]
         if newest and updates[value].precedes(newest):
             text = f"{subject} changed to {value} after {newest.input['value']}, but the updates ran in the opposite order."
-            return Anomaly(text, *dict.fromkeys([updates[value], newest, op]))
+            return Anomaly(text, *dict.fromkeys([updates[value], newest, op]), affected=1)
         if not newest or newest.invoked < updates[value].invoked:
             newest = updates[value]
     return None
@@ -92,7 +92,8 @@ def check_loss(document: list[Op], end: Op | None) -> Anomaly | Unknown | None:
                 return Unknown(f"the stream of document {op.key} could not be read to its end after the load")
             text = f"Document {op.key} changed to {min(lost)}, but its stream ends without that change."
             text += f" The model waited {drain[0].input['tries_left']} s; the setting `patience` changes that."
-            return Anomaly(text, op, drain[-1])
+            changed = {value for other in document if not other.final for value in sequence(other)}
+            return Anomaly(text, op, drain[-1], affected=len(changed - kept))
     return None
 
 

@@ -54,14 +54,14 @@ def check_deliveries(history: list[Op], group: list[Op]) -> Anomaly | None:
         for message, epoch in deliveries(op):
             subject = f"Member {op.input['member']} got message {message}"
             if message not in published or op.precedes(published[message]):
-                return Anomaly(f"{subject}, which no client had published.", op)
+                return Anomaly(f"{subject}, which no client had published.", op, affected=1)
             if published[message].outcome == "fail":
-                return Anomaly(f"{subject}, whose publication failed.", published[message], op)
+                return Anomaly(f"{subject}, whose publication failed.", published[message], op, affected=1)
             if message in acknowledged and acknowledged[message].precedes(op):
-                return Anomaly(f"{subject} after its group had acknowledged it.", acknowledged[message], op)
+                return Anomaly(f"{subject} after its group had acknowledged it.", acknowledged[message], op, affected=1)
             owner = owners.setdefault((message, epoch), op)
             if owner.input["member"] != op.input["member"]:
-                return Anomaly(f"{subject} in epoch {epoch}, in which it belongs to member {owner.input['member']}.", owner, op)
+                return Anomaly(f"{subject} in epoch {epoch}, in which it belongs to member {owner.input['member']}.", owner, op, affected=1)
     return None
 
 
@@ -95,7 +95,7 @@ def check_loss(history: list[Op], group: list[Op], number: int) -> Anomaly | Unk
     if has_run_dry(drain) and (lost := {message: op for message, op in missing if op.precedes(drain[-1])}):
         text = f"Message {min(lost)} is lost: group {number} never acknowledged it, and its last member does not get it."
         text += f" The model waited {drain[0].input['tries_left']} s; the setting `patience` changes that."
-        return Anomaly(text, lost[min(lost)], drain[-1])
+        return Anomaly(text, lost[min(lost)], drain[-1], affected=len(lost))
     return Unknown(f"group {number} could not consume its messages after the load")
 
 

@@ -39,9 +39,9 @@ def check_grants(lease: list[Op], seen: set[str]) -> Anomaly | None:
     for old, new in handovers:
         token, newest = new.output["token"], newest if newest and newest.invoked > old.invoked else old
         if token == old.output["token"]:
-            return Anomaly(f"Lease {new.key} gave the token {token} to two holders.", old, new)
+            return Anomaly(f"Lease {new.key} gave the token {token} to two holders.", old, new, affected=1)
         if new.precedes(newest):
-            return Anomaly(f"The token of lease {new.key} went back from {token} to {newest.output['token']}.", new, newest)
+            return Anomaly(f"The token of lease {new.key} went back from {token} to {newest.output['token']}.", new, newest, affected=1)
 
     def end_ns(grant: Op) -> float:
         expiry_ns, drop = grant.invoked_ns + int(grant.input["ttl_ms"] * MIN_SHARE * 1e6), drops.get(grant.input["holder"])
@@ -56,7 +56,7 @@ def check_grants(lease: list[Op], seen: set[str]) -> Anomaly | None:
             assert new.completed_ns is not None
             lasted_ms = (new.completed_ns - old.invoked_ns) / 1e6
             if lasted_ms < ttl_ms * MIN_SHARE:
-                return Anomaly(f"Lease {new.key} got a second holder within {lasted_ms:.1f} ms of a grant for {ttl_ms} ms.", old, new)
+                return Anomaly(f"Lease {new.key} got a second holder within {lasted_ms:.1f} ms of a grant for {ttl_ms} ms.", old, new, affected=1)
     return None
 
 
@@ -71,7 +71,7 @@ def check_drops(lease: list[Op]) -> Anomaly | None:
             assert op.completed_ns is not None
             lasted_ms, ttl_ms = (op.completed_ns - grant.invoked_ns) / 1e6, grant.input["ttl_ms"]
             if lasted_ms < ttl_ms * MIN_SHARE:
-                return Anomaly(f"Lease {op.key} refused its holder's drop within {lasted_ms:.1f} ms of a grant for {ttl_ms} ms.", grant, op)
+                return Anomaly(f"Lease {op.key} refused its holder's drop within {lasted_ms:.1f} ms of a grant for {ttl_ms} ms.", grant, op, affected=1)
     return None
 
 
@@ -90,25 +90,25 @@ def check_writes(lease: list[Op], seen: set[str]) -> Anomaly | None:
         fence, write = fences[op], op
         if op.outcome != "ok":
             if fence and answered(op):
-                return Anomaly(f"Key {op.key} has lost its value {fence[0].input['value']}.", *dict.fromkeys(fence), op)
+                return Anomaly(f"Key {op.key} has lost its value {fence[0].input['value']}.", *dict.fromkeys(fence), op, affected=1)
             continue
         if op.f == "fenced_read":
             value = integer(op, "value")
             if value not in writes or op.precedes(writes[value]):
-                return Anomaly(f"Key {op.key} has the value {value}, which no holder had written.", op)
+                return Anomaly(f"Key {op.key} has the value {value}, which no holder had written.", op, affected=1)
             write = writes[value]
             if write.outcome == "fail":
-                return Anomaly(f"Key {op.key} has the value {value}, whose write was refused.", write, op)
+                return Anomaly(f"Key {op.key} has the value {value}, whose write was refused.", write, op, affected=1)
             # A write that began during the read had to pass a later fence.
             if write.invoked > op.invoked:
                 fence = fences[write]
         token = write.input["token"]
         if fence and write.precedes(fence[0]):
             text = f"Key {op.key} has its old value {write.input['value']} after the write of {fence[0].input['value']}."
-            return Anomaly(text, write, *dict.fromkeys(fence), op)
+            return Anomaly(text, write, *dict.fromkeys(fence), op, affected=1)
         if fence and token < fence[0].input["token"]:
             text = f"Key {op.key} accepted a write with the token {token} after one with {fence[0].input['token']}."
-            return Anomaly(text, *dict.fromkeys([*fence, write, op]))
+            return Anomaly(text, *dict.fromkeys([*fence, write, op]), affected=1)
         if not newest or (token, write.invoked) > (newest[0].input["token"], newest[0].invoked):
             newest = (write, op)
     return None
@@ -141,7 +141,7 @@ def check_versions(lease: list[Op]) -> Anomaly | None:
         earlier = bisect_left(starts, min(new.since, new.until))
         if earlier and (old := longest[earlier - 1]).until > new.since:
             text = f"Key {lease[0].key} had each of the values {old.value} and {new.value} after the other one, but each was written once."
-            return Anomaly(text, *dict.fromkeys([old.first, new.first, new.last, old.last]))
+            return Anomaly(text, *dict.fromkeys([old.first, new.first, new.last, old.last]), affected=1)
     return None
 
 

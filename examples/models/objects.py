@@ -117,7 +117,8 @@ class Objects(Model):
                 one.proofs.append((len(one.writes), op))
                 one.writes.append(op)
 
-        unread, broken = {op.key for op in history if not op.final}, set()
+        unread = {op.key for op in history if not op.final}
+        broken: dict[str | None, dict[str, Anomaly]] = defaultdict(dict)
         for op in history:
             # A deletion that finds no object has read it.
             if not self.is_read(op) and (op.f, op.error) != ("delete_object", "key_does_not_exist"):
@@ -125,9 +126,11 @@ class Objects(Model):
             for name, value in shown(op).items():
                 if op.final and op.f == "list_objects":
                     unread.discard(op.key)
-                if op.key not in broken and (anomaly := objects[op.key, name].check(op, name, value)):
-                    broken.add(op.key)
-                    yield anomaly
+                if anomaly := objects[op.key, name].check(op, name, value):
+                    broken[op.key].setdefault(name, anomaly)
+        for first, *others in (by_name.values() for by_name in broken.values()):
+            first.affected = 1 + len(others)
+            yield first
         if not broken and (difference := check_nodes(history)):
             yield difference
         if unread:

@@ -65,16 +65,16 @@ def check_order(table: list[Op]) -> Anomaly | None:
         for row in found:
             subject, insert = f"A select of table {op.key} returned row {row}", inserts.get(row)
             if not covers(op, row):
-                return Anomaly(f"{subject}, which is outside of its range.", op)
+                return Anomaly(f"{subject}, which is outside of its range.", op, affected=1)
             if insert is None or insert is op or op.precedes(insert):
-                return Anomaly(f"{subject}, which no transaction had inserted.", op)
+                return Anomaly(f"{subject}, which no transaction had inserted.", op, affected=1)
             if insert.outcome == "fail":
-                return Anomaly(f"{subject}, whose transaction failed.", insert, op)
+                return Anomaly(f"{subject}, whose transaction failed.", insert, op, affected=1)
             later[insert][op] = row
         if op.f == "select_insert":
             for row in rows(op, "again") ^ {row for row in committed(op) if covers(op, row)}:
                 change = "gained the phantom" if row in rows(op, "again") else "lacks"
-                return Anomaly(f"The second select of a transaction {change} row {row} of table {op.key}.", op)
+                return Anomaly(f"The second select of a transaction {change} row {row} of table {op.key}.", op, affected=1)
         # An insert without an answer or a reader has no successor, so it is in no cycle.
         later[op].update({other: row for row, other in inserts.items() if row not in found and other is not op and covers(op, row)})
     try:
@@ -85,7 +85,7 @@ def check_order(table: list[Op]) -> Anomaly | None:
             f"#{b.id} saw row {later[a][b]} of #{a.id}" if inserts[later[a][b]] is a else f"#{a.id} missed row {later[a][b]} of #{b.id}"
             for a, b in zip(cycle, cycle[1:] + cycle)
         ]
-        return Anomaly(f"Transactions on table {cycle[0].key} have no serial order: {', and '.join(reasons)}.", *cycle)
+        return Anomaly(f"Transactions on table {cycle[0].key} have no serial order: {', and '.join(reasons)}.", *cycle, affected=1)
     return None
 
 
@@ -99,7 +99,8 @@ def check_loss(table: list[Op], end: Op | None) -> Anomaly | Unknown | None:
                 return Unknown(f"table {op.key} could not be read in full after the load")
             text = f"Row {min(lost)} of table {op.key} was committed, but is missing at the end."
             text += f" The model waited {drain[0].input['tries_left']} s; the setting `patience` changes that."
-            return Anomaly(text, op, drain[-1])
+            inserted = {row for other in table if not other.final for row in committed(other)}
+            return Anomaly(text, op, drain[-1], affected=len(inserted - kept))
     return None
 
 

@@ -51,6 +51,11 @@ impl Difference {
         states.iter().filter_map(compare).min_by_key(size).unwrap_or_default()
     }
 
+    /// The number of missing elements, if the answer differs in nothing else.
+    pub(super) fn only_missing(&self) -> Option<usize> {
+        (self.surplus.is_empty() && !self.missing.is_empty()).then_some(self.missing.len())
+    }
+
     /// Returns whether a request has one of the elements as its argument, or as a field of that.
     pub(super) fn concerns(&self, write: &Operation) -> bool {
         if self.missing.is_empty() && self.surplus.is_empty() {

@@ -28,7 +28,6 @@ type Calls = Vec<Call<Class>>;
 
 struct Reduction<'s, 'a> {
     steps: &'s mut Steps<'a>,
-    budget: Budget,
     culprit: Call<Class>,
     starts: Vec<Start>,
     calls: Calls,
@@ -42,20 +41,13 @@ pub(super) fn explain(
     id: OpId,
     states: Vec<State>,
 ) -> Result<Anomaly, Failure> {
-    let culprit = all.iter().find(|call| call.id == id).expect("the search names one of its calls").clone();
-    let mut calls = cut(all, id);
-    calls.retain(|call| call.returned.is_some() || !steps.is_read_only(call.op));
-    let mut writes = calls.clone();
-    writes
-        .retain(|call| !steps.is_read_only(call.op) && call.returned.is_some_and(|at| at < culprit.invoked));
-    writes.shared_sort_by_key(|call| u64::MAX - call.returned.unwrap_or(0));
-    let starts = steps.initial.clone();
-    let mut reduction = Reduction { steps, budget: context.budget.part(TIME), culprit, starts, calls };
-    let age = reduction.age(&writes)?;
-    reduction.budget = context.budget.part(TIME);
+    let mut reduction = Reduction::new(steps, all, id);
+    let writes = reduction.earlier_writes();
+    let age = reduction.age(&writes, &context.budget.part(TIME))?;
+    let budget = context.budget.part(TIME);
     let kept = age.map(|age| age + 2).filter(|kept| *kept <= WRITES[1]).unwrap_or(WRITES[0]);
-    let earlier = reduction.drop_early_calls(&writes, kept)?;
-    let mut shown = reduction.needed_calls()?;
+    let earlier = reduction.drop_early_calls(&writes, kept, &budget)?;
+    let mut shown = reduction.needed_calls(&budget)?;
     let is_source = |call: &&Call<Class>| {
         shares_a_value(context.operation(call.id), context.operation(id))
             && shown.iter().all(|other| other.id != call.id)
@@ -120,6 +112,18 @@ pub(super) fn explain(
     Ok(Anomaly { kind: AnomalyKind::NotLinearizable, sentence, witness })
 }
 
+/// The number of finished writes since a refused answer was last possible. `None` if it never was, or if the time is over.
+pub(super) fn missed_writes(
+    steps: &mut Steps<'_>,
+    all: &[Call<Class>],
+    id: OpId,
+    budget: &Budget,
+) -> Result<Option<usize>, Failure> {
+    let mut reduction = Reduction::new(steps, all, id);
+    let writes = reduction.earlier_writes();
+    Ok(reduction.age(&writes, budget)?.map(|age| age + 1))
+}
+
 /// Whether the answer to `read` is the argument of `write`, or has one of its fields. Without that write, the value would look invented.
 fn shares_a_value(write: &Operation, read: &Operation) -> bool {
     let Some(found) = read.answer().map(|answer| answer.read()) else { return false };
@@ -130,10 +134,29 @@ fn shares_a_value(write: &Operation, read: &Operation) -> bool {
     }
 }
 
-impl Reduction<'_, '_> {
+impl<'s, 'a> Reduction<'s, 'a> {
+    fn new(steps: &'s mut Steps<'a>, all: &[Call<Class>], id: OpId) -> Reduction<'s, 'a> {
+        let culprit =
+            all.iter().find(|call| call.id == id).expect("the search names one of its calls").clone();
+        let mut calls = cut(all, id);
+        calls.retain(|call| call.returned.is_some() || !steps.is_read_only(call.op));
+        let starts = steps.initial.clone();
+        Reduction { steps, culprit, starts, calls }
+    }
+
+    /// The writes that had returned before the culprit began, from new to old.
+    fn earlier_writes(&self) -> Calls {
+        let mut writes = self.calls.clone();
+        writes.retain(|call| {
+            !self.steps.is_read_only(call.op) && call.returned.is_some_and(|at| at < self.culprit.invoked)
+        });
+        writes.shared_sort_by_key(|call| u64::MAX - call.returned.unwrap_or(0));
+        writes
+    }
+
     /// `None` if the time is over.
-    fn has_order(&mut self, calls: &[Call<Class>]) -> Result<Option<bool>, Failure> {
-        Ok(match self.steps.search(&self.starts, calls, WIDTH_FIRST, &self.budget)? {
+    fn has_order(&mut self, calls: &[Call<Class>], budget: &Budget) -> Result<Option<bool>, Failure> {
+        Ok(match self.steps.search(&self.starts, calls, WIDTH_FIRST, budget)? {
             Explored::Order(_) => Some(true),
             Explored::DeadEnd(..) => Some(false),
             Explored::Stopped(..) => None,
@@ -141,7 +164,7 @@ impl Reduction<'_, '_> {
     }
 
     /// For a read, finds the latest of the writes before whose return its answer was possible. They are sorted from new to old.
-    fn age(&mut self, writes: &[Call<Class>]) -> Result<Option<usize>, Failure> {
+    fn age(&mut self, writes: &[Call<Class>], budget: &Budget) -> Result<Option<usize>, Failure> {
         if !self.steps.is_read_only(self.culprit.op) {
             return Ok(None);
         }
@@ -152,7 +175,7 @@ impl Reduction<'_, '_> {
             // Most stale answers are only a little old.
             let middle = range.start + range.start.min(range.len() / 2);
             calls[at].invoked = writes[middle].returned.unwrap_or(0);
-            match self.has_order(&calls)? {
+            match self.has_order(&calls, budget)? {
                 Some(true) => range.end = middle,
                 Some(false) => range.start = middle + 1,
                 None => return Ok(None),
@@ -162,16 +185,19 @@ impl Reduction<'_, '_> {
     }
 
     /// Replaces the calls before the last `kept` writes, or before more if the proof needs them. Returns their number.
-    fn drop_early_calls(&mut self, writes: &[Call<Class>], mut kept: usize) -> Result<usize, Failure> {
+    fn drop_early_calls(
+        &mut self,
+        writes: &[Call<Class>],
+        mut kept: usize,
+        budget: &Budget,
+    ) -> Result<usize, Failure> {
         while kept < writes.len() {
             let border = writes[..kept].iter().map(|write| write.invoked).min().unwrap_or(0);
             let (mut early, late): (Calls, Calls) =
                 self.calls.iter().cloned().partition(|call| call.invoked < border);
             // A call across the border may take effect on either side, or never.
             early.iter_mut().for_each(|call| call.returned = call.returned.filter(|at| *at < border));
-            let Explored::Order(starts) =
-                self.steps.search(&self.starts, &early, usize::MAX, &self.budget)?
-            else {
+            let Explored::Order(starts) = self.steps.search(&self.starts, &early, usize::MAX, budget)? else {
                 break;
             };
             let count = early.len();
@@ -180,7 +206,7 @@ impl Reduction<'_, '_> {
                 call.returned.is_none() && !self.steps.is_read_only(call.op) && !is_used(call)
             });
             let calls = [&early[..], &late].concat();
-            if let Explored::DeadEnd(..) = self.steps.search(&starts, &calls, WIDTH_FIRST, &self.budget)? {
+            if let Explored::DeadEnd(..) = self.steps.search(&starts, &calls, WIDTH_FIRST, budget)? {
                 (self.starts, self.calls) = (starts, calls);
                 return Ok(count - early.len());
             }
@@ -190,36 +216,42 @@ impl Reduction<'_, '_> {
     }
 
     /// Removes needless reads. Returns the other calls, without the open writes that no answer needs.
-    fn needed_calls(&mut self) -> Result<Calls, Failure> {
+    fn needed_calls(&mut self, budget: &Budget) -> Result<Calls, Failure> {
         let mut others = self.calls.clone();
         others.retain(|call| call.id != self.culprit.id);
         let read_only = others.iter().filter(|call| self.steps.is_read_only(call.op));
         let reads = read_only.map(|call| call.id).collect::<Vec<_>>();
-        self.calls = self.without(self.calls.clone(), &reads, false)?;
+        self.calls = self.without(self.calls.clone(), &reads, false, budget)?;
         let open: Vec<OpId> =
             others.iter().filter(|call| call.returned.is_none()).map(|call| call.id).collect();
 
         let others = self.calls.iter().filter(|call| call.id != self.culprit.id).cloned().collect();
-        let mut needed = self.without(others, &open, true)?;
+        let mut needed = self.without(others, &open, true, budget)?;
         needed.push(self.culprit.clone());
         Ok(needed)
     }
 
     /// Removes as many of the sorted `ids` as it can without changing whether there is an order.
-    fn without(&mut self, calls: Calls, ids: &[OpId], has_order: bool) -> Result<Calls, Failure> {
-        if ids.is_empty() || self.budget.go_on().is_err() {
+    fn without(
+        &mut self,
+        calls: Calls,
+        ids: &[OpId],
+        has_order: bool,
+        budget: &Budget,
+    ) -> Result<Calls, Failure> {
+        if ids.is_empty() || budget.go_on().is_err() {
             return Ok(calls);
         }
         let fewer: Calls =
             calls.iter().filter(|call| ids.binary_search(&call.id).is_err()).cloned().collect();
-        if self.has_order(&fewer)? == Some(has_order) {
+        if self.has_order(&fewer, budget)? == Some(has_order) {
             return Ok(fewer);
         }
         if ids.len() == 1 {
             return Ok(calls);
         }
         let (first, second) = ids.split_at(ids.len() / 2);
-        let calls = self.without(calls, first, has_order)?;
-        self.without(calls, second, has_order)
+        let calls = self.without(calls, first, has_order, budget)?;
+        self.without(calls, second, has_order, budget)
     }
 }

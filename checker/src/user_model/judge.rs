@@ -4,6 +4,7 @@ use rustc_hash::FxHashSet;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::harm::AFFECTED;
 use super::session::{Failure, Session, encode, quoted};
 use super::shown::describe_operations;
 use crate::checks::{Context, REPORTED_MAX, ResultBuilder};
@@ -13,8 +14,7 @@ use crate::witness::{aside, witness};
 
 const REQUEST: &str = r#"{"type":"judge"}"#;
 const WITNESS_MAX: usize = 20;
-/// The count of the operations that the model's anomalies name, also those that are not reported. It is the extent of the harm.
-pub const ACCUSED: &str = "operations in anomalies";
+pub(super) const METHOD: &str = "the model";
 
 #[derive(Deserialize)]
 struct Judgement {
@@ -28,6 +28,17 @@ struct Judgement {
 struct Finding {
     text: String,
     operations: Option<Vec<u32>>,
+    /// The operations may be mere examples, so only this number tells the extent.
+    affected: Option<usize>,
+}
+
+impl Finding {
+    /// The first clause. The details follow it.
+    fn rule(&self) -> String {
+        let clause =
+            [": ", ". "].iter().fold(&*self.text, |text, end| text.split(end).next().unwrap_or(text));
+        quoted(clause.trim_end_matches('.'))
+    }
 }
 
 pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<CheckResult, Failure> {
@@ -41,10 +52,10 @@ pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<Check
     let mut verdict =
         unknown.iter().flatten().take(REPORTED_MAX).map(doubt).fold(Verdict::Valid, Verdict::merge);
     let anomalies = anomalies.unwrap_or_default();
-    if !anomalies.is_empty() {
-        let named: FxHashSet<&u32> =
-            anomalies.iter().flat_map(|finding| &finding.operations).flatten().collect();
-        builder.count(ACCUSED, named.len().max(anomalies.len()));
+    let affected: Option<Vec<usize>> =
+        anomalies.iter().map(|finding| Some(finding.affected?.max(1))).collect();
+    if let Some(sum) = affected.and_then(|each| each.into_iter().reduce(usize::saturating_add)) {
+        builder.count(AFFECTED, sum);
     }
     // Many breaches of one rule must not hide that of another.
     let mut rules = FxHashSet::default();
@@ -58,6 +69,7 @@ pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<Check
                 .failure(&format!("the model names the operation {id}, which does not exist"), REQUEST));
         }
         let mut witness = witness(context.history, &ids, &ids[..ids.len().min(1)], Vec::new());
+        witness.rules.insert(finding.rule());
         let numbers: Vec<u32> = witness.operations.iter().map(|operation| operation.id.0).collect();
         describe_operations(session, &mut witness.operations, &numbers)?;
         let when = ids.first().map(|id| aside(context.history, context.operation(*id))).unwrap_or_default();
@@ -66,7 +78,7 @@ pub(super) fn check(context: Context<'_>, session: &mut Session) -> Result<Check
             verdict.merge(Verdict::of(vec![Anomaly { kind: AnomalyKind::WrongAnswer, sentence, witness }]));
     }
     builder.count("operations", operations.len());
-    Ok(builder.end("the model", verdict))
+    Ok(builder.end(METHOD, verdict))
 }
 
 fn with_times(context: Context<'_>, operation: &Operation) -> String {

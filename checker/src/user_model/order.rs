@@ -6,10 +6,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::Duration;
 
+use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::explain::explain;
 use super::guess;
+use super::harm::{AFFECTED, Harm, MISSED_AT_END, Measurement};
 use super::session::{Failure, Session};
 use super::shown::plain;
 use super::steps::{Explored, Steps};
@@ -22,6 +24,7 @@ use crate::sort::SharedSort;
 use crate::verdict::{CheckResult, Progress, Verdict, Why};
 use crate::witness::{cut_at, fold_repeats, visible_at};
 
+pub(super) const METHOD: &str = "exact search with the model";
 /// Number of operations that pay for the start of another process.
 const OPERATIONS_PER_PROCESS: usize = 2000;
 /// A part that needs more time than this and 1 ms for each operation waits until the end, since others may show an anomaly at once.
@@ -107,11 +110,21 @@ pub(super) fn check(
         Ok::<_, Failure>(verdicts)
     })?;
     verdicts.shared_sort_by_key(|(number, _)| *number);
+    let valid: FxHashSet<usize> =
+        verdicts.iter().filter(|(_, verdict)| verdict.is_valid()).map(|(number, _)| *number).collect();
     let mut verdict = verdicts.into_iter().fold(Verdict::Valid, |all, (_, verdict)| all.merge(verdict));
     if let Verdict::Anomaly(anomalies) = &mut verdict {
         anomalies.shared_sort_by_key(visible_at);
         anomalies.truncate(REPORTED_MAX);
         fold_repeats(context.history, anomalies);
+        let suspects = parts.iter().enumerate().filter(|(number, _)| !valid.contains(number));
+        if context.options.measures_harm
+            && let Some(harm) = measure(context, suspects.map(|(_, part)| part), connect)
+        {
+            anomalies.iter_mut().for_each(|anomaly| anomaly.witness.rules.clone_from(&harm.rules));
+            builder.count(AFFECTED, harm.affected);
+            builder.count(MISSED_AT_END, harm.missed_at_end);
+        }
     }
     if verdict.is_valid() && refused.into_inner() == 0 && operations >= REFUSAL_WITHIN && !has_judge {
         let what =
@@ -121,7 +134,19 @@ pub(super) fn check(
     builder.count("operations", operations);
     builder.count("parts", parts.len());
     builder.count("steps", steps.into_inner());
-    Ok(builder.end("exact search with the model", verdict))
+    Ok(builder.end(METHOD, verdict))
+}
+
+/// `None` if the harm has no bound. A failure of the model leaves it unknown too, and the anomalies stand.
+fn measure<'a>(
+    context: Context<'_>,
+    mut parts: impl Iterator<Item = &'a Part>,
+    connect: &Connect<'_>,
+) -> Option<Harm> {
+    let mut measurement = Measurement::new(context, connect().ok()?);
+    let is_bounded =
+        parts.all(|part| measurement.add_part(&part.name.to_string(), &part.operations) == Ok(true));
+    is_bounded.then_some(measurement.harm)
 }
 
 /// Judges the answers of a part, or only those up to the position `until`.

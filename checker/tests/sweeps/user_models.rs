@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use checker::history::Operation;
 use checker::history::event::{Event, Header, What};
-use checker::user_model::{Channel, Failure, Session, check};
-use checker::{History, Options, Verdict};
+use checker::user_model::{AFFECTED, Channel, Failure, MISSED_AT_END, Session, check};
+use checker::{CheckReport, History, Options, Verdict};
 use rand::RngExt;
 use serde_json::{Value, json};
 
@@ -53,9 +53,13 @@ impl Channel for Sloppy {
     }
 }
 
-fn judged(history: &History) -> Verdict {
+fn checked(history: &History) -> CheckReport {
     let connect = || Session::open(Box::new(Sloppy(Vec::new())), Duration::MAX);
-    check(history, &Options { ok_min: 0, ..Options::default() }, &connect).verdict
+    check(history, &Options { ok_min: 0, measures_harm: true, ..Options::default() }, &connect)
+}
+
+fn judged(history: &History) -> Verdict {
+    checked(history).verdict
 }
 
 /// Each call has its function, argument or answer, start, and end.
@@ -130,4 +134,60 @@ fn witness_of_an_old_answer_has_its_source_and_the_first_missed_writes() {
     assert_eq!(ids, [9, 10, 11, 12, 13, 14, 18, 19, 20]);
     let missed = "#20 missed #10, #11, #12, #13, #14 and 5 more, which had returned before it began";
     assert!(anomaly.witness.because.iter().any(|line| line == missed), "{anomaly:?}");
+}
+
+#[test]
+fn harm_tells_a_stale_answer_from_a_loss_and_needs_an_explained_end() {
+    const OLD: &str = "old answer to get";
+    const IMPOSSIBLE: &str = "impossible answer to get";
+    for (answers, rules, counts) in [
+        (&[2, 3][..], &[OLD][..], [Some(2), Some(0)]),
+        (&[2, 2], &[OLD], [Some(3), Some(1)]),
+        (&[0], &[OLD], [Some(4), Some(3)]),
+        (&[2, 4, 3], &[IMPOSSIBLE, OLD], [Some(3), Some(0)]),
+        (&[2, 3, 4], &[], [None, None]),
+    ] {
+        let writes = [1, 2, 3].map(|value| ("set", value)).into_iter();
+        let calls = writes.chain(answers.iter().map(|value| ("get", *value))).zip(0..);
+        let calls: Vec<_> = calls.map(|((f, value), at)| (f, value, 10 * at, Some(10 * at + 1))).collect();
+        let result = checked(&history(&calls)).results.remove(0);
+        let found: Vec<&str> =
+            result.verdict.anomalies()[0].witness.rules.iter().map(String::as_str).collect();
+        assert_eq!(found, rules, "{answers:?}");
+        assert_eq!(
+            [AFFECTED, MISSED_AT_END].map(|name| result.counts.get(name).copied()),
+            counts,
+            "{answers:?}"
+        );
+    }
+}
+
+/// A model whose `judge` gives these anomalies.
+struct Objector(Value);
+
+impl Channel for Objector {
+    fn exchange(&mut self, _: &str, _: Duration) -> Result<String, Failure> {
+        Ok(json!({ "version": 1, "can": ["judge"], "anomalies": self.0 }).to_string())
+    }
+
+    fn log(&mut self) -> String {
+        String::new()
+    }
+}
+
+#[test]
+fn harm_of_a_judge_is_known_only_if_each_anomaly_counts_it() {
+    for (second, sum) in [(json!(2), Some(29)), (Value::Null, None)] {
+        let anomalies = json!([
+            { "text": "27 writes are missing: 4, 9", "operations": [0], "affected": 27 },
+            { "text": "Key 1 is wrong. It has 8.", "affected": second },
+        ]);
+        let connect = || Session::open(Box::new(Objector(anomalies.clone())), Duration::MAX);
+        let options = Options { ok_min: 0, ..Options::default() };
+        let result = check(&history(&[("set", 1, 0, Some(1))]), &options, &connect).results.remove(0);
+        let rules: Vec<&String> =
+            result.verdict.anomalies().iter().flat_map(|one| &one.witness.rules).collect();
+        assert_eq!(rules, ["27 writes are missing", "Key 1 is wrong"]);
+        assert_eq!(result.counts.get(AFFECTED).copied(), sum);
+    }
 }

@@ -43,6 +43,8 @@ func (op Operation[In, Out]) Precedes(other Operation[In, Out]) bool {
 type Anomaly struct {
 	Text       string   `json:"text"`
 	Operations []uint64 `json:"operations,omitempty"`
+	// Affected counts all that is wrong in this way, such as the lost writes. Without it, findings.toml cannot accept the anomaly.
+	Affected int `json:"affected,omitempty"`
 }
 
 // Run holds the inputs of a workload.

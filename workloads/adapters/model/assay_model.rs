@@ -49,6 +49,8 @@ impl Op {
 pub struct Anomaly {
     pub text: String,
     pub operations: Vec<u64>,
+    /// Counts all that is wrong in this way, such as the lost writes. Without it, `findings.toml` cannot accept the anomaly.
+    pub affected: Option<u64>,
 }
 
 #[derive(Default, Serialize)]

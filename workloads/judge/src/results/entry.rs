@@ -30,6 +30,9 @@ pub struct Proposal {
     /// Why entries that come close do not accept these anomalies, one sentence each.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub objections: BTreeSet<String>,
+    /// Whether a model's anomaly has no known extent. No entry accepts that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unbounded: bool,
 }
 
 impl fmt::Display for Acceptance {
@@ -40,6 +43,12 @@ impl fmt::Display for Acceptance {
 
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_unbounded {
+            return f.write_str(
+                "# No entry of findings.toml can accept this finding, since the model does not tell how much is wrong.\n\
+                 # State the guarantee in `judge` alone, and give each anomaly the number `affected`; see `assay manual accepted-findings`.",
+            );
+        }
         writeln!(
             f,
             "# To accept this finding, add these lines to findings.toml beside the system file; see `assay manual accepted-findings`."

@@ -231,6 +231,9 @@ pub struct Anomaly {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub symptom: Option<Symptom>,
+    /// For a user's model, the rules that the history breaks.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub rules: BTreeSet<String>,
     /// The guarantee and the observation that violates it, in one sentence.
     pub sentence: String,
     /// The witness (the operations that prove the anomaly) as text.

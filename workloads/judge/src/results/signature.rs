@@ -7,7 +7,7 @@ use super::run::{Anomaly, Check, ERASING, FaultResult, Results};
 use checker::Symptom;
 use checker::render::visible;
 use checker::sort::SharedSort;
-use checker::user_model::ACCUSED;
+use checker::user_model::{AFFECTED, METHODS, MISSED_AT_END};
 use checker::verdict::{LOST, PERHAPS_LATE};
 use cluster::faults::Fault;
 use serde::{Deserialize, Deserializer};
@@ -17,9 +17,6 @@ use std::fmt;
 
 /// The name of the check that runs during the load.
 pub const ONLINE: &str = "online";
-/// The check by a model's function `judge`. All its anomalies have one kind, so only their texts tell the broken rules apart.
-const OF_MODEL: &str = "judge";
-const WRONG_ANSWER: &str = "wrong-answer";
 /// These endings of a fault's name only choose its victim.
 const VICTIMS: [&str; 4] = ["-one", "-leader", "-follower", "-minority"];
 /// The beginning of the names of the faults that only choose the moments of another one.
@@ -44,12 +41,15 @@ pub struct Signature {
     pub lost: u64,
     /// The same for the recent writes that the final reads lack, and that later reads might have shown.
     pub late: u64,
-    /// The operations that the anomalies of a model concern, since a model tells no loss from another mistake. In an item, the most that
-    /// it accepts.
+    /// The operations that the anomalies of a model affect. In an item, the most that it accepts.
     pub operations: u64,
+    /// Whether a model has left that number unknown. Only the signatures of a run have it, so no item accepts them.
+    pub is_unbounded: bool,
+    /// The broken rules of a model, without their numbers. In an item, all that it accepts.
+    pub rules: BTreeSet<String>,
     /// The source file in which a node crashed.
     pub place: String,
-    /// The message of a crash, the name of an assertion or the rule of a model, without its numbers. An item may quote a part.
+    /// The message of a crash or the name of an assertion, without its numbers. An item may quote a part.
     pub logged: String,
     /// The faults around the witness, or else the last one before it. For an anomaly without a time, all faults of its run.
     pub faults: BTreeSet<String>,
@@ -74,6 +74,8 @@ struct Item {
     late: u64,
     #[serde(default)]
     operations: u64,
+    #[serde(default)]
+    rules: BTreeSet<String>,
     #[serde(default)]
     place: String,
     #[serde(default)]
@@ -101,6 +103,7 @@ impl From<Item> for Signature {
             lost,
             late,
             operations,
+            rules,
             place,
             logged,
             faults,
@@ -118,6 +121,8 @@ impl From<Item> for Signature {
             lost,
             late,
             operations,
+            is_unbounded: false,
+            rules,
             place,
             logged,
             faults,
@@ -187,18 +192,6 @@ fn without_numbers(message: &str) -> String {
         words.map(|word| if word.contains(|letter: char| letter.is_ascii_digit()) { "*" } else { word });
     let words: Vec<&str> = words.skip_while(|word| *word == "*").take(LOGGED_WORDS_MAX).collect();
     visible(&words.join(" ")).to_string()
-}
-
-/// The largest number of things in a sentence, as in `17 acknowledged writes` or `17 of 40`. A model may name only examples of them.
-fn largest_count(sentence: &str) -> u64 {
-    let words: Vec<&str> = sentence.split([' ', ',', ':', ';']).filter(|word| !word.is_empty()).collect();
-    let is_plural = |word: &&str| word.len() > 3 && word.trim_end_matches('.').ends_with('s');
-    let count_at = |at: usize| {
-        let next = &words[at + 1..words.len().min(at + 3)];
-        let is_part = matches!(next, ["of", whole] if whole.trim_end_matches('.').parse::<u64>().is_ok());
-        if is_part || next.iter().any(is_plural) { words[at].parse().ok() } else { None }
-    };
-    (0..words.len()).filter_map(count_at).max().unwrap_or(0)
 }
 
 impl Results {
@@ -285,7 +278,7 @@ fn lost_per_fault(check: &Check, faults: &[FaultResult], causes: &BTreeSet<Strin
 
 impl Signature {
     fn of(check: &Check, anomaly: &Anomaly, faults: &[FaultResult]) -> Signature {
-        let Anomaly { kind, symptom, sentence, text, span_s, activities, .. } = anomaly;
+        let Anomaly { kind, symptom, rules, sentence, text, span_s, activities, .. } = anomaly;
         let lost = is_loss(kind, *symptom).into();
         let mut own = Signature { anomaly: kind.clone(), symptom: *symptom, lost, ..Signature::default() };
         own.activities = activities.iter().cloned().collect();
@@ -294,13 +287,12 @@ impl Signature {
             own.place = place_of_crash(text).unwrap_or_default();
         } else if ["assertion", "disagreement"].contains(&&**kind) {
             own.logged = without_numbers(sentence.split('`').nth(1).unwrap_or_default());
-        } else if check.name == OF_MODEL {
-            // The values and the time follow the first clause.
-            let clause = [": ", ". ", " (at "]
-                .iter()
-                .fold(&**sentence, |text, end| text.split(end).next().unwrap_or(text));
-            own.logged = without_numbers(clause.trim_end_matches('.'));
-            own.operations = check.counts.get(ACCUSED).copied().unwrap_or(0).max(largest_count(sentence));
+        } else if METHODS.contains(&&*check.decided_by) {
+            let affected = check.counts.get(AFFECTED).copied();
+            own.rules = rules.iter().map(|rule| without_numbers(rule)).collect();
+            own.operations = affected.unwrap_or(0);
+            own.lost = check.counts.get(MISSED_AT_END).copied().unwrap_or(0);
+            own.is_unbounded = affected.is_none();
         }
         let [from_s, to_s] = span_s.unwrap_or([0.0, f64::INFINITY]);
         let begun = || faults.iter().filter(|fault| fault.is_proved() && fault.act_s() <= to_s);
@@ -327,10 +319,6 @@ impl Signature {
 
     /// Whether it names the failing code itself, which says more than its faults.
     fn has_message(&self) -> bool {
-        self.has_text() && self.anomaly != WRONG_ANSWER
-    }
-
-    fn has_text(&self) -> bool {
         !self.logged.trim().is_empty()
     }
 
@@ -365,12 +353,12 @@ impl Signature {
         lacks_symptom || self.has_mistake_of(other) || other.has_mistake_of(self)
     }
 
-    /// Whether `seen` is this mistake or a vaguer sign of it, and has cost no more writes.
+    /// Whether `seen` is this mistake or a vaguer sign of it, and has cost no more writes, and broken no other rule.
     pub fn has_harm_of(&self, seen: &Signature) -> bool {
-        let has_rule = self.anomaly != WRONG_ANSWER
-            || self.has_text() == seen.has_text() && seen.logged.contains(self.logged.trim());
         self.has_mistake_of(seen)
-            && has_rule
+            && seen.rules.is_subset(&self.rules)
+            && seen.rules.is_empty() == self.rules.is_empty()
+            && (self.is_unbounded || !seen.is_unbounded)
             && seen.lost <= self.lost
             && seen.late <= self.late.max(self.lost)
             && seen.operations <= self.operations.max(LOST_MIN)
@@ -436,6 +424,7 @@ impl Signature {
             lost: with_margin(self.lost),
             late: with_margin(self.late),
             operations: with_margin(self.operations),
+            is_unbounded: false,
             earlier: BTreeSet::new(),
             ..self.clone()
         }
@@ -457,7 +446,7 @@ impl Signature {
             (
                 item.harshness(),
                 item.settings.len() + item.activities.len(),
-                Reverse((item.symptom, item.lost, item.late, item.operations)),
+                Reverse((item.symptom, item.lost, item.late, item.rules.len(), item.operations)),
             )
         });
         let mut kept: Vec<Signature> = Vec::new();
@@ -506,6 +495,8 @@ impl fmt::Display for Signature {
             lost,
             late,
             operations,
+            is_unbounded: _,
+            rules,
             place,
             logged,
             faults,
@@ -529,9 +520,13 @@ impl fmt::Display for Signature {
                 write!(f, ", {key} = {}", quoted(text))?;
             }
         }
-        for (key, items) in
-            [("faults", faults), ("beside", beside), ("settings", settings), ("activities", activities)]
-        {
+        for (key, items) in [
+            ("rules", rules),
+            ("faults", faults),
+            ("beside", beside),
+            ("settings", settings),
+            ("activities", activities),
+        ] {
             if !items.is_empty() {
                 write!(f, ", {key} = [{}]", items.iter().map(quoted).collect::<Vec<_>>().join(", "))?;
             }

@@ -2,6 +2,7 @@ use crate::{Anomaly, Check, FaultResult, Results, Signature};
 use checker::Symptom::{
     self, LostWrite, MissedWrite, NoOrder, RefusedWrite, RepeatedWrite, StaleRead, UnwrittenValue,
 };
+use checker::user_model::{AFFECTED, METHODS, MISSED_AT_END};
 use serde_json::json;
 
 /// The faults begin in seconds 1, 3, 5 and so on, and each lasts for one second.
@@ -160,32 +161,43 @@ fn shrinking_does_not_trade_a_loss_for_a_stale_read() {
     );
 }
 
-/// An anomaly of a model's function `judge`, whose anomalies name so many operations.
-fn of_model(sentence: &str, named: u64) -> Signature {
-    let anomaly = Anomaly { kind: "wrong-answer".into(), sentence: sentence.into(), ..Anomaly::default() };
-    let mut results = run(vec![anomaly], "kill-one", &[(checker::user_model::ACCUSED, named)]);
-    results.checks[0].name = "judge".into();
+fn of_model(rules: &[&str], counts: &[(&str, u64)]) -> Signature {
+    let rules = rules.iter().map(ToString::to_string).collect();
+    let anomaly = Anomaly { kind: "not-linearizable".into(), rules, ..Anomaly::default() };
+    let mut results = run(vec![anomaly], "kill-one", counts);
+    results.checks[0].decided_by = METHODS[1].into();
     results.signatures().remove(0)
 }
 
 #[test]
-fn item_holds_the_rule_of_a_model() {
-    let item =
-        printed(&of_model("Key 7 has lost its value 12. It was written twice (at 2.5 s, n1 killed)", 2));
-    assert_eq!(item.logged, "Key * has lost its value *");
-    assert!(item.accepts(&of_model("Key 431 has lost its value 9 (at 8.1 s, no fault active)", 2)));
-    assert!(!item.accepts(&of_model("Key 7 has the value 12, which no holder had written.", 2)));
+fn item_of_a_model_accepts_only_its_rules() {
+    let seen = |rules| of_model(rules, &[(AFFECTED, 2)]);
+    let item = printed(&seen(&["Key 7 has lost its value 12", "old answer to get"]));
+    assert!(item.accepts(&seen(&["Key 431 has lost its value 9"])), "{item}");
+    assert!(!item.accepts(&seen(&["old answer to get", "old answer to list"])));
+    assert!(!item.accepts(&after_kill(StaleRead, &[])));
+    assert!(!printed(&after_kill(StaleRead, &[])).accepts(&seen(&["old answer to get"])));
 }
 
 #[test]
 fn item_of_a_model_accepts_no_larger_harm() {
-    let item = printed(&of_model("5 acknowledged writes are missing", 2));
-    assert_eq!(item.operations, 20);
-    for (count, named, is_accepted) in [(20, 2, true), (21, 2, false), (1, 21, false)] {
-        let seen = of_model(&format!("{count} acknowledged writes are missing"), named);
-        assert_eq!(item.accepts(&seen), is_accepted, "{count} {named}");
+    let seen =
+        |affected, lost| of_model(&["old answer to get"], &[(AFFECTED, affected), (MISSED_AT_END, lost)]);
+    let stale = printed(&seen(5, 0));
+    assert_eq!(
+        [seen(20, 0), seen(21, 0), seen(2, 1)].map(|other| stale.accepts(&other)),
+        [true, false, false]
+    );
+    let loss = printed(&seen(50, 1));
+    assert_eq!([seen(20, 10), seen(20, 11)].map(|other| loss.accepts(&other)), [true, false]);
+}
+
+#[test]
+fn no_item_accepts_a_harm_that_a_model_has_not_counted() {
+    for rules in [&[][..], &["writes are missing"]] {
+        let seen = of_model(rules, &[]);
+        assert!(!printed(&seen).may_explain(&seen), "{seen}");
     }
-    assert_eq!(of_model("the store lost 27 of 124.", 1).operations, 27);
 }
 
 #[test]

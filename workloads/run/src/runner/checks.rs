@@ -209,6 +209,7 @@ fn evidence(anomaly: &checker::Anomaly) -> Anomaly {
     Anomaly {
         kind: anomaly.kind.to_string(),
         symptom: anomaly.witness.symptom,
+        rules: anomaly.witness.rules.clone(),
         sentence: anomaly.sentence.clone(),
         text,
         drawing: None,

@@ -135,6 +135,7 @@ impl OwnFindings {
             cases: items.iter().map(Signature::to_string).collect(),
             resembles: open.iter().map(resembled).collect::<Option<_>>().unwrap_or_default(),
             objections: open.iter().filter_map(|seen| self.objection(seen)).collect(),
+            is_unbounded: open.iter().any(|seen| seen.is_unbounded),
         }
     }
 
@@ -297,6 +298,24 @@ mod tests {
         let text = results.proposal().unwrap().to_string();
         assert!(
             text.contains("\"a\" accepts no lost-write") && text.contains("\"lost-write\", lost = 100 }"),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn finding_of_unknown_extent_gets_the_reason_in_place_of_an_entry() {
+        let entry = "[[finding]]\nname = 'a'\nticket = 't'\naccepts = [{ anomaly = 'x', lost = 999, operations = 999 }]";
+        let mut results = Results::default();
+        results.add_check(Check {
+            verdict: Conclusion::Anomaly,
+            decided_by: checker::user_model::METHODS[0].into(),
+            anomalies: vec![Anomaly { kind: "x".into(), ..Anomaly::default() }],
+            ..Check::default()
+        });
+        OwnFindings::parse(Path::new(FILE), entry).unwrap().judge(Path::new("."), &mut results);
+        let text = results.proposal().unwrap().to_string();
+        assert!(
+            !results.is_accepted() && text.contains("`affected`") && !text.contains("accepts = "),
             "{text}"
         );
     }

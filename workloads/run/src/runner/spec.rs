@@ -61,6 +61,8 @@ pub struct RunSpec {
     pub ready_store: Option<&'static Entry>,
     /// What the store does not promise with its settings.
     pub caveats: Vec<external::Caveat>,
+    /// Whether the store is the user's system file. Only the findings of such a store can be accepted.
+    pub has_system_file: bool,
     /// The findings beside the user's system file, if there is one.
     pub own_findings: Option<OwnFindings>,
     /// Whether it accepts any. The run then goes on after an anomaly, and reports all that it can, since a later one may be another bug.

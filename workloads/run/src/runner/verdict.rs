@@ -14,7 +14,9 @@ pub(super) fn judge_run(spec: &RunSpec, observed: &Observations, cancel: &Cancel
     let time_limit = if observed.bench.is_some() { 2 * CHECK_LIMIT } else { CHECK_LIMIT };
     let options = Options {
         time_limit,
-        reports_each_key: spec.accepts_findings,
+        // A supervised run has not read `findings.toml`, so it must expect entries.
+        reports_each_key: spec.accepts_findings || spec.has_system_file && supervisor::is_supervised(),
+        measures_harm: spec.has_system_file && observed.bench.is_none(),
         cancel: cancel.clone(),
         ..Options::default()
     };

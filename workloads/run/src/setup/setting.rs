@@ -124,6 +124,7 @@ impl Setting {
             has_failover: tested.properties().file.is_none_or(external::SystemFile::has_failover),
             ready_store: request.store.ready_store(),
             caveats: tested.properties().file.map(external::SystemFile::caveats).unwrap_or_default(),
+            has_system_file: request.store.system_file.is_some(),
             own_findings,
             accepts_findings,
             replay: replay(request, tested, &pinned)?,

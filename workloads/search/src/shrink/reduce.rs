@@ -52,7 +52,8 @@ impl Reduced {
             let earlier = if self.are_faults_needed { &seen.earlier } else { &seen.faults };
             Signature { faults: &seen.faults | earlier, ..seen.to_item() }
         };
-        own.iter().chain(self.signs.iter().filter(is_alike)).map(item).collect()
+        let all = own.iter().chain(self.signs.iter().filter(is_alike));
+        all.filter(|seen| !seen.is_unbounded).map(item).collect()
     }
 }
 
