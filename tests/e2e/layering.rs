@@ -46,8 +46,13 @@ const FORBIDDEN: &[(&str, &[&str], &str)] = &[
         &["tokio", "tonic", "Instant::now", "SystemTime", "crate::state_machine"],
         "leases are told the time",
     ),
-    ("workloads/cluster/src/faults", &["proto::", "tonic", "etcd::", "System"], "faults know no store"),
-    ("workloads/cluster/src/testbed", &["proto::", "tonic", "etcd::", "System::"], "hosts know no store"),
+    ("workloads/cluster/src/faults", &["etcd::", "System"], "faults know no store"),
+    ("workloads/cluster/src/testbed", &["etcd::", "System::"], "hosts know no store"),
+    (
+        "workloads/evidence/src",
+        &["std::process", "std::net", "Instant", "SystemTime"],
+        "evidence is plain data",
+    ),
     (
         "workloads/judge/src",
         &["std::fs", "std::io", "std::process", "std::net", "tokio", "Instant", "println!"],

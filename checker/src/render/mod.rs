@@ -16,5 +16,5 @@ pub use describe::{answer, invocation, line, moment, request, response, who};
 pub(crate) use edge::{Dependency, Edge};
 pub(crate) use svg::is_cycle;
 pub use svg::svg;
-pub use text::{anomaly, report};
+pub use text::{UNDER_FAULT, anomaly, report};
 pub use visible::visible;

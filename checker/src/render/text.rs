@@ -11,6 +11,8 @@ use crate::verdict::{Anomaly, CheckReport, Verdict};
 
 /// Maximum number of operations printed for one witness.
 const LINES_MAX: usize = 24;
+/// Begins each line of a witness that describes a fault. Stored results have such lines too.
+pub const UNDER_FAULT: &str = "    under fault ";
 
 /// Formats a whole report: one line for each check, followed by its anomalies and the reasons for unknown results.
 pub fn report(report: &CheckReport) -> String {
@@ -91,7 +93,7 @@ pub fn anomaly(anomaly: &Anomaly) -> String {
         let _ = writeln!(text, "    possible then: {}", visible(state));
     }
     for fault in &witness.faults {
-        let _ = writeln!(text, "    under {}", visible(&fault_line(fault)));
+        let _ = writeln!(text, "{UNDER_FAULT}{}", visible(&fault_line(fault)));
     }
     text
 }
@@ -106,5 +108,5 @@ fn fault_line(fault: &Fault) -> String {
         (from, None) => format!(" from {} to the end", moment(from)),
         (from, Some(end)) => format!(" from {} to {}", moment(from), moment(end.t)),
     };
-    format!("fault {} `{}`{target}{when}", fault.number, fault.f)
+    format!("{} `{}`{target}{when}", fault.number, fault.f)
 }

@@ -6,7 +6,7 @@
 //! iptables, with the kernel's real TCP. [`local`] runs plain processes on loopback addresses, and needs no privileges.
 //! `assay-remote` has the other hosts. [`faults`] is the nemesis, which knows neither the hosts nor the store.
 //!
-//! A [`Cluster`] is a testbed whose store is a [`System`]: etcd or Assay's server. Only [`etcd`] knows their API.
+//! [`etcd`] lays out the hosts for a [`System`]: etcd or Assay's server.
 
 pub mod backoff;
 mod clock_bounds;
@@ -30,7 +30,7 @@ pub mod virtual_time;
 
 pub use clock_bounds::ClockBounds;
 pub use error::{ClusterError, Tool};
-pub use etcd::Cluster;
+pub use evidence::crash::Crash;
 pub use hosts::latency::Delays;
 pub use hosts::layout::lay_out;
 pub use hosts::{local, netns};
@@ -38,8 +38,7 @@ pub use lack::Lack;
 pub(crate) use links::Cuts;
 pub use links::{Block, Disturbance, Disturbed, Hindrance, Link, Probe};
 pub use linux::memory::MemoryLimit;
-pub use linux::process::last_words;
-pub use linux::process::{Crash, Ended, ProcessState};
+pub use linux::process::{Ended, ProcessState};
 pub use linux::relay;
 pub use linux::user::find_user;
 pub use spec::{Kind, Node, NodeIndex, Spec, Tuning};

@@ -1,6 +1,7 @@
 //! The configuration of a cluster.
 
 use super::System;
+use crate::ClusterError;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;
@@ -140,6 +141,17 @@ pub struct Spec {
 }
 
 impl Spec {
+    /// Checks the number of nodes.
+    ///
+    /// # Errors
+    /// If no cluster can have that many.
+    pub fn check_size(&self) -> Result<(), ClusterError> {
+        if (1..=Spec::NODES_MAX).contains(&self.nodes) {
+            return Ok(());
+        }
+        Err(ClusterError::Spec(format!("a cluster has 1 to {} nodes, not {}", Spec::NODES_MAX, self.nodes)))
+    }
+
     /// Maximum number of nodes, limited by the addresses of `netns`.
     pub const NODES_MAX: usize = 99;
 

@@ -1,6 +1,7 @@
 //! Explains the start of a store: what it waits for, and what the logs say if it fails.
 
-use crate::linux::process::{is_fatal, last_lines};
+use crate::linux::process::last_lines;
+use evidence::stack::is_fatal;
 use std::fmt;
 use std::pin::pin;
 use std::time::Duration;

@@ -166,7 +166,7 @@ impl System {
     }
 
     /// Like [`node_command`](Self::node_command), for a program whose version is known.
-    pub(crate) fn node_command_for(
+    pub fn node_command_for(
         &self,
         version: &str,
         node: &Node,

@@ -47,7 +47,7 @@ pub use model::Model;
 pub use model::ready_models;
 pub use nodes::placement::Placement;
 pub use program::Program;
-pub use protocol::complaint::{Complaint, ComplaintKind};
+pub use protocol::complaint::Complaint;
 pub use reader::Reader;
 pub use store::{Remarks, Store};
 pub use subject::Subject;
@@ -61,7 +61,6 @@ pub use system_file::template::{
 };
 pub use toml_file::SystemError;
 pub use toml_file::suggestion;
-pub use transport::journal::{Fate, Journaled, read_journal};
 pub use transport::loan::Loan;
 pub use transport::sdk_files::AssertionFile;
 pub use workload::Chosen;

@@ -3,12 +3,13 @@
 use crate::nodes::adapter::{Adapter, AdapterStart};
 use crate::nodes::scripts::Scripts;
 use crate::store::crash_text;
-use crate::{ComplaintKind, RunError, Store};
+use crate::{RunError, Store};
 use checker::sort::SharedSort;
 use cluster::backoff::Backoff;
 use cluster::starting::{self, Excerpt};
 use cluster::testbed::Port;
 use cluster::{ClusterError, Crash, Kind, Node, NodeIndex, ProcessState};
+use evidence::complaint::ComplaintKind;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -12,9 +12,7 @@ use crate::transport::journal::Journal;
 use crate::transport::network::Network;
 use crate::transport::sdk_files::{AssertionFile, SdkFiles};
 use crate::workload::Sender;
-use crate::{
-    Chosen, Complaint, ComplaintKind, Generator, Loan, Mix, Program, RunError, Subject, WorkloadName,
-};
+use crate::{Chosen, Complaint, Generator, Loan, Mix, Program, RunError, Subject, WorkloadName};
 use async_trait::async_trait;
 use checker::isolation::levels::STRONGEST;
 use cluster::faults::{Fault, Target};
@@ -22,6 +20,7 @@ use cluster::starting::Excerpt;
 use cluster::task::erased;
 use cluster::testbed::{Need, SPARES, Testbed};
 use cluster::{Crash, Node, NodeIndex};
+use evidence::complaint::ComplaintKind;
 use harness::{Clients, Driver, Job, Settings};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;

@@ -317,7 +317,7 @@ impl Subject {
         self.form.lack(need).or_else(|| match need {
             Need::Spares => {
                 let hosts = self.placement().and_then(Placement::site).and_then(|site| site.size());
-                Need::lack_of_spares(self.members, hosts)
+                Lack::of_spares(self.members, hosts)
             }
             _ => None,
         })

@@ -1,6 +1,6 @@
 //! What the end of an operation shows about its node.
 
-use crate::is_answer;
+use evidence::gap::is_answer;
 use generator::Completion;
 
 /// The kind of error of an operation that was drawn, but not sent. It is not in the history.

@@ -54,7 +54,15 @@ pub trait Driver: Send + Sync {
     async fn beside_load(&self, _recorders: &[Arc<Recorder>], _until: &Flag) {}
 
     /// Waits until the nodes agree, and returns what it observed.
-    async fn settle(&self, _limit: Duration) -> Result<Vec<What>, String> {
+    async fn settle(&self, _limit: Duration) -> Result<Vec<What>, Unsettled> {
         Ok(Vec::new())
     }
+}
+
+/// Why the nodes do not agree.
+#[derive(Debug)]
+pub struct Unsettled {
+    pub why: String,
+    /// The node whose log may show the cause.
+    pub node: Option<String>,
 }

@@ -1,16 +1,19 @@
 //! One phase of a run: some workloads at the same time, faults during their load, then healing and final reads.
 
-use crate::activity::{Exercised, Runner};
+use crate::activity::Runner;
 use crate::coverage::Coverage;
 use crate::open_loop::finished;
 use crate::ordered::Orders;
-use crate::scenario::{Played, Scenario, Stage};
-use crate::{Driver, Flag, Gap, GapKind, Job, Sent, Show, duration};
+use crate::scenario::{Scenario, Stage};
+use crate::{Driver, Flag, Gap, GapKind, Job, Sent, Show, Unsettled};
 use checker::history::event::What;
 use checker::history::recorder::{Record, Recorder};
 use cluster::faults::{self, Plan, Summary};
 use cluster::testbed::{BackupLoad, Client, Testbed};
 use cluster::{Crash, ProcessState};
+use evidence::activity::Exercised;
+use evidence::duration;
+use evidence::steps::Played;
 use futures_util::future::join_all;
 use parking_lot::Mutex as SyncMutex;
 use std::io;
@@ -237,9 +240,7 @@ impl Phase<'_> {
         for gap in outcome.gaps.iter_mut().filter(|gap| gap.is_outage) {
             // The waits have ended early then.
             gap.is_outage = !self.stop.is_cancelled() && self.jobs[0].waits().proved().is_none();
-            // The error of `Driver::settle` names its node only in words.
-            let mut words = gap.node.as_deref().unwrap_or(&gap.sentence).split([' ', ':', '"']);
-            let named = words.find_map(|word| testbed.nodes().iter().find(|node| node.name == word));
+            let named = testbed.nodes().iter().find(|node| gap.node.as_ref() == Some(&node.name));
             gap.log_tail = named.map(|node| testbed.log_tail(node.index)).unwrap_or_default();
         }
     }
@@ -571,7 +572,8 @@ impl Phase<'_> {
         let crash = async {
             loop {
                 if let Some(node) = self.crashed().await.first() {
-                    return Err(format!("{node} has ended by itself"));
+                    let why = format!("{node} has ended by itself");
+                    return Err(Unsettled { why, node: Some((*node).to_owned()) });
                 }
                 sleep(CRASH_POLL).await;
             }
@@ -582,7 +584,7 @@ impl Phase<'_> {
             loop {
                 match self.driver.settle(limit).await {
                     // Each try has taken the usual limit.
-                    Err(lack) if waits.for_service && wait.goes_on(&lack, true).await => {}
+                    Err(lack) if waits.for_service && wait.goes_on(&lack.why, true).await => {}
                     settled => return settled,
                 }
             }
@@ -596,9 +598,9 @@ impl Phase<'_> {
             Ok(observed) => {
                 observed.into_iter().try_for_each(|what| self.recorders().record(what)).map(|()| true)
             }
-            Err(missing) => {
-                let sentence = format!("the members did not come to agree after healing: {missing}");
-                outcome.gaps.push(Gap::new(GapKind::NotSettled, sentence).outage_if(true, None));
+            Err(Unsettled { why, node }) => {
+                let sentence = format!("the members did not come to agree after healing: {why}");
+                outcome.gaps.push(Gap::new(GapKind::NotSettled, sentence).outage_if(true, node.as_deref()));
                 Ok(false)
             }
         }

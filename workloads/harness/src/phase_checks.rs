@@ -4,11 +4,12 @@ use crate::activity::{Progress, Recovery, Runner, Surroundings, is_restart};
 use crate::ordered::Orders;
 use crate::phase::{Phase, PhaseResult};
 use crate::scenario::command;
-use crate::{Completion, Gap, GapKind, duration};
+use crate::{Completion, Gap, GapKind};
 use cluster::NodeIndex;
 use cluster::faults::ordered::{Aim, Nemesis, Order};
 use cluster::faults::{Fault, FaultSet, Planned};
 use cluster::testbed::Testbed;
+use evidence::duration;
 use std::sync::Arc;
 use std::time::Duration;
 

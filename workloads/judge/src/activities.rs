@@ -3,7 +3,7 @@
 use super::findings::Findings;
 use super::{Anomaly, Case, Check, Conclusion};
 use crate::words::counted;
-use harness::activity::{Attempt, Change, Difference, Occasion, Tally};
+use evidence::activity::{Attempt, Change, Difference, Occasion, Tally};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 

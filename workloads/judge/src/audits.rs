@@ -2,7 +2,7 @@
 
 use super::findings::{Findings, Rank};
 use super::{Case, DoubtKind, Fact};
-use harness::GapKind;
+use evidence::gap::GapKind;
 
 pub(super) fn first_was_served(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
     for (phase, gap) in observed.gaps().filter(|(_, gap)| gap.kind == GapKind::NotServed) {

@@ -5,7 +5,7 @@ use super::{Case, Checked, FaultResult, early_timeout};
 use crate::words::cut;
 use checker::history::{Operation, Outcome};
 use checker::{AnomalyKind, History};
-use cluster::faults::{Family, Fault, Target};
+use evidence::faults::{Family, Fault, Target};
 use std::collections::BTreeSet;
 
 /// The families whose faults end a server and start it again.

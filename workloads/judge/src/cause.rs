@@ -5,7 +5,7 @@ use super::{Case, Conclusion, DoubtKind, FaultResult};
 use crate::words::cut;
 use checker::history::event::OpError;
 use checker::history::{History, Operation, Outcome};
-use harness::duration;
+use evidence::duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -88,7 +88,7 @@ fn start_s(operation: &Operation) -> f64 {
 pub(super) fn lack_of_service(operation: &Operation) -> Option<&OpError> {
     match &operation.outcome {
         Outcome::Fail { error, .. } | Outcome::Info { error: Some(error), .. } => {
-            (!harness::is_answer(&error.kind)).then_some(error)
+            (!evidence::gap::is_answer(&error.kind)).then_some(error)
         }
         Outcome::Ok { .. } | Outcome::Info { error: None, .. } => None,
     }

@@ -5,9 +5,9 @@ use super::{Anomaly, Case, Check, Conclusion, DoubtKind, FaultOutcome, Observati
 use crate::results::MEMBERS;
 use crate::words::cut;
 use checker::sort::SharedSort;
-use cluster::Crash;
-use cluster::faults::{Family, Fault, FaultSet};
-use harness::{Gap, GapKind};
+use evidence::crash::Crash;
+use evidence::faults::{Family, Fault, FaultSet};
+use evidence::gap::{Gap, GapKind};
 
 /// Maximum length of the quoted reason of a crash. etcd writes its whole stack trace into the same line.
 const REASON_CHARS: usize = 300;
@@ -118,7 +118,7 @@ fn no_recovery(gaps: &[Gap]) -> Option<Anomaly> {
     let is_excuse =
         |gap: &Gap| matches!(gap.kind, GapKind::NotServed | GapKind::NotHealed | GapKind::Harness);
     let gap = gaps.iter().find(|gap| gap.is_outage).filter(|_| !gaps.iter().any(is_excuse))?;
-    let log = match cut(&cluster::last_words(&gap.log_tail), REASON_CHARS) {
+    let log = match cut(&evidence::stack::last_words(&gap.log_tail), REASON_CHARS) {
         words if words.is_empty() => words,
         words => format!("; its log ends: {words}"),
     };

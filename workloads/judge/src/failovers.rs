@@ -2,7 +2,7 @@
 
 use super::findings::Findings;
 use super::{Case, Conclusion, Fact, FaultOutcome};
-use cluster::faults::{Family, Takeover};
+use evidence::faults::{Family, Takeover};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 use super::findings::{Findings, Rank};
 use super::{Case, Conclusion, DoubtKind, Fate, FaultOutcome, FaultResult, Terms};
 use checker::sort::SharedSort;
-use cluster::faults::{Family, Fault, FaultSet};
-use harness::{Gap, GapKind};
+use evidence::faults::{Family, Fault, FaultSet};
+use evidence::gap::{Gap, GapKind};
 
 /// Workloads that a store should serve without any message between its nodes.
 const UNCOORDINATED: [&str; 2] = ["echo", "unique-ids"];

@@ -2,7 +2,7 @@
 
 use super::findings::{Findings, Rank};
 use super::{Case, DoubtKind, Incident, Part};
-use harness::GapKind;
+use evidence::gap::GapKind;
 
 pub(super) const CHECKER_FAILED: &str = "the checker failed; its message is on stderr";
 

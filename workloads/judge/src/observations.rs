@@ -2,12 +2,12 @@
 //! verdict again.
 
 use super::{Availability, Check, FaultResult, WorkloadResult};
-use cluster::Crash;
-use cluster::faults::{Family, Fault, FaultSet, Reach, Takeover};
-use external::ComplaintKind;
-use harness::Gap;
-use harness::activity::Exercised;
-use harness::scenario::Played;
+use evidence::activity::Exercised;
+use evidence::complaint::ComplaintKind;
+use evidence::crash::Crash;
+use evidence::faults::{Family, Fault, FaultSet, Reach, Takeover};
+use evidence::gap::Gap;
+use evidence::steps::Played;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;

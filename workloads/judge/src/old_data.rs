@@ -52,7 +52,7 @@ fn old_holder(operations: &[Operation]) -> Option<String> {
         let count = refusals.entry(acquire.key.as_deref()?).or_insert(Some(0));
         *count = match &acquire.outcome {
             Outcome::Fail { error, .. } => {
-                count.map(|count| count + usize::from(harness::is_answer(&error.kind)))
+                count.map(|count| count + usize::from(evidence::gap::is_answer(&error.kind)))
             }
             Outcome::Ok { .. } | Outcome::Info { .. } => None,
         };

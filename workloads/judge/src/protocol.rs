@@ -3,8 +3,8 @@
 use super::findings::{Findings, Rank};
 use super::{Answers, Breach, Case, DoubtKind, Fact, Observations};
 use checker::sort::SharedSort;
-use external::ComplaintKind;
-use harness::duration;
+use evidence::complaint::ComplaintKind;
+use evidence::duration;
 
 /// With a greater share of late answers, the run has seen hardly any service.
 const LATE_SHARE_MAX: f64 = 0.75;

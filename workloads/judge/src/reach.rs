@@ -5,7 +5,7 @@ use super::{Check, ERASING, FaultResult, Observations, WorkloadResult, recorded_
 use checker::History;
 use checker::history::{Operation, writes};
 use checker::verdict::LOST;
-use cluster::faults::{DiskTrouble, Fault, PowerLoss, Reach};
+use evidence::faults::{DiskTrouble, Fault, PowerLoss, Reach};
 use std::ops::Range;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use super::findings::Findings;
 use super::{Anomaly, Case, Check, Conclusion, FaultResult};
-use harness::scenario::Played;
+use evidence::steps::Played;
 use std::collections::BTreeMap;
 
 pub const CHECK: &str = "scenario";

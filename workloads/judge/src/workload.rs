@@ -2,7 +2,9 @@
 
 use super::findings::Findings;
 use super::{Anomaly, Check, Checked, Conclusion, Counts, Part, WorkloadResult};
-use etcd::scenario::WorkloadName;
+
+/// The only workload whose transactions may put a key that they have deleted.
+const REWRITING: &str = "kv";
 
 /// The check during the load cannot improve the verdict of the complete check.
 pub(super) fn online_check_counts(Checked { part, workload, .. }: &mut Checked<'_>, findings: &mut Findings) {
@@ -51,7 +53,7 @@ pub(super) fn rewrites_are_distrusted(
     Checked { observed, workload, .. }: &mut Checked<'_>,
     _: &mut Findings,
 ) {
-    if !observed.terms.store.has_txn_rewrites || workload.name != WorkloadName::Kv.name() {
+    if !observed.terms.store.has_txn_rewrites || workload.name != REWRITING {
         return;
     }
     for check in &mut workload.checks {

@@ -9,13 +9,14 @@ use super::files::{Journal, write_results};
 use super::interval::{EVENT, Interval, Tally};
 use super::mix::{Kind, Workload};
 use super::objective::{Extent, Lookout};
-use super::outage::Timeline;
 use super::part::{Part, PartResults};
 use super::preload::{PreloadError, preload};
 use super::resources::{MachineUse, MonitoredServer, Sampler, Usage};
 use super::summary::{ADAPTER_CLIENT, BenchResults, Collected, Machine, Row};
 use super::watchers::Watchers;
 use super::{store_drive, tasks};
+use crate::outage::timeline_of;
+use evidence::timeline::Timeline;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -196,7 +197,7 @@ impl Bench {
             served.chunks(rows_per_s).map(|second| second.iter().sum::<u64>() as f64 / second.len() as f64);
         let mut counts: Vec<f64> = means.filter(|mean| *mean > 0.0).collect();
         counts.sort_unstable_by(f64::total_cmp);
-        Timeline::of_rows(measured(), |row| match &self.plan.load {
+        timeline_of(measured(), |row| match &self.plan.load {
             Load::Open { shape, .. } => shape.count_at(row.t_s + row.length_s) - shape.count_at(row.t_s),
             Load::Closed { .. } => counts.get(counts.len() / 2).copied().unwrap_or_default(),
         })

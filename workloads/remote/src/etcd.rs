@@ -1,33 +1,31 @@
-//! Starts a cluster of etcd or of Assay's server on any hosts.
+//! The hosts of any kind for a cluster of etcd or of Assay's server.
 
 use crate::agents::{Order, Site, lay_out};
 use crate::compose::Fleet;
 use cluster::etcd::{CLIENT_PORT, PEER_PORT, url, version_of};
 use cluster::hosts::layout::make_folder;
 use cluster::testbed::Layout;
-use cluster::{Cluster, ClusterError, Kind, NodeIndex, SERVER_ARGV0, Spec, System};
+use cluster::{ClusterError, Kind, NodeIndex, SERVER_ARGV0, Spec, System};
 use std::sync::Arc;
 
-/// Starts a cluster on the hosts of a site, or else on those of [`Spec::kind`]. With a site, that must be [`Kind::Local`].
-/// The nodes run the program of `first` until a fault upgrades them.
+/// Returns the hosts of a site, or else those of [`Spec::kind`], and the version that the program of `first` reports there. With a
+/// site, that kind must be [`Kind::Local`].
 ///
 /// # Errors
-/// As [`Cluster::start`].
-pub async fn start_cluster(
+/// If the hosts cannot be made or reached.
+pub async fn lay_out_etcd(
     site: Option<&dyn Site>,
-    spec: Spec,
-    first: System,
-) -> Result<Cluster, ClusterError> {
+    spec: &Spec,
+    first: &System,
+) -> Result<(Layout, String), ClusterError> {
     spec.check_size()?;
-    let (layout, version) = match (site, spec.kind) {
-        (Some(site), _) => on_site(site, &spec, &first).await?,
-        (None, Kind::Compose) => in_containers(&spec, &first).await?,
-        (None, Kind::Netns | Kind::Local) => return Cluster::start_from(spec, first).await,
-    };
-    Cluster::start_on(layout, spec, first, version).await
+    match (site, spec.kind) {
+        (Some(site), _) => on_site(site, spec, first).await,
+        (None, Kind::Compose) => in_containers(spec, first).await,
+        (None, Kind::Netns | Kind::Local) => cluster::etcd::lay_out(spec, first).await,
+    }
 }
 
-/// Returns the hosts, and the version that the program of `first` reports there.
 async fn in_containers(spec: &Spec, first: &System) -> Result<(Layout, String), ClusterError> {
     make_folder(&spec.dir)?;
     let (fleet, addresses) = Fleet::muster(spec.nodes).await?;
@@ -37,7 +35,6 @@ async fn in_containers(spec: &Spec, first: &System) -> Result<(Layout, String), 
     Ok((Layout::new(Arc::new(fleet), nodes, servers), version))
 }
 
-/// The same on the hosts of a site.
 async fn on_site(site: &dyn Site, spec: &Spec, first: &System) -> Result<(Layout, String), ClusterError> {
     let version = version_of(first).await?;
     let own = std::env::current_exe().ok();

@@ -16,5 +16,5 @@ pub use agents::{
     Agent, Folder, Leftover, Login, Network, Order, Powers, RemoteError, Seat, Shell, Site, SshHosts,
     lay_out, serve, wait_for_agent,
 };
-pub use etcd::start_cluster;
+pub use etcd::lay_out_etcd;
 pub use leftovers::sweep_this_machine;

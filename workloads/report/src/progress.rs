@@ -5,7 +5,7 @@ use checker::history::event::What;
 use checker::history::recorder::{Record, Recorder};
 use checker::render::visible;
 use cluster::starting;
-use etcd::Completion;
+use generator::Completion;
 use judge::Counts;
 use parking_lot::Mutex;
 use serde_json::Value;

@@ -45,7 +45,7 @@ impl Screen {
             let is_near = (first..first + WITNESS_LINES_MAX).contains(&at);
             // The story has the faults too, in their order with the other events.
             let priority =
-                if line.trim_start().starts_with("under fault ") { Priority::Low } else { Priority::High };
+                if line.starts_with(checker::render::UNDER_FAULT) { Priority::Low } else { Priority::High };
             self.0.push((if is_near { priority } else { Priority::Verbose }, format!("  {line}")));
         }
         let rest = witness.lines().skip(first + WITNESS_LINES_MAX).count();
@@ -91,7 +91,7 @@ impl Screen {
 
 /// The number of the line of a log with which the message of its crash begins.
 fn message_line(log: &str) -> usize {
-    let message = cluster::last_words(log);
+    let message = evidence::stack::last_words(log);
     let lines: Vec<&str> = log.lines().map(str::trim).collect();
     lines.iter().rposition(|line| !line.is_empty() && message.starts_with(line)).unwrap_or(lines.len())
 }

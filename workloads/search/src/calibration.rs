@@ -5,7 +5,7 @@ use super::election::between;
 use crate::episodes::Episode;
 use cluster::faults::Fault;
 use cluster::testbed::gate::Point;
-use external::Journaled;
+use evidence::journal::Journaled;
 use harness::scenario::{Await, Break, Request, Step};
 use run::setup::rounds::Space;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 use super::attempts::Failed;
 use super::growth::{Growth, Step};
 use super::required::Counts;
-use harness::scenario::SOME_SKIPPED;
+use evidence::steps::SOME_SKIPPED;
 use judge::{Fact, Results};
 use report::figures;
 use run::runner::ASSERTIONS;

@@ -1,6 +1,6 @@
 //! Learns from the messages of its first runs how the nodes of a program choose a leader.
 
-use external::{Fate, Journaled};
+use evidence::journal::{Fate, Journaled};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! How far a run has played each episode of its drawn steps.
 
 use super::episodes::episodes_of_lines;
-use harness::scenario::{Executed, Reach, SeenEvent};
+use evidence::steps::{Executed, Reach, SeenEvent};
 use judge::Results;
 use run::folder::RunFolder;
 use run::request::Request;

@@ -62,7 +62,7 @@ impl Events {
     pub fn add_run(&mut self, run: &Path) {
         let nodes = RunFolder::at(run).results().map(|results| results.nodes).unwrap_or_default();
         let is_node = |name: &String| nodes.iter().any(|node| node.name == *name);
-        let (journal, _) = external::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
+        let (journal, _) = evidence::journal::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
         for entry in journal.iter().filter(|entry| is_node(&entry.from) && is_node(&entry.to)) {
             let Value::Object(mut body) = entry.message["body"].clone() else { continue };
             let Some(Value::String(name)) = body.remove("type") else { continue };

@@ -3,7 +3,7 @@
 use super::calibration::{self, Cause, Causes};
 use super::election::{Election, Reign, senders};
 use super::wrapper_type;
-use external::Journaled;
+use evidence::journal::Journaled;
 use judge::Results;
 use report::figures;
 use std::collections::BTreeSet;
@@ -37,7 +37,8 @@ impl MessageProfile {
 
     /// Adds the types of a run. Returns its messages, and the names of its nodes. The first run with messages must have no faults.
     pub(super) fn read_traffic(&mut self, run: &Path, results: &Results) -> (Vec<Journaled>, Vec<String>) {
-        let (mut journal, _) = external::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
+        let (mut journal, _) =
+            evidence::journal::read_journal(&run.join("nodes"), |_| true).unwrap_or_default();
         let nodes: Vec<String> = results.nodes.iter().map(|node| node.name.clone()).collect();
         if self.message_types.is_empty() {
             self.wrapper = wrapper_type::find(&journal, &nodes);

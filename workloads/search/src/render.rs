@@ -12,7 +12,7 @@ use super::required::Counts;
 use super::shrink::scenario_name;
 use super::untested::{self, Untested};
 use checker::render::visible;
-use harness::duration;
+use evidence::duration;
 use judge::words::counted;
 use judge::words::cut;
 use judge::{Acceptance, Anomaly, Check, Conclusion, Results, UNTESTED};

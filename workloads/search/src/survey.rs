@@ -14,7 +14,7 @@ use crate::episode_run::EpisodeRun;
 use crate::episodes::set_episodes;
 use checker::sort::SharedSort;
 use cluster::faults::Family;
-use harness::duration;
+use evidence::duration;
 use judge::{Conclusion, DoubtKind, Results};
 use report::{figures, parse_time};
 use run::failure::Failure;

@@ -2,7 +2,7 @@
 
 use crate::episode_run::EpisodeRun;
 use checker::sort::SharedSort;
-use harness::scenario::Reach;
+use evidence::steps::Reach;
 use judge::{Conclusion, FaultResult};
 use run::request::Request;
 use run::runner::may_be_secret;

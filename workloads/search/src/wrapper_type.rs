@@ -3,7 +3,7 @@
 
 use super::election::between;
 use cluster::testbed::gate::inner_type;
-use external::Journaled;
+use evidence::journal::Journaled;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The type that wraps the others in a run without faults. A request of a protocol may carry a typed command too, but has a reply of

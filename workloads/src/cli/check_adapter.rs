@@ -49,7 +49,7 @@ pub(super) struct CheckAdapterArgs {
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     workload: Vec<WorkloadName>,
     /// Longest wait for an answer, and so the length of a silence. It should exceed the adapter's own timeouts.
-    #[arg(long, value_name = "DURATION", default_value = "25s", value_parser = harness::duration::parse)]
+    #[arg(long, value_name = "DURATION", default_value = "25s", value_parser = evidence::duration::parse)]
     deadline: Duration,
     /// Folder for the logs [default: a new one in assay-results/check-adapter].
     #[arg(long, value_name = "DIR")]

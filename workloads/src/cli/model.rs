@@ -3,7 +3,7 @@
 use super::interrupt;
 use super::validate::validate;
 use crate::usage::{cpu_s, memory_mib};
-use harness::duration;
+use evidence::duration;
 use model::raft::{
     Bounds, Counterexample, End, Explored, Named, Progress, RaftModel, Replayed, Report, Script, Search,
     Walks, shrink,

@@ -2,7 +2,7 @@
 
 use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
 use checker::sort::SharedSort;
-use harness::duration;
+use evidence::duration;
 use run::failure::{ANOMALY, Failure};
 use run::output::print;
 use std::path::PathBuf;

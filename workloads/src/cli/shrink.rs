@@ -1,7 +1,7 @@
 //! `assay shrink`: reduces a failing run to the parts that are needed for the failure.
 
 use super::interrupt;
-use harness::duration;
+use evidence::duration;
 use judge::{Conclusion, Results};
 use report::shell::quote;
 use report::{Priority, Screen};

@@ -9,7 +9,7 @@ mod profiles;
 mod suite;
 
 use cluster::faults::FaultSet;
-use harness::duration;
+use evidence::duration;
 use judge::words::counted;
 use judge::{Anomaly, Check, Conclusion, Results, UNTESTED};
 pub(crate) use profiles::Profiled;

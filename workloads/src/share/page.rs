@@ -111,7 +111,7 @@ fn errors<'a>(finding: &'a Finding<'_>) -> Vec<(&'a Operation, &'a OpError)> {
     if finding.anomaly.operations.is_empty() && finding.check.name != ASSERTIONS {
         let last =
             finding.history.iter().flat_map(|history| history.operations()).rev().filter_map(with_error);
-        errors.extend(last.filter(|(_, error)| !harness::is_answer(&error.kind)));
+        errors.extend(last.filter(|(_, error)| !evidence::gap::is_answer(&error.kind)));
     }
     let mut seen = BTreeSet::new();
     errors

@@ -2,7 +2,8 @@
 
 use crate::cases;
 use crate::setup::{runtime, spec};
-use cluster::{Cluster, Kind, netns};
+use cluster::{Kind, netns};
+use etcd_cluster::Cluster;
 use std::path::Path;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};

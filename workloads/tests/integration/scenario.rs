@@ -72,7 +72,7 @@ fn node_that_is_cut_off_is_not_taken_for_the_leader() {
 
 #[test]
 fn calls_right_after_a_start_and_after_a_held_call_are_seen() {
-    if without_python() || Need::Syscalls.lack_of_hosts(cluster::Kind::Local).is_some() {
+    if without_python() || cluster::Lack::of_hosts(Need::Syscalls, cluster::Kind::Local).is_some() {
         crate::skip("this test needs Python and a tracer");
         return;
     }

@@ -56,7 +56,7 @@ fn find_crash_point(save: &str) {
     if without_python() {
         return;
     }
-    if let Some(lack) = cluster::testbed::Need::Syscalls.lack_of_hosts(cluster::Kind::Local) {
+    if let Some(lack) = cluster::Lack::of_hosts(cluster::testbed::Need::Syscalls, cluster::Kind::Local) {
         return crate::skip(&lack.text);
     }
     let folder = Folder::new();

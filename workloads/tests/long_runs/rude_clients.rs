@@ -86,7 +86,7 @@ fn cut_requests_show_a_server_that_executes_their_start() {
 
 #[test]
 fn server_is_held_before_its_answer() {
-    if let Some(lack) = Need::Syscalls.lack_of_hosts(Kind::Local) {
+    if let Some(lack) = cluster::Lack::of_hosts(Need::Syscalls, Kind::Local) {
         return crate::skip(&lack.text);
     }
     let steps = r#"{ request = "write", wait = false, deadline = "300ms" }, { before = "send" },

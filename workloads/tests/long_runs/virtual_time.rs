@@ -198,7 +198,8 @@ def sync(file):
     thread = threading.Thread(target=lambda: (os.ftruncate(file.fileno(), os.fstat(file.fileno()).st_size), real(file)))
     thread.start(); thread.join()
 os.fsync = sync";
-    let has_tracer = cluster::testbed::Need::Syscalls.lack_of_hosts(cluster::Kind::Local).is_none();
+    let has_tracer =
+        cluster::Lack::of_hosts(cluster::testbed::Need::Syscalls, cluster::Kind::Local).is_none();
     if !has_tracer {
         crate::skip("crash points on real time need the right to trace");
     }

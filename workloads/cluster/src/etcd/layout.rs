@@ -14,7 +14,7 @@ pub const CLIENT_PORT: u16 = 2379;
 pub const PEER_PORT: u16 = 2380;
 
 /// Returns hosts on this machine, and the version that the program of `first` reports.
-pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, String), ClusterError> {
+pub async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, String), ClusterError> {
     make_folder(&spec.dir)?;
     let nodes = |all: Vec<Address>| all.into_iter().map(|address| address.into_node(&spec.dir)).collect();
     let mut layout = match spec.kind {
@@ -41,7 +41,7 @@ pub(super) async fn lay_out(spec: &Spec, first: &System) -> Result<(Layout, Stri
 }
 
 /// The URL on which each member listens for clients. It differs from theirs if they take a tunnel.
-pub(super) fn listen_urls(layout: &Layout) -> Vec<String> {
+pub fn listen_urls(layout: &Layout) -> Vec<String> {
     let listen_url = |node: &Node| match layout.hosts.address(node.index) {
         address if address == layout.hosts.client_address(node.index) => node.client_url.clone(),
         address => url(address, CLIENT_PORT),

@@ -72,7 +72,7 @@ pub fn lack(need: Need, kind: Kind, system: &System, upgrades: bool) -> Option<L
         | Need::TimeOfDay
         | Need::Uptime
         | Need::Names
-        | Need::ClientPackets => need.lack_of_hosts(kind),
+        | Need::ClientPackets => Lack::of_hosts(need, kind),
         Need::Backups => Lack::always("backups need a system file; `assay init --store NAME` writes one"),
         Need::Pods => Lack::always("only the pods of a --statefulset can be deleted"),
         Need::Links
@@ -92,8 +92,8 @@ fn lack_of_time_of_day(kind: Kind, system: &System) -> Option<Lack> {
         System::Etcd { .. } if kind != Kind::Compose => {
             Lack::always("libfaketime does not reach a program in Go, such as etcd; use clock-monotonic")
         }
-        System::Etcd { .. } => Need::TimeOfDay.lack_of_hosts(kind),
-        System::Assay { .. } => Need::TimeOfDay.lack_of_hosts(kind).or_else(|| {
+        System::Etcd { .. } => Lack::of_hosts(Need::TimeOfDay, kind),
+        System::Assay { .. } => Lack::of_hosts(Need::TimeOfDay, kind).or_else(|| {
             let text = "this program is linked statically, which libfaketime does not reach".to_owned();
             (!clocks::is_dynamic()).then_some(Lack { text, of_machine: true })
         }),

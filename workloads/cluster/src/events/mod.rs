@@ -3,16 +3,14 @@
 //! A message, a connection and a call to the disk do not go on until their [`Sighting`] is dropped.
 
 mod calls;
-mod disk_call;
-mod kinds;
 mod leader;
 mod logs;
 mod names;
 mod passed;
 mod watch;
 
-pub use disk_call::DiskCall;
-pub use kinds::Kinds;
+pub use evidence::disk_call::DiskCall;
+pub use evidence::kinds::Kinds;
 pub use leader::await_leader;
 pub use logs::Logs;
 pub use names::without_numbers;

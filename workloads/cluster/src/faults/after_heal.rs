@@ -1,6 +1,6 @@
 //! The operator's work after faults, such as the restart of a node that does not rejoin by itself.
 
-use super::catalog::Fault;
+use super::Fault;
 use super::injection::FaultError;
 use super::kinds::kill;
 use crate::ProcessState;

@@ -1,6 +1,7 @@
 //! Starts a planned fault, and ends it.
 
 use super::data::DataFolders;
+use super::dispatch::inject;
 use super::failover::Watched;
 use super::injection::{Active, FaultError, Held, Injection, Scene, Sink, merged};
 use super::shape::minority;
@@ -155,7 +156,7 @@ pub(super) async fn begin(
     if !planned.fault.is_prompt() {
         drop(event.take());
     }
-    let injection = planned.fault.inject(&mut scene).await;
+    let injection = inject(planned.fault, &mut scene).await;
     drop(event);
     let injected = conclude(scene, planned.fault, injection, at).await?;
     Ok(injected.map(|mut injected| {

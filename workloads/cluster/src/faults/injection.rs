@@ -1,9 +1,8 @@
 //! Types shared by all kinds of faults: the selection of nodes, and the parts of a fault.
 
-use super::words::{SINGLE, Word};
 use super::{Detachment, Family, Target, View, target};
 use crate::task::erased;
-use crate::testbed::{Admin, Members, Need, Testbed};
+use crate::testbed::{Admin, Members, Testbed};
 use crate::{ClusterError, NodeIndex};
 use checker::history::event::What;
 use parking_lot::{Mutex, MutexGuard};
@@ -224,42 +223,8 @@ impl Scene {
     }
 }
 
-/// A kind of faults. The file of each kind contains its definition, and `catalog` lists them.
-pub(super) trait Definition {
-    /// Distinguishes the faults of this kind, for example by the nodes that they hit.
-    type Detail: Word;
-    /// The faults of this kind.
-    const DETAILS: &[Self::Detail];
-    const FAMILY: Family;
-
-    /// Minimum number of nodes for which the fault has its intended effect.
-    fn nodes_min(detail: Self::Detail) -> usize;
-
-    fn needs(_detail: Self::Detail) -> Vec<Need> {
-        Vec::new()
-    }
-
-    fn compacts(_detail: Self::Detail) -> bool {
-        false
-    }
-
-    /// Starts the fault. Returns `None` if no node is available, or if there was no suitable moment.
-    fn inject(
-        scene: &mut Scene,
-        detail: Self::Detail,
-    ) -> impl Future<Output = Result<Option<Injection>, FaultError>> + Send;
-}
-
 /// A kind of faults that only differ in the nodes that they hit.
 pub(super) trait NodeFault {
-    const FAMILY: Family;
-    /// The possible choices of nodes.
-    const TARGETS: &[Target] = SINGLE;
-
-    fn needs() -> Vec<Need> {
-        Vec::new()
-    }
-
     /// Starts the fault on these nodes. Returns how to undo it, and the proof that it took effect.
     fn start(
         scene: &Scene,
@@ -270,29 +235,18 @@ pub(super) trait NodeFault {
 /// An active fault, and the proof that it took effect.
 pub(super) type Started = (Box<dyn Active>, Result<Value, FaultError>);
 
-impl<F: NodeFault> Definition for F {
-    type Detail = Target;
-    const DETAILS: &[Target] = F::TARGETS;
-    const FAMILY: Family = F::FAMILY;
-
-    fn nodes_min(target: Target) -> usize {
-        target.nodes_min()
+pub(super) async fn inject_on_nodes<F: NodeFault>(
+    scene: &mut Scene,
+    target: Target,
+) -> Result<Option<Injection>, FaultError> {
+    let nodes = scene.take(target);
+    if nodes.is_empty() {
+        return Ok(None);
     }
-
-    fn needs(target: Target) -> Vec<Need> {
-        F::needs().into_iter().chain(target.needs()).collect()
-    }
-
-    async fn inject(scene: &mut Scene, target: Target) -> Result<Option<Injection>, FaultError> {
-        let nodes = scene.take(target);
-        if nodes.is_empty() {
-            return Ok(None);
-        }
-        let detail = json!({"nodes": names(&nodes)});
-        let act_at = Instant::now();
-        let (active, proof) = F::start(scene, nodes).await?;
-        Ok(Some(Injection { active, detail, act_at, proof }))
-    }
+    let detail = json!({"nodes": names(&nodes)});
+    let act_at = Instant::now();
+    let (active, proof) = F::start(scene, nodes).await?;
+    Ok(Some(Injection { active, detail, act_at, proof }))
 }
 
 /// Future that undoes a fault, and returns the proof.

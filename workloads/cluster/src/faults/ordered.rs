@@ -1,10 +1,10 @@
 //! Faults that begin and end on order, for the steps of a scenario. They have the proofs of planned faults.
 
+use super::MessageTrouble;
 use super::data::DataFolders;
+use super::dispatch::inject;
 use super::injection::{FaultError, Held, Scene};
-use super::kinds::intercept;
-use super::kinds::message::MessageTrouble;
-use super::kinds::partition::Partition;
+use super::kinds::{intercept, partition};
 use super::ledger::{Entry, Ledger};
 use super::shape::Cut;
 use super::{
@@ -175,8 +175,8 @@ impl Nemesis {
         let mut scene = Scene::new(testbed, sink, &planned, view, Arc::new(held), others_active);
         scene.detachment = self.detachment.clone();
         let injection = match aim {
-            Aim::Nodes(_) => fault.inject(&mut scene).await,
-            Aim::Links(links, block) => Partition::cut(&scene, cut(&links, block), false).await,
+            Aim::Nodes(_) => inject(fault, &mut scene).await,
+            Aim::Links(links, block) => partition::block(&scene, cut(&links, block), false).await,
             Aim::Messages(interception) => intercept::inject(&scene, interception),
         };
         let error = match begin::conclude(scene, fault, injection, at).await {

@@ -1,34 +1,12 @@
 //! Computes the links that each shape of partition blocks, without side effects.
 
-use super::words::words;
+use super::Shape;
 use crate::{Block, Link, NodeIndex};
 use checker::sort::SharedSort;
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
-
-words! {
-    /// The links that a partition blocks.
-    Shape {
-        /// One random node is isolated.
-        One = "one",
-        /// The leader is isolated.
-        Leader = "leader",
-        /// A minority, possibly of one node, is separated from the majority.
-        Minority = "minority",
-        /// Every node reaches a majority, but no two nodes reach the same one.
-        Ring = "ring",
-        /// Two halves cannot reach each other, and one node reaches both.
-        Bridge = "bridge",
-        /// One node's payload does not reach the others, or theirs does not reach it. The other direction works.
-        OneWay = "one-way",
-        /// One node's packets, including acknowledgements, do not reach the others, or theirs do not reach it.
-        OneWayPackets = "one-way-packets",
-        /// One node's links are blocked and reopened every few hundred milliseconds.
-        Flapping = "flapping",
-    }
-}
 
 /// The links that a partition blocks, and their description.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,20 +16,18 @@ impl Lack {
             Err(why) => Some(Lack { text: format!("{need}, but {why}"), of_machine: true }),
         }
     }
-}
 
-impl Need {
     /// Why hosts of this kind do not meet the need on this machine, whatever the nodes run. For `netns`, the process must
     /// have entered its namespaces.
-    pub fn lack_of_hosts(self, kind: Kind) -> Option<Lack> {
+    pub fn of_hosts(need: Need, kind: Kind) -> Option<Lack> {
         let never = |text: &str| Lack::always(text);
         let not_here = |text: String| Some(Lack { text, of_machine: true });
-        match (self, kind) {
+        match (need, kind) {
             (Need::SlowDisks, _) if virtual_time::is_chosen() => {
                 never("virtual disks have no throttle; use syscall-slow-sync")
             }
-            (Need::ClientPackets, _) => Need::lack_of_client_packets(Some(kind)),
-            (Need::Names, _) => Need::lack_of_names(),
+            (Need::ClientPackets, _) => Lack::of_client_packets(Some(kind)),
+            (Need::Names, _) => Lack::of_names(),
             _ if virtual_time::is_chosen() => None,
             (Need::ClientLinks, Kind::Netns | Kind::Compose) => None,
             (Need::ClientLinks, Kind::Local) => {

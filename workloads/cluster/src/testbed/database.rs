@@ -190,7 +190,7 @@ pub trait Members: Send + Sync {
 }
 
 /// The sizes of the parts of a snapshot, in bytes.
-pub(crate) type SnapshotParts = Pin<Box<dyn Stream<Item = Result<usize, String>> + Send>>;
+pub type SnapshotParts = Pin<Box<dyn Stream<Item = Result<usize, String>> + Send>>;
 
 /// Requests of an operator to a store with a replicated log and revisions.
 #[async_trait]

@@ -26,15 +26,8 @@ const STRACE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time between two questions to the supervisor. The thread is held meanwhile, so this only bounds how long the other threads go on.
 const HITS_POLL: Duration = Duration::from_millis(5);
 
-pub(crate) const SYNCS: &str = "fdatasync,fsync,msync,syncfs";
-pub(crate) const WRITES: &str = "write,pwrite64,writev,pwritev,pwritev2,sendfile,splice,copy_file_range";
-pub(crate) const TRUNCATIONS: &str = "truncate,ftruncate,fallocate";
-/// An `open` counts if it creates or empties its file.
-pub(crate) const CREATIONS: &str = "open,openat,creat,mkdir,mkdirat,link,linkat,symlink,symlinkat";
 pub(crate) const OPENS: &str = "open,openat,creat";
 pub(crate) const READS: &str = "read,readv,pread64,preadv,preadv2";
-pub(crate) const RENAMES: &str = "rename,renameat,renameat2";
-pub(crate) const UNLINKS: &str = "unlink,unlinkat,rmdir";
 pub(crate) const SENDS: &str = "write,writev,sendto,sendmsg,sendmmsg,sendfile,splice";
 pub(crate) const HAS_OWN_TRACER: bool = cfg!(target_arch = "x86_64");
 /// Maximum number of files that strace watches besides the open ones. Those that changed last are taken.

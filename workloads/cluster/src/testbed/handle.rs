@@ -458,7 +458,7 @@ impl Testbed {
     }
 
     /// Removes the data of a node whose server does not run, and prepares it as for its first start.
-    pub(crate) async fn wipe(&self, index: NodeIndex) -> Result<(), ClusterError> {
+    pub async fn wipe(&self, index: NodeIndex) -> Result<(), ClusterError> {
         self.storages[index.0].note_wipe();
         self.hosts.wipe(self.node(index)).await?;
         self.database.prepare(self.node(index)).await.map_err(ClusterError::Spec)?;

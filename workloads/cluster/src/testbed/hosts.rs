@@ -1,6 +1,6 @@
 //! Where the nodes run: their processes, disks and links.
 
-use super::need::NO_CLIENT_PACKETS;
+use super::lacks::NO_CLIENT_PACKETS;
 use super::{Launch, Script, Traffic};
 use crate::linux::disk::Disk;
 use crate::linux::disk::work::{OnDisk, Work};

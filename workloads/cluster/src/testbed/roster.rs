@@ -51,7 +51,7 @@ impl Roster {
     }
 
     /// Whether it is no member, and is not about to become one.
-    pub(crate) fn is_outside(&self, node: NodeIndex) -> bool {
+    pub fn is_outside(&self, node: NodeIndex) -> bool {
         matches!(self.standing(node), Standing::Removed | Standing::Idle)
     }
 

@@ -134,8 +134,3 @@ impl PartialEq for Access {
 }
 
 impl Eq for Access {}
-
-/// A failed TLS handshake: nothing of any request was sent.
-pub(super) fn handshake_failed(error: &std::io::Error) -> DriverError {
-    DriverError::Refused { text: format!("TLS: {error}") }
-}

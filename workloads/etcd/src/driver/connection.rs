@@ -4,7 +4,7 @@
 //! sent from one that was lost on the way. Here, each connection is a single TCP connection, and every error tells
 //! whether the request was sent.
 
-use super::access::{Access, handshake_failed};
+use super::access::Access;
 use super::error::{DriverError, chain};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
@@ -54,7 +54,8 @@ impl Connection {
         stream.set_nodelay(true).map_err(|error| refused(&error))?;
         let Some(tls) = access.tls() else { return Connection::speak(Box::new(stream)).await };
         let encrypted = tls.connector.connect(tls.name.clone(), stream).await;
-        Connection::speak(Box::new(encrypted.map_err(|error| handshake_failed(&error))?)).await
+        let encrypted = encrypted.map_err(|error| DriverError::Handshake { text: error.to_string() })?;
+        Connection::speak(Box::new(encrypted)).await
     }
 
     /// Starts HTTP/2 on an open stream.

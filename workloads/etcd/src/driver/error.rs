@@ -16,6 +16,11 @@ pub enum DriverError {
         /// The system's error.
         text: String,
     },
+    /// The TLS handshake failed. Nothing was sent.
+    Handshake {
+        /// The error of TLS.
+        text: String,
+    },
     /// There was no connection before the deadline. Nothing was sent.
     ConnectTimeout {
         /// Time waited, in ms.
@@ -141,6 +146,7 @@ impl DriverError {
     pub fn certainty(&self) -> Certainty {
         match self {
             Self::Refused { .. }
+            | Self::Handshake { .. }
             | Self::ConnectTimeout { .. }
             | Self::NotSent { .. }
             | Self::Rejected { .. }
@@ -165,6 +171,7 @@ impl DriverError {
     pub(crate) fn breaks_connection(&self) -> bool {
         match self {
             Self::Refused { .. }
+            | Self::Handshake { .. }
             | Self::ConnectTimeout { .. }
             | Self::NotSent { .. }
             | Self::Deadline { .. }
@@ -188,7 +195,7 @@ impl DriverError {
     /// Short name for histories.
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Refused { .. } => "refused",
+            Self::Refused { .. } | Self::Handshake { .. } => "refused",
             Self::ConnectTimeout { .. } => "connect_timeout",
             Self::NotSent { .. } => "not_sent",
             Self::Deadline { .. } => "deadline",
@@ -229,6 +236,7 @@ impl DriverError {
 
     fn text(&self) -> String {
         match self {
+            Self::Handshake { text } => format!("TLS: {text}"),
             Self::Refused { text }
             | Self::NotSent { text }
             | Self::Lost { text }

@@ -38,21 +38,21 @@ impl Form for Program {
             | Need::LogFiles
             | Need::ClientLinks
             | Need::Payload => None,
-            Need::ClientPackets => Need::lack_of_client_packets(None),
-            Need::Names => Need::lack_of_names(),
+            Need::ClientPackets => Lack::of_client_packets(None),
+            Need::Names => Lack::of_names(),
             Need::Packets => {
                 Lack::always("programs send no packets; use `message`, --latency, --loss and --duplication")
             }
             Need::Syscalls | Need::Disks | Need::SlowDisks | Need::TimeOfDay | Need::Uptime
                 if virtual_time::is_chosen() =>
             {
-                need.lack_of_hosts(Kind::Netns)
+                Lack::of_hosts(need, Kind::Netns)
             }
             // The mounts must disappear with the run's namespaces.
-            Need::Disks | Need::SlowDisks => need.lack_of_hosts(Kind::Netns).or_else(|| {
+            Need::Disks | Need::SlowDisks => Lack::of_hosts(need, Kind::Netns).or_else(|| {
                 netns::available().err().map(|why| Lack { text: why.to_string(), of_machine: true })
             }),
-            Need::Syscalls | Need::Uptime => need.lack_of_hosts(Kind::Local),
+            Need::Syscalls | Need::Uptime => Lack::of_hosts(need, Kind::Local),
             Need::Drift => Lack::always("a program states no drift; write a system file with `clock-drift`"),
             Need::TimeOfDay
             | Need::Backups

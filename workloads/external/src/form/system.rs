@@ -54,7 +54,7 @@ impl Form for System {
             (Need::Links, Placement::ThisMachine(Kind::Local)) => {
                 Lack::of_namespaces("a partition needs network namespaces")
             }
-            (_, Placement::ThisMachine(kind)) => need.lack_of_hosts(*kind),
+            (_, Placement::ThisMachine(kind)) => Lack::of_hosts(need, *kind),
         })
     }
 

@@ -1,12 +1,12 @@
 //! Decides what the response to a request proves.
 
 use crate::protocol::calls::Response;
-use crate::protocol::complaint::ComplaintKind;
 use crate::protocol::error_code::{KEY_DOES_NOT_EXIST, NOT_SUPPORTED, is_definite, name};
 use crate::protocol::message::Body;
 use crate::transport::network::Network;
 use crate::workload::Request;
 use checker::history::event::OpError;
+use evidence::complaint::ComplaintKind;
 use harness::Completion;
 use serde_json::Value;
 

@@ -3,7 +3,8 @@
 use super::converge::{look, note_if_cut_short};
 use super::requests::Requests;
 use crate::protocol::error_code::refuses_release;
-use harness::{Clients, Completion, Load, is_answer};
+use evidence::gap::is_answer;
+use harness::{Clients, Completion, Load};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io;

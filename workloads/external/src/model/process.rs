@@ -4,7 +4,7 @@ use crate::protocol::wide;
 use checker::Cancel;
 use checker::user_model::{Channel, Failure};
 use cluster::testbed::last_lines;
-use harness::duration;
+use evidence::duration;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, poll};
 use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read, Write};

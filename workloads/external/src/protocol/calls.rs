@@ -1,7 +1,7 @@
 //! Requests of clients, and the answers that belong to them.
 
-use super::complaint::ComplaintKind;
 use super::message::{Body, Message, body, line, parse};
+use evidence::complaint::ComplaintKind;
 use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -12,7 +12,7 @@ const DRIFT_PPM: std::ops::RangeInclusive<f64> = 1.0..=1e6;
 pub(super) fn skew<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
     // A plain number could mean seconds or milliseconds.
     let text = String::deserialize(deserializer).unwrap_or_default();
-    match harness::duration::parse(&text) {
+    match evidence::duration::parse(&text) {
         Ok(skew) if !skew.is_zero() && text.ends_with(char::is_alphabetic) => Ok(Some(skew)),
         Ok(_) | Err(_) => {
             Err(D::Error::custom("write a skew from 1 ms to a year with its unit, such as \"500ms\""))

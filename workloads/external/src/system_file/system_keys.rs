@@ -213,7 +213,7 @@ pub(crate) fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Opt
         Seconds(u32),
     }
     let time = match Written::deserialize(deserializer)? {
-        Written::Text(text) => harness::duration::parse(&text).map_err(D::Error::custom)?,
+        Written::Text(text) => evidence::duration::parse(&text).map_err(D::Error::custom)?,
         Written::Seconds(seconds) => Duration::from_secs(seconds.into()),
     };
     if time.is_zero() { Err(D::Error::custom("a time limit must be longer than 0")) } else { Ok(Some(time)) }

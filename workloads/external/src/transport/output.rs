@@ -1,8 +1,8 @@
 //! Reads the messages that a node prints on standard output.
 
 use super::network::Network;
-use crate::protocol::complaint::ComplaintKind;
 use cluster::virtual_time::{self, Untrapped};
+use evidence::complaint::ComplaintKind;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc::PIPE_BUF;
 use parking_lot::{Mutex, MutexGuard};

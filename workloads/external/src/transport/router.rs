@@ -2,16 +2,17 @@
 
 use super::console;
 use super::input::{Delivery, Input, WAITING_BYTES_MAX, WAITING_MAX};
-use super::journal::{Fate, Journal};
+use super::journal::Journal;
 use super::links::Links;
 use crate::Program;
 use crate::conditions::{Conditions, Latency};
-use crate::protocol::complaint::ComplaintKind;
 use crate::protocol::message::{Message, line, parse};
 use crate::protocol::services::{Services, is_service};
 use cluster::testbed::gate::{Carried, Gate, Passage};
 use cluster::testbed::{Traffic, Treatment};
 use cluster::{Link, NodeIndex};
+use evidence::complaint::ComplaintKind;
+use evidence::journal::Fate;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::cmp::Reverse;

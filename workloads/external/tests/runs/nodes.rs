@@ -2,7 +2,8 @@
 
 use crate::run::Run;
 use checker::Verdict;
-use external::{Complaint, ComplaintKind, Conditions, Subject, WorkloadName};
+use evidence::complaint::ComplaintKind;
+use external::{Complaint, Conditions, Subject, WorkloadName};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

@@ -1,13 +1,13 @@
 //! Reads the states of the nodes, and compares them with each other.
 
-use super::lines::{Change, Lines};
+use super::lines::Lines;
 use super::performer::Failure;
-use super::record::{Difference, Occasion};
 use super::runner::{Activities, Control, Runner};
 use crate::completion::is_service;
 use crate::wait::REFUSED_PAUSE;
 use crate::{Completion, Wanted};
 use checker::history::event::What;
+use evidence::activity::{Change, Difference, Occasion};
 use futures_util::future::join_all;
 use serde_json::Value;
 use std::collections::BTreeMap;

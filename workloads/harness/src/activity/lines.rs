@@ -1,6 +1,6 @@
 //! The output of `state` as lines, whose order does not count.
 
-use serde::{Deserialize, Serialize};
+use evidence::activity::Change;
 use std::collections::BTreeMap;
 
 /// Maximum number of lines on each side of a witness, and their maximum length in characters.
@@ -10,13 +10,6 @@ const CHARS_MAX: usize = 160;
 /// Each line with the number of its occurrences.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Lines(BTreeMap<String, usize>);
-
-/// The first lines in which two states differ.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
-    pub lost: Vec<String>,
-    pub gained: Vec<String>,
-}
 
 impl Lines {
     pub(super) fn of(text: &str) -> Lines {
@@ -62,13 +55,4 @@ fn excerpts(lines: &[&str], others: &[&str]) -> Vec<String> {
         format!("{before}{}{after}", shown.replace(char::is_control, " "))
     };
     lines.iter().map(excerpt).collect()
-}
-
-impl Change {
-    /// One line without its numbers, so that all runs of a search quote the same.
-    pub(super) fn example(&self) -> String {
-        let line = self.gained.iter().chain(&self.lost).next().map_or("", |line| line.trim());
-        let mask = |word| if str::contains(word, char::is_numeric) { "*" } else { word };
-        line.split_whitespace().map(mask).collect::<Vec<_>>().join(" ")
-    }
 }

@@ -7,16 +7,13 @@
 mod compare;
 mod lines;
 mod performer;
-mod record;
 mod restart;
 mod runner;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use compare::StateUse;
-pub use lines::Change;
 pub use performer::{Failure, Offer, Performer};
-pub use record::{Attempt, Difference, Exercised, Occasion, Tally};
 pub(crate) use restart::Progress;
 pub use restart::is_restart;
 pub use runner::{Activities, SEED_MAX};

@@ -4,9 +4,9 @@
 //! something like a start time or a counter of requests. So the second restart is needed only after a difference.
 
 use super::compare::{Awaited, Reading, STILL, first_change, is_restless};
-use super::record::Occasion;
 use super::runner::{Control, Recovery, Runner};
 use cluster::faults::{DiskTrouble, Fault, PowerLoss};
+use evidence::activity::Occasion;
 use std::time::Duration;
 use tokio::time::{sleep, sleep_until};
 

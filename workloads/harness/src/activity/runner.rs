@@ -1,13 +1,13 @@
 //! Performs activities, and records them.
 
 use super::performer::{Failure, Offer, Performer};
-use super::record::{Attempt, Exercised};
 use crate::ordered::Orders;
 use crate::{Flag, Waits};
 use checker::history::event::What;
 use checker::history::recorder::{Record, Recorder};
 use cluster::NodeIndex;
 use cluster::testbed::last_lines;
+use evidence::activity::{Attempt, Exercised};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use rand::seq::{IndexedRandom, SliceRandom};

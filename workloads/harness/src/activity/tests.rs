@@ -8,6 +8,7 @@ use checker::history::event::{Header, What};
 use checker::history::recorder::Recorder;
 use cluster::NodeIndex;
 use cluster::faults::{Fault, Target};
+use evidence::activity::{Change, Difference, Exercised, Occasion};
 use parking_lot::Mutex;
 use serde_json::Value;
 use std::sync::Arc;

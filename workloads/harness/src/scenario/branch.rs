@@ -4,7 +4,7 @@ use super::fields::Mistake;
 use super::nodes::Nodes;
 use super::shrink::fields;
 use super::step::Step;
-use cluster::events::DiskCall;
+use evidence::steps::Image;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,17 +21,6 @@ pub struct Branching {
 pub struct Branch {
     pub name: String,
     pub steps: Vec<Step>,
-}
-
-/// An image that a run has taken.
-#[derive(Clone, Debug)]
-pub struct Image {
-    pub folder: PathBuf,
-    /// `None` for the image of the healthy cluster before the first step.
-    pub call: Option<DiskCall>,
-    pub label: String,
-    /// The names of the nodes that each role had then.
-    pub(super) roles: BTreeMap<String, Vec<String>>,
 }
 
 impl Branch {

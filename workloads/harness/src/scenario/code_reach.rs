@@ -3,7 +3,7 @@
 use super::director::{Director, limited};
 use super::outcome::Miss;
 use super::step::Step;
-use crate::duration;
+use evidence::duration;
 use reach::Demands;
 use std::time::Duration;
 use tokio::task::spawn_blocking;

@@ -4,18 +4,18 @@ use super::detached::Detached;
 use super::nodes::{LEADER, Nodes, Roles};
 use super::outcome::Miss;
 use super::parse::WITHIN;
-use super::seen::SeenEvent;
 use super::step::Step;
-use super::trail::STOPPED;
 use crate::activity::{Failure, Runner};
 use crate::ordered::Orders;
-use crate::{Completion, Flag, duration};
+use crate::{Completion, Flag};
 use cluster::events::{Kinds, Logs, Sighting, Watch, await_leader};
 use cluster::faults::Written;
 use cluster::faults::ordered::{InForce, Nemesis, NoEffect};
 use cluster::testbed::Testbed;
 use cluster::testbed::gate::Standstill;
 use cluster::{NodeIndex, ProcessState};
+use evidence::duration;
+use evidence::steps::SeenEvent;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use rand_chacha::ChaCha8Rng;
@@ -25,6 +25,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
+
+/// Why a step ends when an anomaly or an interruption has stopped the run.
+const STOPPED: &str = "the run was stopped";
 
 /// Time between two looks at the answers that clients have got.
 const WRITES_POLL: Duration = Duration::from_millis(20);

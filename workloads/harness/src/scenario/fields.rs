@@ -1,6 +1,6 @@
 //! Reads the fields of a step, and names the mistakes in them.
 
-use crate::duration;
+use evidence::duration;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde::de::DeserializeOwned;

@@ -1,9 +1,8 @@
 //! Takes crash images during some writes, and starts from an image.
 
-use super::branch::Image;
 use super::director::Director;
 use super::nodes::ALL;
-use super::outcome::{Miss, Played};
+use super::outcome::Miss;
 use super::parse::WITHIN;
 use super::step::{Break, Images, Request};
 use crate::Flag;
@@ -12,6 +11,7 @@ use checker::history::recorder::Recorder;
 use cluster::NodeIndex;
 use cluster::faults::{Family, Fault};
 use cluster::images::{self, Album, Camera};
+use evidence::steps::{Image, Played};
 use futures_util::future::{join_all, try_join_all};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

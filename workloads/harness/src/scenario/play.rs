@@ -8,21 +8,22 @@ use super::images::Recording;
 use super::live::{self, Input};
 use super::nodes::{ALL, Roles};
 use super::operations::{check_operation, record, record_at_once};
-use super::outcome::{Miss, Necessity, Played, SOME_SKIPPED};
+use super::outcome::{Miss, add_miss};
 use super::own_client::{OwnClient, Promise};
 use super::parse::WITHIN;
 use super::patience::Patience;
-use super::step::{Await, Invocation, Request, Step};
-use super::trail::{self, Executed, Reach, SKIPPED};
+use super::step::{Await, Damage, Invocation, Request, Step};
+use crate::Flag;
 use crate::activity::{Recovery, Runner, StateUse};
 use crate::ordered::Orders;
-use crate::{Flag, duration};
 use checker::history::recorder::Recorder;
 use cluster::events::Logs;
 use cluster::faults::ordered::Nemesis;
 use cluster::faults::{FaultSet, Sink, Summary, Written};
 use cluster::netns::Forwarding;
 use cluster::testbed::Testbed;
+use evidence::duration;
+use evidence::steps::{Executed, Necessity, Played, Reach, SKIPPED, SOME_SKIPPED, trail_line};
 use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -200,14 +201,14 @@ impl Scenario {
         };
         if let Some(image) = &self.branching.image {
             if let Err(miss) = play.director.restore(image).await {
-                play.played.add_miss("the start from the image", miss);
+                add_miss(&mut play.played, "the start from the image", miss);
                 // The final reads would compare the history with other data.
                 interrupt.cancel();
             }
             on_served();
         } else if !self.branching.branches.is_empty() {
             if let Err(miss) = play.director.open_recording(&mut play.recording, &mut play.played).await {
-                play.played.add_miss("the first step", miss);
+                add_miss(&mut play.played, "the first step", miss);
             }
             on_served();
         } else if !self.vocabulary.has_own_client {
@@ -215,10 +216,10 @@ impl Scenario {
             match play.director.open_with_requests(limit).await {
                 Ok(false) if self.is_drawn => {
                     let why = format!("no node served a request within {}", duration::format(limit));
-                    play.played.add_miss("the first step", Miss::Unreached(why));
+                    add_miss(&mut play.played, "the first step", Miss::Unreached(why));
                 }
                 Ok(_) => {}
-                Err(miss) => play.played.add_miss("the first step", miss),
+                Err(miss) => add_miss(&mut play.played, "the first step", miss),
             }
             on_served();
         }
@@ -226,7 +227,7 @@ impl Scenario {
             Source::File { lines, repeat } => play.file(lines, *repeat).await,
             Source::Test => {
                 if let Err(miss) = play.test(interrupt).await {
-                    play.played.add_miss("the end of the test", miss);
+                    add_miss(&mut play.played, "the end of the test", miss);
                 }
             }
         }
@@ -235,11 +236,12 @@ impl Scenario {
         if self.vocabulary.has_own_client {
             match play.own_client.lock().finish() {
                 Ok(lack) => play.played.doubts.extend(lack),
-                Err(error) => play.played.add_miss("the end of the test", error.into()),
+                Err(error) => add_miss(&mut play.played, "the end of the test", error.into()),
             }
         }
         let summary = play.director.nemesis.finish().await;
-        (Played { disk_calls: play.director.disk_calls, ..play.played }, summary)
+        play.played.disk_calls = play.director.disk_calls;
+        (play.played, summary)
     }
 }
 
@@ -252,7 +254,7 @@ impl Play<'_> {
                 self.has_strayed = false;
             }
             if let Err(miss) = self.director.watch_places(self.scenario.places_to_reach()).await {
-                return self.played.add_miss("the step `reach`", miss);
+                return add_miss(&mut self.played, "the step `reach`", miss);
             }
             let mut next = 0;
             for (at, Line { number, text, step }) in lines.iter().enumerate() {
@@ -384,8 +386,14 @@ impl Play<'_> {
         self.played.steps += u64::from(result.is_ok());
         let begun = std::mem::take(&mut self.director.begun);
         if let Step::Break(step) = step {
-            let need = if self.scenario.is_optional { Necessity::OptionalFile } else { Necessity::of(step) };
-            self.played.add_faults(place, line, step, &begun, need);
+            let of_step = if step.is_optional { Necessity::OptionalStep } else { Necessity::Required };
+            let need = if self.scenario.is_optional { Necessity::OptionalFile } else { of_step };
+            let message_type = if let Damage::Intercept { pattern, .. } = &step.damage {
+                pattern.name.clone()
+            } else {
+                None
+            };
+            self.played.add_faults(place, line, message_type, &begun, need);
         }
         // Further faults before a recovery could exceed the store's promise, so drawn steps end there.
         let may_skip = self.scenario.is_optional
@@ -432,7 +440,7 @@ impl Play<'_> {
         if self.played.trail.len() < TRAIL_LINES {
             let ended_s = self.recorder.now_ns() as f64 / 1e9;
             let result = Reach::of(answer, self.director.stop.is_cancelled());
-            self.played.trail.push(trail::of_step(ended_s, place, answer));
+            self.played.trail.push(trail_line(ended_s, place, answer));
             self.played.executed.extend(line.map(|line| Executed {
                 line,
                 ended_s: Some(ended_s),
@@ -444,14 +452,14 @@ impl Play<'_> {
 
     fn set_all_down(&mut self, are_all_down: bool) {
         if let Err(error) = self.own_client.lock().set_all_down(are_all_down) {
-            self.played.add_miss("the end of the test", error.into());
+            add_miss(&mut self.played, "the end of the test", error.into());
         }
     }
 
     fn note_miss(&mut self, place: &str, miss: Miss) -> Value {
         let (Miss::Unreached(why) | Miss::Unexpected(why) | Miss::Violated(why)) = &miss;
         let answer = json!({"ok": false, "error": why});
-        self.played.add_miss(place, miss);
+        add_miss(&mut self.played, place, miss);
         answer
     }
 
@@ -525,7 +533,7 @@ impl Play<'_> {
         let _ = director.undo(|_| true).await;
         let _ = director.await_starts().await;
         if let Err(miss) = director.await_open().await.and(director.await_activities().await) {
-            self.played.add_miss("the end of the steps", miss);
+            add_miss(&mut self.played, "the end of the steps", miss);
         }
     }
 }

@@ -2,13 +2,13 @@
 
 use super::director::{Director, limited};
 use super::nodes::Nodes;
+use super::nodes::Roles;
 use super::outcome::Miss;
-use super::seen::SeenEvent;
 use super::step::Await;
-use super::trail::SKIPPED;
-use crate::duration;
 use cluster::events::{Awaited, DiskCall, Event, Kinds, Passed, Sighting, Sort, Watch, distinct};
 use cluster::testbed::gate::{Pattern, Point};
+use evidence::duration;
+use evidence::steps::{SKIPPED, SeenEvent, SeenKind, SeenNode};
 use serde_json::{Value, json};
 use std::future::pending;
 use std::time::Duration;
@@ -151,13 +151,24 @@ impl<'a> Director<'a> {
             "disk_calls": self.examples(&kinds(&calls)),
         });
         self.disk_calls.merge(kinds(&calls));
-        self.seen = passed.into_iter().filter_map(|passed| SeenEvent::of(passed, &self.roles)).collect();
+        self.seen = passed.into_iter().filter_map(|passed| seen_event(passed, &self.roles)).collect();
         Ok(answer)
     }
 
     fn examples(&self, kinds: &Kinds) -> Value {
         kinds.examples().iter().map(|(example, _)| self.nemesis.with_names(example)).collect()
     }
+}
+
+fn seen_event(Passed { node, sort, count, .. }: Passed, roles: &Roles) -> Option<SeenEvent> {
+    let named = |node| SeenNode { name: roles.name(node).to_owned(), roles: roles.of(node) };
+    let kind = match sort {
+        Sort::Disk { call, file } => SeenKind::Disk { call, file },
+        Sort::Send { to } => SeenKind::Send { to: named(to?) },
+        Sort::Message { name, to } => SeenKind::Message { name, to: named(to) },
+        Sort::Connect { .. } => return None,
+    };
+    Some(SeenEvent { node: named(node), kind, count })
 }
 
 /// Calls have no counts, which would change their order from run to run.

@@ -9,8 +9,8 @@ use super::run::FaultResult;
 use checker::History;
 use checker::history::{Operation, Outcome};
 use checker::sort::SharedSort;
-use harness::is_answer;
-use load::{Demand, Outage, Timeline};
+use evidence::gap::is_answer;
+use evidence::timeline::{Demand, Outage, Timeline};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

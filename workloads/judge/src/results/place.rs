@@ -7,7 +7,7 @@ const GO_RUNTIME: &str = "runtime/";
 /// checkout, so only its last part counts.
 pub(super) fn place_of_crash(log: &str) -> Option<String> {
     let log = log.rsplit("\n--- start ").next().unwrap_or(log);
-    let message = cluster::last_words(log);
+    let message = evidence::stack::last_words(log);
     let lines: Vec<&str> = log.lines().collect();
     let at = lines.iter().rposition(|line| !line.trim().is_empty() && message.starts_with(line))?;
     let is_frame = |line: &&&str| line.starts_with(char::is_whitespace);

@@ -9,7 +9,7 @@ use checker::render::visible;
 use checker::sort::SharedSort;
 use checker::user_model::{AFFECTED, METHODS, MISSED_AT_END};
 use checker::verdict::{LOST, PERHAPS_LATE};
-use cluster::faults::Fault;
+use evidence::faults::Fault;
 use serde::{Deserialize, Deserializer};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -283,7 +283,7 @@ impl Signature {
         let mut own = Signature { anomaly: kind.clone(), symptom: *symptom, lost, ..Signature::default() };
         own.activities = activities.iter().cloned().collect();
         if own.is_crash() {
-            own.logged = without_numbers(&cluster::last_words(text));
+            own.logged = without_numbers(&evidence::stack::last_words(text));
             own.place = place_of_crash(text).unwrap_or_default();
         } else if ["assertion", "disagreement"].contains(&&**kind) {
             own.logged = without_numbers(sentence.split('`').nth(1).unwrap_or_default());

@@ -5,9 +5,9 @@ mod signatures;
 
 use self::run::{FAULT_MS, LOAD_MS, NODES, Run, check, fault};
 use super::*;
-use ::harness::GapKind;
-use cluster::faults::{Reach, Takeover};
-use external::ComplaintKind;
+use evidence::complaint::ComplaintKind;
+use evidence::faults::{Reach, Takeover};
+use evidence::gap::GapKind;
 use serde_json::json;
 use std::time::Duration;
 

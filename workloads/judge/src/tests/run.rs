@@ -1,12 +1,12 @@
 //! A sound run, with the means to spoil it.
 
 use crate::*;
-use ::harness::scenario::Played;
-use ::harness::{Gap, GapKind};
 use checker::history::event::{Event, Header, OpError, What};
-use cluster::Crash;
-use cluster::faults::{Fault, Takeover};
-use external::ComplaintKind;
+use evidence::complaint::ComplaintKind;
+use evidence::crash::Crash;
+use evidence::faults::{Fault, Takeover};
+use evidence::gap::{Gap, GapKind};
+use evidence::steps::Played;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -60,7 +60,7 @@ pub(super) fn outcome(number: u64, name: &str, fate: Fate) -> FaultOutcome {
 
 impl Run {
     pub(super) fn sound() -> Run {
-        let faults: cluster::faults::FaultSet = [fault("kill-one")].into_iter().collect();
+        let faults: evidence::faults::FaultSet = [fault("kill-one")].into_iter().collect();
         let terms = Terms {
             planned: faults.clone(),
             faults,

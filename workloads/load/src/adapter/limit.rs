@@ -194,8 +194,8 @@ fn fills_machine(all: &[(&String, &Vec<Usage>)], row: &Row, results: &BenchResul
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outage::Outage;
     use crate::summary::Machine;
+    use evidence::timeline::Outage;
 
     /// Judges 8 s on four cores, with 100 requests in flight of which `unread` are unread in the first `seconds`.
     fn judge(

@@ -2,8 +2,8 @@
 
 use super::overload::overload;
 use crate::flaw::{Flaw, FlawKind};
-use crate::outage::Timeline;
 use crate::summary::BenchResults;
+use evidence::timeline::Timeline;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;

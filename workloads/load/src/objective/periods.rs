@@ -2,8 +2,8 @@
 
 use super::decision::{Decision, Measurement, Outcome};
 use super::syntax::{Bound, Objective, Period};
-use crate::outage::{NORMAL, Timeline, ns};
 use crate::summary::Row;
+use evidence::timeline::{NORMAL, Timeline, ns};
 
 /// A store has missed if it has not recovered after this time without faults, unless an objective allows a longer outage.
 const PATIENCE_S: f64 = 5.0;

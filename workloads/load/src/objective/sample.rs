@@ -4,9 +4,9 @@ use super::periods::Periods;
 use super::syntax::{Bound, Objective, Period};
 use crate::files::Cell;
 use crate::http2::Failure;
-use crate::outage::ns;
 use crate::summary::{BenchResults, Row};
 use crate::times::{Times, shortest, to_ms};
+use evidence::timeline::ns;
 use std::ops::Range;
 
 pub(super) struct Sample<'a> {

@@ -5,9 +5,10 @@ use crate::flaw::{Flaw, FlawKind, InsideTimes};
 use crate::http2::Failure;
 use crate::interval::Interval;
 use crate::node_times::NodeTimes;
-use crate::outage::{Outage, Timeline};
+use crate::outage::timeline_of;
 use crate::summary::{BenchResults, Collected, Machine};
 use crate::times::Times;
+use evidence::timeline::Outage;
 use std::time::{Duration, UNIX_EPOCH};
 
 const MS: u64 = 1_000_000;
@@ -48,7 +49,7 @@ fn judged_with(
     results.faults =
         vec![Outage { start_s: 4.5, end_s: Some(5.5), recovery_s: Some(1.0), ..Outage::default() }];
     adjust(&mut results);
-    let timeline = &Timeline::of_rows(&results.rows[1..], |_| 100.0);
+    let timeline = &timeline_of(&results.rows[1..], |_| 100.0);
     let measurement = Measurement {
         results: &results,
         proofs_s: &Default::default(),

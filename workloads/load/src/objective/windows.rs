@@ -6,8 +6,8 @@ use super::response_time::rank;
 use super::sample::Sample;
 use super::syntax::{Bound, Objective};
 use crate::files::Cell;
-use crate::outage::ns;
 use crate::summary::Row;
+use evidence::timeline::ns;
 use std::collections::VecDeque;
 
 /// So many windows overlap, so that no border halves a bad spell.

@@ -57,12 +57,12 @@ pub trait Site: Send + Sync + Debug {
                 queues_packets,
                 "every host needs IPv4, NFQUEUE, the capability NET_RAW, and TCP port 9 open to the other nodes",
             ),
-            Need::TimeOfDay | Need::Drift | Need::Uptime => return Need::lack_of_remote_clocks(),
+            Need::TimeOfDay | Need::Drift | Need::Uptime => return Lack::of_remote_clocks(),
             Need::Syscalls => {
                 return Lack::of_namespaces("that fault needs nodes on this machine, in network namespaces");
             }
-            Need::Names => return Need::lack_of_names(),
-            Need::ClientPackets => return Need::lack_of_client_packets(None),
+            Need::Names => return Lack::of_names(),
+            Need::ClientPackets => return Lack::of_client_packets(None),
             Need::DataFiles
             | Need::Leader
             | Need::LogFiles

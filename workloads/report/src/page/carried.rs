@@ -5,7 +5,7 @@
 
 use super::focus::values;
 use checker::history::Operation;
-use external::Journaled;
+use evidence::journal::Journaled;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

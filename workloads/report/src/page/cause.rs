@@ -9,7 +9,7 @@ use super::roles::{Roles, elections};
 use super::traffic::{Message, leading_to, message_text};
 use checker::sort::SharedSort;
 use checker::{History, render};
-use external::{Fate, Journaled};
+use evidence::journal::{Fate, Journaled};
 use judge::{Anomaly, Results};
 use std::path::Path;
 
@@ -77,7 +77,8 @@ pub(super) fn causes(
     if start.is_some() && !spans.is_empty() {
         let is_near = |at: f64| spans.iter().any(|span| span.contains(&at));
         (messages, unjournaled) =
-            external::read_journal(&dir.join("nodes"), |us| is_near(since_start(us))).unwrap_or_default();
+            evidence::journal::read_journal(&dir.join("nodes"), |us| is_near(since_start(us)))
+                .unwrap_or_default();
     }
     let cause = |foci: &[Focus<'_>], lines: Vec<LogLine>, anomaly: &Anomaly| {
         // The leader of a program is only guessed from its traffic.

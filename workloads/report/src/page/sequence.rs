@@ -5,7 +5,7 @@ use super::cause::{Cause, Event, What};
 use super::traffic::client;
 use checker::render::visible;
 use checker::sort::SharedSort;
-use external::Fate;
+use evidence::journal::Fate;
 use judge::words::cut;
 use maud::{Html, html};
 use std::collections::BTreeSet;

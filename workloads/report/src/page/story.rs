@@ -12,7 +12,7 @@ use super::traffic::client;
 use checker::History;
 use checker::render::visible;
 use checker::sort::SharedSort;
-use external::Fate;
+use evidence::journal::Fate;
 use judge::Fact;
 use judge::Results;
 use std::collections::BTreeSet;
@@ -136,7 +136,7 @@ fn follow_value(
     };
     let span = write.from - BEFORE_S..wrong.to + MARGIN_S;
     let (journal, _) =
-        external::read_journal(&dir.join("nodes"), |us| span.contains(&(us as f64 / 1e6 - start_s)))
+        evidence::journal::read_journal(&dir.join("nodes"), |us| span.contains(&(us as f64 / 1e6 - start_s)))
             .unwrap_or_default();
     let older: Vec<_> = writes().filter(|other| other.from < write.from).collect();
     let records = trace::Records {

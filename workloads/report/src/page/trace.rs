@@ -6,7 +6,7 @@ use super::focus::{Focus, MARGIN_S};
 use super::traffic::{client, fields, message_text};
 use checker::history::Operation;
 use checker::render;
-use external::{Fate, Journaled};
+use evidence::journal::{Fate, Journaled};
 use judge::FaultResult;
 use judge::words::cut;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use super::super::progress::plain;
 use super::budget::without_middle;
 use super::focus::{Focus, MARGIN_S};
 use checker::sort::SharedSort;
-use external::{Fate, Journaled};
+use evidence::journal::{Fate, Journaled};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

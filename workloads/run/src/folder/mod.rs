@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::request::Request;
 use checker::text_file;
 use cluster::faults::PlanFile;
-use harness::scenario::Executed;
+use evidence::steps::Executed;
 use judge::{Observations, Results};
 use report::RESULTS;
 use std::path::Path;

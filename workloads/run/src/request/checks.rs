@@ -3,8 +3,8 @@
 use super::model::model;
 use super::text::{self, Level};
 use checker::isolation::levels;
+use evidence::duration;
 use external::Model;
-use harness::duration;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;

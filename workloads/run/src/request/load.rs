@@ -3,9 +3,9 @@
 use super::counts::{self, Concurrency};
 use super::scenario::ScenarioName;
 use super::text;
+use evidence::duration;
 use external::Overrides;
 use generator::Rate;
-use harness::duration;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;

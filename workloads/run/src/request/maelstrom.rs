@@ -3,8 +3,8 @@
 use super::text::{self, Level};
 use checker::isolation::levels;
 use clap::value_parser;
+use evidence::duration;
 use external::Topology;
-use harness::duration;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

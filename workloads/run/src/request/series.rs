@@ -3,7 +3,7 @@
 use super::on::On;
 use super::text;
 use clap::value_parser;
-use harness::duration;
+use evidence::duration;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! `--settings`: configuration of the system under test.
 
 use cluster::{System, Tuning};
-use harness::duration;
+use evidence::duration;
 use rand::SeedableRng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;

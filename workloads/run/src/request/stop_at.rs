@@ -1,6 +1,6 @@
 //! The value of `--stop-at`.
 
-use harness::duration;
+use evidence::duration;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;

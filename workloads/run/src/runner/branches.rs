@@ -11,8 +11,9 @@ use super::store::{Api, Workload};
 use super::verdict::judge_run;
 use super::wind_up::WIND_UP;
 use cluster::faults::{Fault, Plan, PlanFile, Target};
+use evidence::steps::{Image, Reach};
 use harness::scenario::{
-    Branch, Branching, IMAGES, Image, Line, Reach, Request, Scenario, Source, Step, VERSION, toml_text,
+    Branch, Branching, IMAGES, Line, Request, Scenario, Source, Step, VERSION, toml_text,
 };
 use judge::{Conclusion, Observations, Results};
 use rand::{RngExt, SeedableRng};

@@ -4,7 +4,7 @@ use super::stop::Stop;
 use checker::render::visible;
 use cluster::testbed::Testbed;
 use cluster::{ProcessState, netns};
-use harness::duration;
+use evidence::duration;
 use report::shell::quote;
 use std::any::Any;
 use std::fs;

@@ -15,7 +15,7 @@ use crate::machine_load;
 use cluster::faults::{FailoverTest, Plan, PlanFile, Rough};
 use cluster::task::erased;
 use cluster::testbed::{Need, Testbed};
-use harness::duration;
+use evidence::duration;
 use judge::RESULTS_VERSION;
 use judge::{Conclusion, Doubt, DoubtKind, Results, Run};
 use judge::{Incident, Machine};

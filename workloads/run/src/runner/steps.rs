@@ -2,7 +2,8 @@
 
 use crate::folder::STEPS_TEXT;
 use checker::render::visible;
-use harness::scenario::{Played, Scenario};
+use evidence::steps::Played;
+use harness::scenario::Scenario;
 use judge::FaultResult;
 use judge::{Observations, with_misses};
 use std::io;
@@ -32,7 +33,7 @@ impl Steps {
 }
 
 fn write_trail(played: &Played, out: &Path) -> io::Result<()> {
-    secrets::seal(&harness::scenario::Executed::write(&played.executed, out)?);
+    secrets::seal(&evidence::steps::Executed::write(&played.executed, out)?);
     secrets::write(out.join(STEPS_TEXT), lines(played.trail.iter().map(String::as_str)))
 }
 

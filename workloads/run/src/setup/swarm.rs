@@ -2,8 +2,8 @@
 
 use super::store::StoreKind;
 use crate::request::{Concurrency, Profile, Request, Settings};
+use evidence::duration;
 use generator::Rate;
-use harness::duration;
 use rand::SeedableRng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;

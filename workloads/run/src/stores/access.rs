@@ -95,9 +95,8 @@ pub async fn greet(url: &str, access: &Access) -> Result<(), String> {
         Err(error) => error,
     };
     match &error {
-        DriverError::Refused { text } if text.starts_with("TLS: ") => Err(format!(
-            "{url}: no TLS connection: {}; see --cacert, --cert and --key, or write http:// for a store without TLS",
-            text.trim_start_matches("TLS: ")
+        DriverError::Handshake { text } => Err(format!(
+            "{url}: no TLS connection: {text}; see --cacert, --cert and --key, or write http:// for a store without TLS"
         )),
         // The server closed the connection after the handshake, or instead of speaking HTTP/2.
         DriverError::Lost { text } | DriverError::NotSent { text } if access.is_encrypted() => Err(format!(

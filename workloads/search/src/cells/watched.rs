@@ -4,7 +4,7 @@ use super::episode::Episode;
 use super::settings::Settings;
 use super::situation::Events;
 use crate::point::{Event, Point, Role};
-use harness::scenario::{SeenEvent, SeenKind, SeenNode};
+use evidence::steps::{SeenEvent, SeenKind, SeenNode};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

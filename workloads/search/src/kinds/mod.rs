@@ -8,8 +8,8 @@ use crate::episodes::{Episode, set_episodes};
 use crate::score::{Claim, best};
 use crate::situations::{Instance, RUDE};
 use crate::topics::Topic;
-use cluster::faults::{Family, Fault, FaultSet};
 use dice::Dice;
+use evidence::faults::{CrashPoint, Family, Fault, FaultSet, Shape, Target};
 use generator::Rate;
 use harness::scenario::Step;
 use judge::Results;
@@ -32,7 +32,7 @@ const RUDE_EPISODES: usize = 8;
 /// Large values, and long transactions beside short ones. A rude round gets some of these settings.
 const RUDE_LOAD: [(&str, u32); 2] = [(VALUE_BYTES, 5000), ("steps", 20)];
 /// The moment at which a power loss is most likely to lose a write.
-const RAPID_POWER_LOSS: &str = "disk-power-loss-at-sync";
+const RAPID_POWER_LOSS: Fault = Fault::PowerLossAt(CrashPoint::Sync);
 /// A partition of one node has most effects of its pause. Each other family has the share 1.
 const SHARE_OF_PAUSES: f64 = 0.33;
 /// A long round has this many faults.
@@ -173,9 +173,12 @@ impl<'a> Planner<'a> {
         let nodes = dice.members.len();
         let all = &dice.space.faults;
         // A minority of a small cluster is one node.
-        let is_repeat = move |fault: &Fault| {
-            let alike = fault.to_string().strip_suffix("-minority").map(|family| format!("{family}-one"));
-            nodes < 5 && alike.and_then(|name| name.parse().ok()).is_some_and(|one| all.contains(one))
+        let is_repeat = move |fault: &Fault| match fault {
+            _ if nodes >= 5 => false,
+            Fault::Kill(Target::Minority) => all.contains(Fault::KILL),
+            Fault::Pause(Target::Minority) => all.contains(Fault::PAUSE),
+            Fault::Partition(Shape::Minority) => all.contains(Fault::PARTITION),
+            _ => false,
         };
         all.iter().filter(move |fault| {
             let is_simple = matches!(fault.family(), Family::Kill | Family::Pause | Family::Partition);
@@ -213,7 +216,7 @@ impl<'a> Planner<'a> {
     fn rapid(&mut self, round: &mut Request, dice: &mut Dice<'_>) {
         let [gap, time] =
             [dice.choose(&[300, 600]), dice.choose(&[50, 200, 200, 400])].map(Duration::from_millis);
-        let power_loss = dice.space.faults.iter().filter(|fault| fault.to_string() == RAPID_POWER_LOSS);
+        let power_loss = dice.space.faults.iter().filter(|fault| *fault == RAPID_POWER_LOSS);
         let faults: FaultSet = Self::simple_faults(dice).chain(power_loss).collect();
         self.one_fault(round, dice, &faults, [gap, time]);
         // The answers that a fault has delayed must still count.

@@ -16,7 +16,7 @@ use crate::earlier::{Earlier, SEARCHES, State, TRIES};
 use crate::finding::Finding;
 use crate::outcome::Outcome;
 use cluster::faults::{Fault, PlanFile};
-use harness::duration;
+use evidence::duration;
 use judge::words::counted;
 use judge::{Conclusion, Fact, Results, Signature};
 use record::Record;

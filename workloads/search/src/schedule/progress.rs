@@ -3,7 +3,7 @@
 use super::{Job, Schedule};
 use crate::announce::announce;
 use crate::render::words;
-use harness::duration;
+use evidence::duration;
 use harness::scenario::situations_so_far;
 use judge::words::counted;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use super::trials::Run;
 use checker::{History, render};
-use external::Journaled;
+use evidence::journal::Journaled;
 use report::{message_text, parse_time};
 use std::collections::BTreeSet;
 
@@ -15,7 +15,8 @@ struct Sent {
 }
 
 fn messages(run: &Run, from_s: f64) -> Vec<Sent> {
-    let (mut journal, _) = external::read_journal(&run.folder.join("nodes"), |_| true).unwrap_or_default();
+    let (mut journal, _) =
+        evidence::journal::read_journal(&run.folder.join("nodes"), |_| true).unwrap_or_default();
     let is_node = |name: &String| run.results.nodes.iter().any(|node| node.name == *name);
     journal.retain(|entry| is_node(&entry.from) && is_node(&entry.to));
     let start_s = parse_time(&run.results.run.started).unwrap_or_default();

@@ -13,7 +13,7 @@ use super::trials::{Hit, Trials, Way};
 use super::{exact, starts};
 use crate::announce::announce;
 use cluster::faults::Fault;
-use harness::duration;
+use evidence::duration;
 use judge::{Proposal, Results, Signature};
 use run::failure::Failure;
 use run::request::Request;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
-use harness::scenario::Executed;
+use evidence::steps::Executed;
 use judge::Results;
 use run::failure::Failure;
 use run::folder::{RecordedPlan, RunFolder};

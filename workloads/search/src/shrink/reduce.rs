@@ -4,7 +4,8 @@ use super::draft::{Draft, REPEATS, label};
 use super::rate::Reliability;
 use super::trials::{Hit, LAST_EXECUTIONS, Run, Trials, Way};
 use cluster::faults::Fault;
-use harness::scenario::{Reach, Step, shrink};
+use evidence::steps::Reach;
+use harness::scenario::{Step, shrink};
 use judge::Signature;
 use run::request::{Nodes, Request};
 

@@ -6,7 +6,7 @@ use super::rate::Reliability;
 use crate::doubt::has_doubt;
 use crate::episode_run::EpisodeRun;
 use cluster::faults::PlanFile;
-use harness::scenario::{Executed, Reach};
+use evidence::steps::{Executed, Reach};
 use judge::{DoubtKind, Results, Signature};
 use report::StatusLine;
 use run::failure::Failure;

@@ -7,7 +7,7 @@ use crate::acts::Stage;
 use crate::topics::Topic;
 use cluster::faults::{Fault, FaultSet, PowerLoss, Shape, Target};
 use cluster::testbed::Need;
-use harness::duration;
+use evidence::duration;
 use harness::scenario::{Check, Mistake, Step, Vocabulary};
 use serde_json::Value;
 use std::sync::Arc;

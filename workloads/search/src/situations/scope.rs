@@ -2,7 +2,7 @@
 
 use crate::acts::Stage;
 use cluster::faults::{Fault, Shape, Target};
-use harness::duration;
+use evidence::duration;
 use harness::scenario::Mistake;
 use serde_json::{Map, Value};
 use std::time::Duration;

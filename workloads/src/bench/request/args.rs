@@ -4,7 +4,7 @@ use super::shared::SharedFlags;
 use super::url::UrlArgs;
 use clap::builder::{StringValueParser, TypedValueParser};
 use clap::{ValueEnum, value_parser};
-use harness::duration;
+use evidence::duration;
 use load::statistics::Sizes;
 use load::{
     Adapters, Arrivals, Bench, Client, Distribution, Kind, Load, Mix, Plan, Shape, Size, Slo, Watching,

@@ -2,7 +2,7 @@
 
 use super::args::{BenchArgs, ClientArg};
 use clap::{Parser, ValueEnum};
-use harness::duration;
+use evidence::duration;
 use load::{Load, Workload};
 use report::shell::Words;
 use run::request::{Cluster, Flag, flags_of};

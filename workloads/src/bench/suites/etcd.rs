@@ -2,8 +2,9 @@
 
 use super::Measured;
 use super::measure::{Footprint, Start, bare_flush_ms, closed, cluster_of, end, footprint, measure, stopped};
+use cluster::System;
 use cluster::task::WaitFor;
-use cluster::{Cluster, System};
+use etcd_cluster::Cluster;
 use load::{Bench, Client, Endpoint, Machine, Workload};
 use run::failure::Failure;
 use run::stores::bench;

@@ -4,7 +4,8 @@
 use super::Measured;
 use super::measure::{Start, closed, cluster_of, end, footprint, measure, stopped, usage};
 use cluster::task::WaitFor;
-use cluster::{Cluster, NodeIndex, System};
+use cluster::{NodeIndex, System};
+use etcd_cluster::Cluster;
 use load::{Arrivals, Bench, Client, Distribution, Load, Machine, Quantiles, Shape, Size, Workload};
 use run::failure::Failure;
 use run::stores::bench;

@@ -1,8 +1,9 @@
 //! The measurements of which the suites consist.
 
 use checker::sort::SharedSort;
+use cluster::System;
 use cluster::task::WaitFor;
-use cluster::{Cluster, System};
+use etcd_cluster::Cluster;
 use load::{Bench, BenchResults, Client, Endpoint, Load, Machine, Plan, Sampler, Workload};
 use run::failure::Failure;
 use run::runner::{Api, Evidence, Started};

@@ -6,7 +6,7 @@ use crate::workers;
 use crate::workers::{Crew, Site, request_of_worker};
 use clap::Arg;
 use cluster::testbed::Need;
-use harness::duration;
+use evidence::duration;
 use run::failure::Failure;
 use run::out;
 use run::output::{colour, log, print, print_json, print_notes, tell_ci};

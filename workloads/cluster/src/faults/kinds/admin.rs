@@ -5,10 +5,9 @@
 //! accounts for every revision.
 
 use crate::NodeIndex;
-use crate::faults::injection::{Definition, Done, FaultError, Injection, Scene, names};
-use crate::faults::words::words;
-use crate::faults::{Family, Target};
-use crate::testbed::Need;
+use crate::faults::Target;
+use crate::faults::injection::{Done, FaultError, Injection, Scene, names};
+use evidence::faults::Task;
 use serde_json::{Map, Value, json};
 use std::time::Instant;
 use tokio_stream::StreamExt;
@@ -16,54 +15,25 @@ use tokio_stream::StreamExt;
 /// Number of revisions that a compaction keeps.
 const KEPT: i64 = 100;
 
-words! {
-    /// The maintenance task.
-    Task {
-        /// Every member defragments its data, one after the other.
-        Defrag = "defrag",
-        /// A member writes a snapshot.
-        Snapshot = "snapshot",
-        /// The history is compacted, except for the latest revisions.
-        Compact = "compact",
-    }
-}
-
-pub(crate) struct Maintenance;
-
-impl Definition for Maintenance {
-    type Detail = Task;
-    const DETAILS: &[Task] = Task::ALL;
-    const FAMILY: Family = Family::Admin;
-
-    fn nodes_min(_: Task) -> usize {
-        1
-    }
-
-    fn needs(_: Task) -> Vec<Need> {
-        vec![Need::Admin]
-    }
-
-    fn compacts(task: Task) -> bool {
-        task == Task::Compact
-    }
-
-    async fn inject(scene: &mut Scene, task: Task) -> Result<Option<Injection>, FaultError> {
-        let target = match task {
-            Task::Defrag => Target::All,
-            Task::Snapshot | Task::Compact => Target::One,
-        };
-        // Nodes that are affected by other faults are left out, because they would not answer.
-        let nodes = scene.take(target);
-        let Some(&first) = nodes.first() else { return Ok(None) };
-        let act_at = Instant::now();
-        let proof = match task {
-            Task::Defrag => defragment(scene, &nodes).await,
-            Task::Snapshot => snapshot(scene, first).await,
-            Task::Compact => compact(scene, first).await,
-        };
-        let detail = json!({"nodes": names(&nodes)});
-        Ok(Some(Injection { active: Box::new(Done), detail, act_at, proof }))
-    }
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    task: Task,
+) -> Result<Option<Injection>, FaultError> {
+    let target = match task {
+        Task::Defrag => Target::All,
+        Task::Snapshot | Task::Compact => Target::One,
+    };
+    // Nodes that are affected by other faults are left out, because they would not answer.
+    let nodes = scene.take(target);
+    let Some(&first) = nodes.first() else { return Ok(None) };
+    let act_at = Instant::now();
+    let proof = match task {
+        Task::Defrag => defragment(scene, &nodes).await,
+        Task::Snapshot => snapshot(scene, first).await,
+        Task::Compact => compact(scene, first).await,
+    };
+    let detail = json!({"nodes": names(&nodes)});
+    Ok(Some(Injection { active: Box::new(Done), detail, act_at, proof }))
 }
 
 async fn defragment(scene: &Scene, nodes: &[NodeIndex]) -> Result<Value, FaultError> {

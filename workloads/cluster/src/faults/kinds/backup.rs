@@ -4,13 +4,12 @@
 //! from which the checker learns the writes that must stay and those that must be gone.
 
 use super::kill::{expose_start, prove_end, revive_all};
-use crate::faults::Family;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, names};
-use crate::faults::words::words;
-use crate::testbed::{Backups, Need};
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, names};
+use crate::testbed::Backups;
 use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::history::restores::Mark;
 use checker::sort::SharedSort;
+use evidence::faults::Use;
 use futures_util::future::join_all;
 use rand::seq::SliceRandom;
 use serde_json::{Map, Value, json};
@@ -22,44 +21,19 @@ use tokio::time::sleep;
 const PATIENCE: Duration = Duration::from_secs(15);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-words! {
-    /// The use of a backup.
-    Use {
-        /// It replaces the data of all members.
-        Restore = "restore",
+pub(in crate::faults) async fn inject(scene: &mut Scene, _: Use) -> Result<Option<Injection>, FaultError> {
+    for load in scene.testbed.backup_loads() {
+        load.prepare().await.map_err(ClusterError::io("recording the writes before a backup"))?;
     }
-}
-
-pub(crate) struct Backup;
-
-impl Definition for Backup {
-    type Detail = Use;
-    const DETAILS: &[Use] = Use::ALL;
-    const FAMILY: Family = Family::Backup;
-
-    fn nodes_min(_: Use) -> usize {
-        1
-    }
-
-    fn needs(_: Use) -> Vec<Need> {
-        vec![Need::Backups]
-    }
-
-    async fn inject(scene: &mut Scene, _: Use) -> Result<Option<Injection>, FaultError> {
-        for load in scene.testbed.backup_loads() {
-            load.prepare().await.map_err(ClusterError::io("recording the writes before a backup"))?;
-        }
-        let detachment = scene.detachment.clone();
-        let mut retries =
-            detachment.retries(if detachment.is_detached() { PATIENCE } else { Duration::ZERO });
-        loop {
-            match take_on_any(scene).await {
-                Ok(Some(injection)) => return Ok(Some(injection)),
-                _ if retries.allow_another() => sleep(RETRY_PAUSE).await,
-                failure => {
-                    backups(scene)?.discard();
-                    return failure;
-                }
+    let detachment = scene.detachment.clone();
+    let mut retries = detachment.retries(if detachment.is_detached() { PATIENCE } else { Duration::ZERO });
+    loop {
+        match take_on_any(scene).await {
+            Ok(Some(injection)) => return Ok(Some(injection)),
+            _ if retries.allow_another() => sleep(RETRY_PAUSE).await,
+            failure => {
+                backups(scene)?.discard();
+                return failure;
             }
         }
     }

@@ -9,9 +9,8 @@
 //! support it, with iptables rules for incoming packets.
 
 use super::partition;
-use crate::faults::Family;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing};
-use crate::testbed::{Need, Port};
+use crate::testbed::Port;
 use crate::{Hindrance, Link, NodeIndex};
 use serde_json::{Map, Value, json};
 use std::time::{Duration, Instant};
@@ -60,12 +59,6 @@ pub(super) async fn await_port(scene: &Scene, node: NodeIndex) -> Result<&'stati
 pub(crate) struct Client;
 
 impl NodeFault for Client {
-    const FAMILY: Family = Family::Client;
-
-    fn needs() -> Vec<Need> {
-        vec![Need::Links, Need::ClientLinks]
-    }
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let hindrance = Hindrance { unreachable: nodes.iter().copied().collect(), ..Hindrance::default() };
         scene.testbed.hinder(scene.number, hindrance).await?;

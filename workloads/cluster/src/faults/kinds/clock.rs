@@ -15,12 +15,12 @@
 //! server that tells its time. A drift needs virtual time. The uptime works with any program if the run may create time namespaces.
 
 use super::kill;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
+use crate::faults::Reach;
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged};
 use crate::faults::repeat::Repeating;
-use crate::faults::words::words;
-use crate::faults::{Family, Reach};
-use crate::testbed::{Need, Shift, Testbed};
+use crate::testbed::{Shift, Testbed};
 use crate::{ClusterError, NodeIndex};
+use evidence::faults::ClockTrouble;
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
@@ -135,65 +135,30 @@ impl Active for Moved {
     }
 }
 
-words! {
-    /// The effect on a clock.
-    ClockTrouble {
-        /// The time of day jumps ahead of the other nodes'.
-        Forward = "forward",
-        /// The time of day jumps behind the other nodes'.
-        Back = "back",
-        /// The time of day jumps back and forth, several times a second.
-        Strobe = "strobe",
-        /// The process restarts, and its machine seems to have been up for hours longer.
-        Monotonic = "monotonic",
-        /// The monotonic clock runs faster than the other nodes'.
-        Fast = "fast",
-        /// The monotonic clock runs slower than the other nodes'.
-        Slow = "slow",
-    }
-}
-
 /// Changes the clock of one node: the leader's in half of the cases.
-pub(crate) struct ClockChange;
-
-impl Definition for ClockChange {
-    type Detail = ClockTrouble;
-    const DETAILS: &[ClockTrouble] = ClockTrouble::ALL;
-    const FAMILY: Family = Family::Clock;
-
-    fn nodes_min(trouble: ClockTrouble) -> usize {
-        if trouble == ClockTrouble::Slow { 2 } else { 1 }
-    }
-
-    fn needs(trouble: ClockTrouble) -> Vec<Need> {
-        vec![match trouble {
-            ClockTrouble::Monotonic => Need::Uptime,
-            ClockTrouble::Forward | ClockTrouble::Back | ClockTrouble::Strobe => Need::TimeOfDay,
-            ClockTrouble::Fast | ClockTrouble::Slow => Need::Drift,
-        }]
-    }
-
-    async fn inject(scene: &mut Scene, trouble: ClockTrouble) -> Result<Option<Injection>, FaultError> {
-        let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
-        let jump_s = scene.rng.random_range(JUMP_S);
-        match trouble {
-            ClockTrouble::Forward | ClockTrouble::Back | ClockTrouble::Strobe => {
-                let skew = scene.testbed.database().clock_bounds().skew;
-                let ahead = ahead(node, skew, jump_s);
-                let shift = if trouble == ClockTrouble::Back { mirrored(ahead) } else { ahead };
-                // Without a stated skew, a strobe alternates with the right time.
-                let opposite = skew.map(|_| mirrored(shift));
-                jump(scene, shift, (trouble == ClockTrouble::Strobe).then_some(opposite)).await.map(Some)
-            }
-            ClockTrouble::Fast | ClockTrouble::Slow => {
-                drift(scene, node, trouble == ClockTrouble::Fast).map(Some)
-            }
-            ClockTrouble::Monotonic => {
-                let (uptime, act_at) = (scene.rng.random_range(UPTIME_S), Instant::now());
-                let detail = json!({"nodes": [node.to_string()], "seconds": uptime});
-                let proof = restart_later(scene, node, uptime).await;
-                Ok(Some(Injection { active: Box::new(Moved::Uptime { node }), detail, act_at, proof }))
-            }
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    trouble: ClockTrouble,
+) -> Result<Option<Injection>, FaultError> {
+    let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+    let jump_s = scene.rng.random_range(JUMP_S);
+    match trouble {
+        ClockTrouble::Forward | ClockTrouble::Back | ClockTrouble::Strobe => {
+            let skew = scene.testbed.database().clock_bounds().skew;
+            let ahead = ahead(node, skew, jump_s);
+            let shift = if trouble == ClockTrouble::Back { mirrored(ahead) } else { ahead };
+            // Without a stated skew, a strobe alternates with the right time.
+            let opposite = skew.map(|_| mirrored(shift));
+            jump(scene, shift, (trouble == ClockTrouble::Strobe).then_some(opposite)).await.map(Some)
+        }
+        ClockTrouble::Fast | ClockTrouble::Slow => {
+            drift(scene, node, trouble == ClockTrouble::Fast).map(Some)
+        }
+        ClockTrouble::Monotonic => {
+            let (uptime, act_at) = (scene.rng.random_range(UPTIME_S), Instant::now());
+            let detail = json!({"nodes": [node.to_string()], "seconds": uptime});
+            let proof = restart_later(scene, node, uptime).await;
+            Ok(Some(Injection { active: Box::new(Moved::Uptime { node }), detail, act_at, proof }))
         }
     }
 }

@@ -6,7 +6,6 @@
 //!
 //! Proof: how often and how long the process was seen stopped. Undone when it runs again.
 
-use crate::faults::Family;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing};
 use crate::faults::repeat::Repeating;
 use crate::testbed::Testbed;
@@ -64,8 +63,6 @@ impl Active for Throttled {
 pub(crate) struct Cpu;
 
 impl NodeFault for Cpu {
-    const FAMILY: Family = Family::Cpu;
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let (turns, start) = (Arc::<Turns>::default(), Instant::now());
         let task = Repeating::start({

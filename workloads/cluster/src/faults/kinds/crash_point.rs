@@ -5,62 +5,24 @@
 
 use super::kill::{prove_end, revive_all};
 use super::power::Off;
-use super::recovery::note_crash;
 use crate::faults::Family;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
-use crate::faults::words::words;
-use crate::testbed::{
-    CREATIONS, Need, RENAMES, SENDS, SYNCS, Scope, TRUNCATIONS, UNLINKS, WRITES, last_lines,
-};
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged};
+use crate::testbed::{SENDS, Scope, last_lines};
 use crate::{Armed, Ended, Failpoint, NodeIndex, Tampering};
+use evidence::crash::note_crash;
+use evidence::disk_call::{CREATIONS, RENAMES, SYNCS, TRUNCATIONS, UNLINKS, WRITES};
+use evidence::faults::CrashPoint;
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-words! {
-    /// The system call at which a server ends.
-    CrashPoint {
-        /// A write to a file.
-        Write = "power-loss-at-write",
-        /// The sync of a file or a folder.
-        Sync = "power-loss-at-sync",
-        /// The renaming of a file.
-        Rename = "power-loss-at-rename",
-        /// A message to a node or a client.
-        Send = "power-loss-at-send",
-        /// The removal of a file.
-        Unlink = "power-loss-at-unlink",
-        /// A call that sets the length of a file, or reserves or frees its space.
-        Truncate = "power-loss-at-truncate",
-        /// The creation of a file, a folder or a link, and an `open` that empties a file.
-        Create = "power-loss-at-create",
-    }
-}
-
-pub(crate) struct PowerLossAt;
-
-impl Definition for PowerLossAt {
-    type Detail = CrashPoint;
-    const DETAILS: &[CrashPoint] = CrashPoint::ALL;
-    const FAMILY: Family = Family::Disk;
-
-    fn nodes_min(_: CrashPoint) -> usize {
-        1
-    }
-
-    fn needs(_: CrashPoint) -> Vec<Need> {
-        vec![Need::Disks, Need::Syscalls]
-    }
-
-    async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Option<Injection>, FaultError> {
-        inject(scene, point).await
-    }
-}
-
 /// Kills one server at a point: the leader in half of the cases. A fault of the family `disk` also cuts the power.
-pub(crate) async fn inject(scene: &mut Scene, point: CrashPoint) -> Result<Option<Injection>, FaultError> {
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    point: CrashPoint,
+) -> Result<Option<Injection>, FaultError> {
     let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
     let testbed = Arc::clone(&scene.testbed);
     let (failpoint, scope) = draw(scene, point);

@@ -8,8 +8,7 @@
 use super::kill::revive;
 use crate::NodeIndex;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged};
-use crate::faults::{Family, Target};
-use crate::testbed::{Need, Testbed};
+use crate::testbed::Testbed;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -37,13 +36,6 @@ impl Active for Deleted {
 pub(crate) struct Delete;
 
 impl NodeFault for Delete {
-    const FAMILY: Family = Family::Delete;
-    const TARGETS: &[Target] = &[Target::One, Target::Minority];
-
-    fn needs() -> Vec<Need> {
-        vec![Need::Pods]
-    }
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         await_spare_pods(&scene.testbed, &nodes).await?;
         let deletions =

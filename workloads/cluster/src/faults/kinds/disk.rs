@@ -10,12 +10,11 @@
 //! itself. `netns` supports it as root: each node then has its own file system in a file (ext4).
 
 use super::{kill, lost_disk, power};
-use crate::faults::Family;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
-use crate::faults::words::words;
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged};
 use crate::linux::disk::work::OnDisk;
-use crate::testbed::{Need, Testbed};
+use crate::testbed::Testbed;
 use crate::{NodeIndex, ProcessState};
+use evidence::faults::DiskTrouble;
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::time::Instant;
@@ -58,61 +57,26 @@ impl Active for Troubled {
     }
 }
 
-words! {
-    /// The effect on a disk.
-    DiskTrouble {
-        /// The disk loses power, and unsynced data is lost.
-        PowerLoss = "power-loss",
-        /// The disk is full.
-        Full = "full",
-        /// The disk is read-only.
-        ReadOnly = "read-only",
-        /// The disk executes only a few writes per second.
-        Slow = "slow",
-        /// The disk is empty when the process restarts.
-        Lost = "lost",
-    }
-}
-
 /// Breaks the disk of one node: the leader's in half of the cases.
-pub(crate) struct Disk;
-
-impl Definition for Disk {
-    type Detail = DiskTrouble;
-    const DETAILS: &[DiskTrouble] = DiskTrouble::ALL;
-    const FAMILY: Family = Family::Disk;
-
-    fn nodes_min(trouble: DiskTrouble) -> usize {
-        if trouble == DiskTrouble::Lost { 3 } else { 1 }
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    trouble: DiskTrouble,
+) -> Result<Option<Injection>, FaultError> {
+    if trouble == DiskTrouble::Lost {
+        return lost_disk::inject(scene).await;
     }
-
-    fn needs(trouble: DiskTrouble) -> Vec<Need> {
-        match trouble {
-            DiskTrouble::Lost => vec![Need::Admin],
-            DiskTrouble::Slow => vec![Need::SlowDisks],
-            DiskTrouble::PowerLoss | DiskTrouble::Full | DiskTrouble::ReadOnly => {
-                vec![Need::Disks]
-            }
+    let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+    let writes_per_s = scene.rng.random_range(SLOW_WRITES_PER_S);
+    let mut detail = json!({"nodes": [node.to_string()]});
+    match trouble {
+        DiskTrouble::Slow => detail = merged(detail, json!({"writes_per_s": writes_per_s})),
+        DiskTrouble::PowerLoss | DiskTrouble::Full | DiskTrouble::ReadOnly | DiskTrouble::Lost => {
+            scene.testbed.expect_end(node).await
         }
     }
-
-    async fn inject(scene: &mut Scene, trouble: DiskTrouble) -> Result<Option<Injection>, FaultError> {
-        if trouble == DiskTrouble::Lost {
-            return lost_disk::inject(scene).await;
-        }
-        let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
-        let writes_per_s = scene.rng.random_range(SLOW_WRITES_PER_S);
-        let mut detail = json!({"nodes": [node.to_string()]});
-        match trouble {
-            DiskTrouble::Slow => detail = merged(detail, json!({"writes_per_s": writes_per_s})),
-            DiskTrouble::PowerLoss | DiskTrouble::Full | DiskTrouble::ReadOnly | DiskTrouble::Lost => {
-                scene.testbed.expect_end(node).await
-            }
-        }
-        let act_at = Instant::now();
-        let proof = start(scene, node, trouble, writes_per_s).await;
-        Ok(Some(Injection { active: Box::new(Troubled { node, trouble }), detail, act_at, proof }))
-    }
+    let act_at = Instant::now();
+    let proof = start(scene, node, trouble, writes_per_s).await;
+    Ok(Some(Injection { active: Box::new(Troubled { node, trouble }), detail, act_at, proof }))
 }
 
 async fn start(

@@ -9,13 +9,12 @@
 
 use super::kill;
 use super::recovery::{Damaged, Reaction};
-use crate::faults::Family;
-use crate::faults::injection::{Definition, FaultError, Injection, Scene};
-use crate::faults::words::words;
+use crate::faults::injection::{FaultError, Injection, Scene};
 use crate::linux::disk::work::{Harm, OnFiles, Stamp};
-use crate::testbed::{Need, Testbed};
+use crate::testbed::Testbed;
 use crate::{ClusterError, NodeIndex};
 use checker::sort::SharedSort;
+use evidence::faults::Damage;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -32,54 +31,27 @@ const TAKEOVER: Duration = Duration::from_secs(1);
 /// Maximum number of files in a proof.
 const CHANGES_SHOWN: usize = 5;
 
-words! {
-    /// The damage to the files of a node.
-    Damage {
-        /// A few bits of a file are flipped.
-        Flip = "flip",
-        /// The end of a file is cut off.
-        Truncate = "truncate",
-        /// A file is removed.
-        Remove = "remove",
-        /// An older copy of a file, or of all files, comes back.
-        Stale = "stale",
-    }
-}
-
 /// Damages the files of one node. Each node has its turn.
-pub(crate) struct File;
-
-impl Definition for File {
-    type Detail = Damage;
-    const DETAILS: &[Damage] = Damage::ALL;
-    const FAMILY: Family = Family::File;
-
-    fn nodes_min(_: Damage) -> usize {
-        3
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    damage: Damage,
+) -> Result<Option<Injection>, FaultError> {
+    if scene.testbed.members() < 3 {
+        return Err(FaultError::NotProved("damaged files need three nodes that hold data".to_owned()));
     }
-
-    fn needs(_: Damage) -> Vec<Need> {
-        vec![Need::DataFiles]
+    let node = take_node_with_data(scene).await?;
+    if damage == Damage::Stale {
+        make_older_copy(&scene.testbed, node).await?;
     }
-
-    async fn inject(scene: &mut Scene, damage: Damage) -> Result<Option<Injection>, FaultError> {
-        if scene.testbed.members() < 3 {
-            return Err(FaultError::NotProved("damaged files need three nodes that hold data".to_owned()));
-        }
-        let node = take_node_with_data(scene).await?;
-        if damage == Damage::Stale {
-            make_older_copy(&scene.testbed, node).await?;
-        }
-        let act_at = Instant::now();
-        let mut damaged = Damaged { node, has_flips: false };
-        let proof = start(scene, &mut damaged, damage).await;
-        Ok(Some(Injection {
-            active: Box::new(damaged),
-            detail: json!({"nodes": [node.to_string()]}),
-            act_at,
-            proof,
-        }))
-    }
+    let act_at = Instant::now();
+    let mut damaged = Damaged { node, has_flips: false };
+    let proof = start(scene, &mut damaged, damage).await;
+    Ok(Some(Injection {
+        active: Box::new(damaged),
+        detail: json!({"nodes": [node.to_string()]}),
+        act_at,
+        proof,
+    }))
 }
 
 /// Takes the next node in turn. Nodes without data, such as arbiters, are passed over.

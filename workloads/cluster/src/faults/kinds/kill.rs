@@ -9,7 +9,7 @@
 use super::recovery::note_end;
 use crate::backoff::Backoff;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged};
-use crate::faults::{Detachment, Family, Target};
+use crate::faults::{Detachment, Family};
 use crate::task::erased;
 use crate::testbed::{Port, Testbed, last_lines};
 use crate::{Ended, NodeIndex, ProcessState};
@@ -47,9 +47,6 @@ impl Active for Killed {
 pub(crate) struct Kill;
 
 impl NodeFault for Kill {
-    const FAMILY: Family = Family::Kill;
-    const TARGETS: &[Target] = Target::ALL;
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let proof = start(&scene.testbed, &nodes).await;
         Ok((Box::new(Killed(nodes)), proof))

@@ -8,12 +8,12 @@
 //! Proof and undoing are those of `packet-delay`.
 
 use super::packet::Shaken;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names};
+use crate::faults::Effect;
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged, names};
 use crate::faults::repeat::{Repeating, Until};
-use crate::faults::words::words;
-use crate::faults::{Effect, Family};
-use crate::testbed::{Need, Testbed};
+use crate::testbed::Testbed;
 use crate::{Block, ClusterError, Disturbance, Hindrance, Link, NodeIndex};
+use evidence::faults::Laggard;
 use rand::RngExt;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -25,52 +25,28 @@ const STEPS: u32 = 10;
 /// Maximum delay. Twice this is still within the time for which etcd retries a request (7 s).
 const DELAY_MAX: Duration = Duration::from_secs(3);
 
-words! {
-    /// The node that lags.
-    Laggard {
-        /// The leader.
-        Leader = "lag-leader",
-        /// One random node.
-        One = "lag-one",
-    }
-}
-
-pub(crate) struct Lag;
-
-impl Definition for Lag {
-    type Detail = Laggard;
-    const DETAILS: &[Laggard] = Laggard::ALL;
-    const FAMILY: Family = Family::Packet;
-
-    fn nodes_min(_: Laggard) -> usize {
-        2
-    }
-
-    fn needs(laggard: Laggard) -> Vec<Need> {
-        let leader = (laggard == Laggard::Leader).then_some(Need::Leader);
-        [Need::Links, Need::Packets].into_iter().chain(leader).collect()
-    }
-
-    async fn inject(scene: &mut Scene, laggard: Laggard) -> Result<Option<Injection>, FaultError> {
-        let any = NodeIndex(scene.rng.random_range(0..scene.testbed.nodes().len()));
-        let leader = if laggard == Laggard::Leader { scene.view.leader } else { None };
-        let node = scene.named.first().copied().or(leader).unwrap_or(any);
-        let peers = scene.testbed.indexes().filter(|peer| *peer != node);
-        let course = Course {
-            testbed: Arc::clone(&scene.testbed),
-            fault: scene.number,
-            incoming: peers.map(|peer| Link::new(peer, node)).collect(),
-            delay: scene.lasts.mul_f64(scene.rng.random_range(0.2..0.3)).min(DELAY_MAX),
-            lasts: scene.lasts,
-        };
-        let detail = json!({"nodes": names(&[node]), "delay_ms": course.delay.as_millis() as u64});
-        let shaken = Shaken::new(&scene.testbed, course.incoming.clone(), Effect::Delay);
-        let act_at = Instant::now();
-        scene.testbed.hinder(scene.number, course.delayed(1)).await?;
-        let course = Repeating::start(|until| course.follow(until));
-        let proof = Ok(shaken.await_hit(&scene.testbed).await);
-        Ok(Some(Injection { active: Box::new(Lagging { shaken, course }), detail, act_at, proof }))
-    }
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    laggard: Laggard,
+) -> Result<Option<Injection>, FaultError> {
+    let any = NodeIndex(scene.rng.random_range(0..scene.testbed.nodes().len()));
+    let leader = if laggard == Laggard::Leader { scene.view.leader } else { None };
+    let node = scene.named.first().copied().or(leader).unwrap_or(any);
+    let peers = scene.testbed.indexes().filter(|peer| *peer != node);
+    let course = Course {
+        testbed: Arc::clone(&scene.testbed),
+        fault: scene.number,
+        incoming: peers.map(|peer| Link::new(peer, node)).collect(),
+        delay: scene.lasts.mul_f64(scene.rng.random_range(0.2..0.3)).min(DELAY_MAX),
+        lasts: scene.lasts,
+    };
+    let detail = json!({"nodes": names(&[node]), "delay_ms": course.delay.as_millis() as u64});
+    let shaken = Shaken::new(&scene.testbed, course.incoming.clone(), Effect::Delay);
+    let act_at = Instant::now();
+    scene.testbed.hinder(scene.number, course.delayed(1)).await?;
+    let course = Repeating::start(|until| course.follow(until));
+    let proof = Ok(shaken.await_hit(&scene.testbed).await);
+    Ok(Some(Injection { active: Box::new(Lagging { shaken, course }), detail, act_at, proof }))
 }
 
 /// The changes of the links during the fault.

@@ -9,15 +9,14 @@
 //! leader. Without such a list, a spare node must serve a request of the workload. The second audit asks the first members.
 
 use super::kill;
-use super::recovery::{note_crash, note_end};
-use crate::faults::injection::{
-    Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
-};
-use crate::faults::words::words;
-use crate::faults::{Family, Reach, Target};
-use crate::testbed::{Members, Need, Standing, Version, last_lines};
+use super::recovery::note_end;
+use crate::faults::injection::{Active, Done, FaultError, Injection, Scene, Undoing, merged, names};
+use crate::faults::{Reach, Target};
+use crate::testbed::{Members, Standing, Version, last_lines};
 use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::sort::SharedSort;
+use evidence::crash::note_crash;
+use evidence::faults::Change;
 use serde_json::{Map, Value, json};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -305,47 +304,14 @@ impl<'a> Operator<'a> {
     }
 }
 
-words! {
-    /// The change of the members.
-    Change {
-        /// The leader transfers its leadership.
-        Leader = "move-leader",
-        /// A member is removed, and a new one replaces it at the end of the fault.
-        Shrink = "shrink",
-        /// A member is replaced by a new one without data.
-        Replace = "replace",
-        /// A member is replaced by a learner without data, which is promoted at the end of the fault.
-        Learner = "learner",
-        /// The spare nodes join, or the named ones. Spare nodes leave at the end of the fault.
-        Grow = "grow",
-    }
-}
-
-pub(crate) struct Member;
-
-impl Definition for Member {
-    type Detail = Change;
-    const DETAILS: &[Change] = Change::ALL;
-    const FAMILY: Family = Family::Member;
-
-    fn nodes_min(change: Change) -> usize {
-        if change == Change::Leader { 2 } else { 3 }
-    }
-
-    fn needs(change: Change) -> Vec<Need> {
-        match change {
-            Change::Leader | Change::Learner => vec![Need::Admin],
-            Change::Shrink | Change::Replace => vec![Need::Members],
-            Change::Grow => vec![Need::Members, Need::Spares],
-        }
-    }
-
-    async fn inject(scene: &mut Scene, change: Change) -> Result<Option<Injection>, FaultError> {
-        match change {
-            Change::Leader => hand_over(scene).await,
-            Change::Grow => grow(scene).await,
-            Change::Shrink | Change::Replace | Change::Learner => shrink(scene, change).await,
-        }
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    change: Change,
+) -> Result<Option<Injection>, FaultError> {
+    match change {
+        Change::Leader => hand_over(scene).await,
+        Change::Grow => grow(scene).await,
+        Change::Shrink | Change::Replace | Change::Learner => shrink(scene, change).await,
     }
 }
 

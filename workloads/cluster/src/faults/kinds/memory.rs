@@ -9,8 +9,8 @@
 
 use super::kill;
 use crate::NodeIndex;
+use crate::faults::Reach;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged};
-use crate::faults::{Family, Reach};
 use serde_json::{Map, Value, json};
 
 #[derive(Debug)]
@@ -45,8 +45,6 @@ impl Active for Limited {
 pub(crate) struct Memory;
 
 impl NodeFault for Memory {
-    const FAMILY: Family = Family::Memory;
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         // A process without memory may end, so this is no crash.
         for &node in &nodes {

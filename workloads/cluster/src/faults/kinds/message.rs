@@ -5,10 +5,9 @@
 //! Proof: the number of the store's own messages of each type that were hit.  No message is held beyond the planned time.
 
 use crate::NodeIndex;
-use crate::faults::Family;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing};
-use crate::faults::words::words;
-use crate::testbed::{Action, Need, Rule, Traffic, Types};
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing};
+use crate::testbed::{Action, Rule, Traffic, Types};
+use evidence::faults::MessageTrouble;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde_json::json;
@@ -18,65 +17,40 @@ use tokio::time::sleep;
 /// Time limit for a first hit.
 const HIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-words! {
-    /// The effect on single messages.
-    MessageTrouble {
-        /// Messages arrive up to seconds late.
-        Hold = "hold",
-        /// Messages arrive again, up to seconds later.
-        Repeat = "repeat",
-        /// Messages overtake each other.
-        Reorder = "reorder",
-        /// Messages are lost.
-        Drop = "drop",
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    trouble: MessageTrouble,
+) -> Result<Option<Injection>, FaultError> {
+    let drawn = draw(scene, trouble);
+    // An ordinary run has few faults, and each must take effect.
+    let wider = (!scene.is_rough).then(|| Rule {
+        types: Types::All,
+        from: None,
+        to: scene.named.first().copied(),
+        ..drawn.clone()
+    });
+    let traffic = traffic(scene)?;
+    for rule in [drawn].into_iter().chain(wider) {
+        let name = |node: Option<NodeIndex>| node.map_or("all".to_owned(), |node| node.to_string());
+        let detail = json!({"from": name(rule.from), "to": name(rule.to), "percent": rule.percent});
+        traffic.set_rule(scene.number, rule);
+        let start = Instant::now();
+        while start.elapsed() < HIT_TIMEOUT {
+            let act_at = Instant::now();
+            sleep(Duration::from_millis(10)).await;
+            let hits = traffic.hits(scene.number);
+            if !hits.is_empty() {
+                let proof = Ok(json!({"messages": hits}));
+                return Ok(Some(Injection { active: Box::new(Message), detail, act_at, proof }));
+            }
+        }
     }
+    traffic.remove_rule(scene.number);
+    Ok(None)
 }
 
 #[derive(Debug)]
-pub(crate) struct Message;
-
-impl Definition for Message {
-    type Detail = MessageTrouble;
-    const DETAILS: &[MessageTrouble] = MessageTrouble::ALL;
-    const FAMILY: Family = Family::Message;
-
-    fn nodes_min(_: MessageTrouble) -> usize {
-        2
-    }
-
-    fn needs(_: MessageTrouble) -> Vec<Need> {
-        vec![Need::Messages]
-    }
-
-    async fn inject(scene: &mut Scene, trouble: MessageTrouble) -> Result<Option<Injection>, FaultError> {
-        let drawn = draw(scene, trouble);
-        // An ordinary run has few faults, and each must take effect.
-        let wider = (!scene.is_rough).then(|| Rule {
-            types: Types::All,
-            from: None,
-            to: scene.named.first().copied(),
-            ..drawn.clone()
-        });
-        let traffic = traffic(scene)?;
-        for rule in [drawn].into_iter().chain(wider) {
-            let name = |node: Option<NodeIndex>| node.map_or("all".to_owned(), |node| node.to_string());
-            let detail = json!({"from": name(rule.from), "to": name(rule.to), "percent": rule.percent});
-            traffic.set_rule(scene.number, rule);
-            let start = Instant::now();
-            while start.elapsed() < HIT_TIMEOUT {
-                let act_at = Instant::now();
-                sleep(Duration::from_millis(10)).await;
-                let hits = traffic.hits(scene.number);
-                if !hits.is_empty() {
-                    let proof = Ok(json!({"messages": hits}));
-                    return Ok(Some(Injection { active: Box::new(Message), detail, act_at, proof }));
-                }
-            }
-        }
-        traffic.remove_rule(scene.number);
-        Ok(None)
-    }
-}
+struct Message;
 
 impl Active for Message {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {

@@ -10,12 +10,11 @@
 
 use super::kill::{self, Killed};
 use crate::NodeIndex;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names};
+use crate::faults::Target;
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged, names};
 use crate::faults::repeat::Repeating;
-use crate::faults::words::words;
-use crate::faults::{Family, Target};
 use crate::task::erased;
-use crate::testbed::Need;
+use evidence::faults::Moment;
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -55,98 +54,55 @@ impl Active for CrashLoop {
     }
 }
 
-words! {
-    /// A busy moment of a server at which it is killed.
-    Moment {
-        /// A new leader has just been elected, and is killed too.
-        Election = "after-election",
-        /// A follower is many entries behind.
-        Lag = "while-lagging",
-        /// A member defragments its data.
-        Defrag = "in-defrag",
-        /// A member writes a snapshot for an operator.
-        Snapshot = "in-snapshot",
-        /// Members compact their history.
-        Compaction = "in-compaction",
-        /// A server has just started, several times in a row.
-        Start = "loop",
-    }
-}
-
-pub(crate) struct KillAt;
-
-impl Definition for KillAt {
-    type Detail = Moment;
-    const DETAILS: &[Moment] = Moment::ALL;
-    const FAMILY: Family = Family::Kill;
-
-    fn nodes_min(moment: Moment) -> usize {
-        match moment {
-            Moment::Election => 3,
-            Moment::Lag => 2,
-            Moment::Defrag | Moment::Snapshot | Moment::Compaction | Moment::Start => 1,
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    moment: Moment,
+) -> Result<Option<Injection>, FaultError> {
+    let target = match moment {
+        Moment::Election => Target::Leader,
+        Moment::Lag => Target::Follower,
+        Moment::Defrag | Moment::Snapshot | Moment::Compaction | Moment::Start => Target::One,
+    };
+    let Some(&node) = scene.take_members(target).first() else { return Ok(None) };
+    let act_at = Instant::now();
+    let testbed = Arc::clone(&scene.testbed);
+    let delay = Duration::from_millis(scene.rng.random_range(0..=250));
+    let mut nodes = vec![node];
+    let proof = match moment {
+        Moment::Election => after_election(scene, node, &mut nodes).await,
+        Moment::Lag => while_lagging(scene, node).await,
+        Moment::Defrag => {
+            let busy = tokio::spawn(erased({
+                let testbed = Arc::clone(&testbed);
+                async move { Some(testbed.database().admin()?.defragment(node).await) }
+            }));
+            sleep(delay).await;
+            let killed = kill::start(&testbed, &nodes).await;
+            killed.map(|proof| merged(proof, json!({"defrag": under_way(&busy, delay)})))
         }
-    }
-
-    fn needs(moment: Moment) -> Vec<Need> {
-        match moment {
-            Moment::Election => vec![Need::Leader],
-            Moment::Lag | Moment::Defrag | Moment::Snapshot | Moment::Compaction => vec![Need::Admin],
-            Moment::Start => Vec::new(),
-        }
-    }
-
-    fn compacts(moment: Moment) -> bool {
-        moment == Moment::Compaction
-    }
-
-    async fn inject(scene: &mut Scene, moment: Moment) -> Result<Option<Injection>, FaultError> {
-        let target = match moment {
-            Moment::Election => Target::Leader,
-            Moment::Lag => Target::Follower,
-            Moment::Defrag | Moment::Snapshot | Moment::Compaction | Moment::Start => Target::One,
-        };
-        let Some(&node) = scene.take_members(target).first() else { return Ok(None) };
-        let act_at = Instant::now();
-        let testbed = Arc::clone(&scene.testbed);
-        let delay = Duration::from_millis(scene.rng.random_range(0..=250));
-        let mut nodes = vec![node];
-        let proof = match moment {
-            Moment::Election => after_election(scene, node, &mut nodes).await,
-            Moment::Lag => while_lagging(scene, node).await,
-            Moment::Defrag => {
-                let busy = tokio::spawn(erased({
-                    let testbed = Arc::clone(&testbed);
-                    async move { Some(testbed.database().admin()?.defragment(node).await) }
-                }));
-                sleep(delay).await;
+        Moment::Snapshot => match scene.admin()?.snapshot(node).await {
+            Ok(mut snapshot) => {
+                let first = snapshot.next().await.and_then(Result::ok).unwrap_or(0);
                 let killed = kill::start(&testbed, &nodes).await;
-                killed.map(|proof| merged(proof, json!({"defrag": under_way(&busy, delay)})))
+                killed.map(|proof| merged(proof, json!({"snapshot": {"first_part_bytes": first}})))
             }
-            Moment::Snapshot => match scene.admin()?.snapshot(node).await {
-                Ok(mut snapshot) => {
-                    let first = snapshot.next().await.and_then(Result::ok).unwrap_or(0);
-                    let killed = kill::start(&testbed, &nodes).await;
-                    killed.map(|proof| merged(proof, json!({"snapshot": {"first_part_bytes": first}})))
-                }
-                Err(error) => Err(FaultError::NotProved(format!("{node} begins no snapshot: {error}"))),
-            },
-            Moment::Compaction => in_compaction(scene, node, delay).await,
-            Moment::Start => {
-                let proof = kill::start(&testbed, &nodes).await;
-                let detail = json!({"nodes": names(&nodes)});
-                let crashes = proof.is_ok().then(|| crash_again(scene, node));
-                return Ok(Some(Injection {
-                    active: Box::new(CrashLoop { node, crashes }),
-                    detail,
-                    act_at,
-                    proof,
-                }));
-            }
-        };
-        let detail = json!({"nodes": names(&nodes)});
-        Ok(Some(Injection { active: Box::new(Killed(nodes)), detail, act_at, proof }))
-    }
+            Err(error) => Err(FaultError::NotProved(format!("{node} begins no snapshot: {error}"))),
+        },
+        Moment::Compaction => in_compaction(scene, node, delay).await,
+        Moment::Start => {
+            let proof = kill::start(&testbed, &nodes).await;
+            let detail = json!({"nodes": names(&nodes)});
+            let crashes = proof.is_ok().then(|| crash_again(scene, node));
+            return Ok(Some(Injection {
+                active: Box::new(CrashLoop { node, crashes }),
+                detail,
+                act_at,
+                proof,
+            }));
+        }
+    };
+    let detail = json!({"nodes": names(&nodes)});
+    Ok(Some(Injection { active: Box::new(Killed(nodes)), detail, act_at, proof }))
 }
 
 fn under_way<T>(task: &tokio::task::JoinHandle<T>, after: Duration) -> Value {

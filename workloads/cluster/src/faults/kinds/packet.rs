@@ -10,11 +10,11 @@
 //! (NFQUEUE). It does not need netem.
 
 use super::partition;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, names};
-use crate::faults::words::words;
-use crate::faults::{Family, Reach};
-use crate::testbed::{Need, Testbed};
+use crate::faults::Reach;
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, names};
+use crate::testbed::Testbed;
 use crate::{Disturbance, Disturbed, Hindrance, Link, NodeIndex};
+use evidence::faults::Effect;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -94,62 +94,33 @@ impl Active for Shaken {
     }
 }
 
-words! {
-    /// The effect on packets.
-    Effect {
-        /// Packets are delayed by a varying time.
-        Delay = "delay",
-        /// Some packets are lost.
-        Loss = "loss",
-        /// Some packets overtake others.
-        Reorder = "reorder",
-        /// Some packets arrive twice.
-        Duplicate = "duplicate",
-        /// The bandwidth of a link is limited.
-        Slow = "slow",
-    }
-}
-
-pub(crate) struct Packet;
-
-impl Definition for Packet {
-    type Detail = Effect;
-    const DETAILS: &[Effect] = Effect::ALL;
-    const FAMILY: Family = Family::Packet;
-
-    fn nodes_min(_: Effect) -> usize {
-        2
-    }
-
-    fn needs(_: Effect) -> Vec<Need> {
-        vec![Need::Links, Need::Packets]
-    }
-
-    async fn inject(scene: &mut Scene, effect: Effect) -> Result<Option<Injection>, FaultError> {
-        let all: Vec<NodeIndex> = scene.testbed.indexes().collect();
-        let whole = scene.rng.random();
-        let nodes = if !scene.named.is_empty() {
-            scene.named.clone()
-        } else if whole {
-            all.clone()
-        } else {
-            // The node need not be reserved, because its process is not affected.
-            let leader = scene.view.leader.filter(|_| scene.rng.random());
-            vec![leader.or_else(|| all.choose(&mut scene.rng).copied()).unwrap_or(NodeIndex(0))]
-        };
-        let pairs = all.iter().flat_map(|&a| all.iter().map(move |&b| Link::new(a, b)));
-        let links: BTreeSet<Link> = pairs
-            .filter(|link| link.from != link.to && (nodes.contains(&link.from) || nodes.contains(&link.to)))
-            .collect();
-        let disturbance = draw(effect, &mut scene.rng);
-        let shaken = Shaken::new(&scene.testbed, links, effect);
-        let act_at = Instant::now();
-        let disturbed = shaken.links.iter().map(|&link| (link, disturbance)).collect();
-        scene.testbed.hinder(scene.number, Hindrance { disturbed, ..Hindrance::default() }).await?;
-        let proof = Ok(shaken.await_hit(&scene.testbed).await);
-        let detail = json!({"nodes": names(&nodes), "disturbance": disturbance});
-        Ok(Some(Injection { active: Box::new(shaken), detail, act_at, proof }))
-    }
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    effect: Effect,
+) -> Result<Option<Injection>, FaultError> {
+    let all: Vec<NodeIndex> = scene.testbed.indexes().collect();
+    let whole = scene.rng.random();
+    let nodes = if !scene.named.is_empty() {
+        scene.named.clone()
+    } else if whole {
+        all.clone()
+    } else {
+        // The node need not be reserved, because its process is not affected.
+        let leader = scene.view.leader.filter(|_| scene.rng.random());
+        vec![leader.or_else(|| all.choose(&mut scene.rng).copied()).unwrap_or(NodeIndex(0))]
+    };
+    let pairs = all.iter().flat_map(|&a| all.iter().map(move |&b| Link::new(a, b)));
+    let links: BTreeSet<Link> = pairs
+        .filter(|link| link.from != link.to && (nodes.contains(&link.from) || nodes.contains(&link.to)))
+        .collect();
+    let disturbance = draw(effect, &mut scene.rng);
+    let shaken = Shaken::new(&scene.testbed, links, effect);
+    let act_at = Instant::now();
+    let disturbed = shaken.links.iter().map(|&link| (link, disturbance)).collect();
+    scene.testbed.hinder(scene.number, Hindrance { disturbed, ..Hindrance::default() }).await?;
+    let proof = Ok(shaken.await_hit(&scene.testbed).await);
+    let detail = json!({"nodes": names(&nodes), "disturbance": disturbance});
+    Ok(Some(Injection { active: Box::new(shaken), detail, act_at, proof }))
 }
 
 fn draw(effect: Effect, rng: &mut ChaCha8Rng) -> Disturbance {

@@ -9,12 +9,12 @@
 //! arrives. The rules stay in force until the end, and have then dropped traffic of the store itself. Undone when probes arrive
 //! again.
 
-use crate::faults::injection::{Active as Undo, Definition, FaultError, Injection, Scene, Undoing, names};
+use crate::faults::injection::{Active as Undo, FaultError, Injection, Scene, Undoing, names};
 use crate::faults::repeat::Repeating;
-use crate::faults::shape::{self, Cut, Shape};
-use crate::faults::{Family, Reach, rename};
+use crate::faults::shape::{self, Cut};
+use crate::faults::{Reach, Shape, rename};
 use crate::task::erased;
-use crate::testbed::{Need, Testbed};
+use crate::testbed::Testbed;
 use crate::{Block, ClusterError, Link, Probe};
 use rand::RngExt;
 use serde_json::{Map, Value, json};
@@ -64,63 +64,42 @@ impl Undo for Partitioned {
     }
 }
 
-pub(crate) struct Partition;
-
-impl Definition for Partition {
-    type Detail = Shape;
-    const DETAILS: &[Shape] = Shape::ALL;
-    const FAMILY: Family = Family::Partition;
-
-    fn nodes_min(shape: Shape) -> usize {
-        match shape {
-            Shape::One | Shape::Leader | Shape::OneWay | Shape::OneWayPackets | Shape::Flapping => 2,
-            Shape::Minority | Shape::Bridge => 3,
-            Shape::Ring => 4,
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    shape: Shape,
+) -> Result<Option<Injection>, FaultError> {
+    let nodes = scene.testbed.nodes().len();
+    let cut = match scene.named.as_slice() {
+        [] => shape::draw(shape, nodes, scene.view.leader, &mut scene.rng),
+        named => {
+            let rest: Vec<_> = scene.testbed.indexes().filter(|node| !named.contains(node)).collect();
+            shape::around(shape, named, &rest, &mut scene.rng)
         }
-    }
-
-    fn needs(shape: Shape) -> Vec<Need> {
-        let payload = (shape == Shape::OneWay).then_some(Need::Payload);
-        let leader = (shape == Shape::Leader).then_some(Need::Leader);
-        [Need::Links].into_iter().chain(payload).chain(leader).collect()
-    }
-
-    async fn inject(scene: &mut Scene, shape: Shape) -> Result<Option<Injection>, FaultError> {
-        let nodes = scene.testbed.nodes().len();
-        let cut = match scene.named.as_slice() {
-            [] => shape::draw(shape, nodes, scene.view.leader, &mut scene.rng),
-            named => {
-                let rest: Vec<_> = scene.testbed.indexes().filter(|node| !named.contains(node)).collect();
-                shape::around(shape, named, &rest, &mut scene.rng)
-            }
-        };
-        Partition::cut(scene, cut, shape == Shape::Flapping).await
-    }
+    };
+    block(scene, cut, shape == Shape::Flapping).await
 }
 
-impl Partition {
-    pub(in crate::faults) async fn cut(
-        scene: &Scene,
-        Cut { links, groups }: Cut,
-        flaps: bool,
-    ) -> Result<Option<Injection>, FaultError> {
-        let number = scene.number;
-        let act_at = std::time::Instant::now();
-        let (active, proof) = start(&scene.testbed, number, links.clone()).await?;
-        let named: Vec<_> = links.keys().map(Link::to_string).collect();
-        let groups: Vec<_> = groups.iter().map(|group| names(group)).collect();
-        let flapping = (flaps && proof.is_ok()).then(|| flap(scene, links));
-        let mut detail = json!({"groups": groups, "links": named});
-        if !scene.named.is_empty() {
-            detail["nodes"] = json!(names(&scene.named));
-        }
-        Ok(Some(Injection {
-            active: Box::new(Partitioned { number, active, flapping, guard: guard(scene) }),
-            detail,
-            act_at,
-            proof,
-        }))
+pub(in crate::faults) async fn block(
+    scene: &Scene,
+    Cut { links, groups }: Cut,
+    flaps: bool,
+) -> Result<Option<Injection>, FaultError> {
+    let number = scene.number;
+    let act_at = std::time::Instant::now();
+    let (active, proof) = start(&scene.testbed, number, links.clone()).await?;
+    let named: Vec<_> = links.keys().map(Link::to_string).collect();
+    let groups: Vec<_> = groups.iter().map(|group| names(group)).collect();
+    let flapping = (flaps && proof.is_ok()).then(|| flap(scene, links));
+    let mut detail = json!({"groups": groups, "links": named});
+    if !scene.named.is_empty() {
+        detail["nodes"] = json!(names(&scene.named));
     }
+    Ok(Some(Injection {
+        active: Box::new(Partitioned { number, active, flapping, guard: guard(scene) }),
+        detail,
+        act_at,
+        proof,
+    }))
 }
 
 /// Checks the rules from time to time. A firewall's manager may replace them at any moment.

@@ -7,7 +7,6 @@
 //! Proof: the state in /proc/PID/stat, `T` while stopped and a different one afterwards.
 
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing};
-use crate::faults::{Family, Target};
 use crate::testbed::{Action, Rule, Testbed, Types};
 use crate::{NodeIndex, ProcessState};
 use futures_util::future::join_all;
@@ -33,10 +32,6 @@ impl Active for Paused {
 pub(crate) struct Pause;
 
 impl NodeFault for Pause {
-    const FAMILY: Family = Family::Pause;
-    const TARGETS: &[Target] =
-        &[Target::Leader, Target::Follower, Target::One, Target::Minority, Target::Majority, Target::All];
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let proof = start(&scene.testbed, &nodes).await;
         put_clients_first(scene, nodes[0]);

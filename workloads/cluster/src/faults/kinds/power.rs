@@ -12,12 +12,13 @@
 //! kept sectors, as read from the disk. Undone when the disks work and the nodes answer.
 
 use super::kill;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged, names};
-use crate::faults::words::words;
-use crate::faults::{Family, Reach, Target};
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged, names};
+use crate::faults::{Reach, Target};
 use crate::linux::disk::work::{OnDisk, OnFiles};
-use crate::testbed::{Need, SYNCS, Scope, Testbed};
+use crate::testbed::{Scope, Testbed};
 use crate::{Failpoint, NodeIndex, ProcessState, Tampering};
+use evidence::disk_call::SYNCS;
+use evidence::faults::PowerLoss;
 use futures_util::future::join_all;
 use rand::RngExt;
 use serde_json::{Map, Value, json};
@@ -26,16 +27,6 @@ use tokio::time::timeout;
 
 /// Time that a server has to reach a sync.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
-
-words! {
-    /// The extent of a power loss.
-    PowerLoss {
-        /// All nodes lose power at once.
-        All = "power-loss-all",
-        /// One node loses power, and its disk has a part of the unsynced data.
-        TornWrite = "torn-write",
-    }
-}
 
 /// Nodes whose processes were killed.
 #[derive(Debug)]
@@ -168,33 +159,20 @@ async fn commit_journal(testbed: &Testbed, node: NodeIndex) -> Result<(), FaultE
     Ok(())
 }
 
-pub(crate) struct Power;
-
-impl Definition for Power {
-    type Detail = PowerLoss;
-    const DETAILS: &[PowerLoss] = PowerLoss::ALL;
-    const FAMILY: Family = Family::Disk;
-
-    fn nodes_min(_: PowerLoss) -> usize {
-        1
-    }
-
-    fn needs(_: PowerLoss) -> Vec<Need> {
-        vec![Need::Disks]
-    }
-
-    async fn inject(scene: &mut Scene, loss: PowerLoss) -> Result<Option<Injection>, FaultError> {
-        let nodes = match loss {
-            PowerLoss::All => scene.take(Target::All),
-            PowerLoss::TornWrite => scene.take_leader_or_one().into_iter().collect(),
-        };
-        let Some(&first) = nodes.first() else { return Ok(None) };
-        let (detail, act_at) = (json!({"nodes": names(&nodes)}), Instant::now());
-        let mut off = Off::new(nodes);
-        let proof = match loss {
-            PowerLoss::All => off.cut(&scene.testbed).await.map(Value::Object),
-            PowerLoss::TornWrite => off.tear(scene, first).await,
-        };
-        Ok(Some(Injection { active: Box::new(off), detail, act_at, proof }))
-    }
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    loss: PowerLoss,
+) -> Result<Option<Injection>, FaultError> {
+    let nodes = match loss {
+        PowerLoss::All => scene.take(Target::All),
+        PowerLoss::TornWrite => scene.take_leader_or_one().into_iter().collect(),
+    };
+    let Some(&first) = nodes.first() else { return Ok(None) };
+    let (detail, act_at) = (json!({"nodes": names(&nodes)}), Instant::now());
+    let mut off = Off::new(nodes);
+    let proof = match loss {
+        PowerLoss::All => off.cut(&scene.testbed).await.map(Value::Object),
+        PowerLoss::TornWrite => off.tear(scene, first).await,
+    };
+    Ok(Some(Injection { active: Box::new(off), detail, act_at, proof }))
 }

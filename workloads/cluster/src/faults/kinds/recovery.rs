@@ -8,9 +8,10 @@
 use super::{kill, member};
 use crate::faults::injection::{Active, FaultError, Scene, Undoing, merged};
 use crate::linux::disk::work::OnFiles;
-use crate::linux::process::{is_panic, last_lines, last_words};
-use crate::{Crash, NodeIndex, ProcessState};
-use nix::sys::signal::Signal;
+use crate::linux::process::last_lines;
+use crate::{NodeIndex, ProcessState};
+use evidence::crash::{is_invalid_access, note_crash};
+use evidence::stack::{is_panic, last_words};
 use serde_json::{Value, json};
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -22,51 +23,6 @@ const STEADY: Duration = Duration::from_millis(300);
 const PATIENCE: Duration = Duration::from_secs(3);
 const REASON_CHARS_MAX: usize = 600;
 
-/// The field of a node's proof that holds the status of a crash.
-const CRASHED: &str = "crashed";
-
-impl Crash {
-    /// Whether SIGKILL ended the process.
-    pub fn is_kill(&self) -> bool {
-        self.status.contains("SIGKILL") || signal(&self.status) == Some(Signal::SIGKILL)
-    }
-
-    /// Whether the process ended of an invalid memory access.
-    pub fn is_invalid_access(&self) -> bool {
-        is_invalid_access(&self.status)
-    }
-
-    /// The crashes that a fault has seen where it allowed a refusal. The testbed does not list them.
-    pub fn in_proof(proof: &Value) -> Vec<Crash> {
-        let crash = |(node, seen): (&String, &Value)| {
-            let status = seen[CRASHED].as_str()?;
-            let log = seen["log"].as_str().unwrap_or_default();
-            Some(Crash {
-                node: node.clone(),
-                status: status.to_owned(),
-                log_tail: log.to_owned(),
-                cause: None,
-            })
-        };
-        proof.as_object().into_iter().flatten().filter_map(crash).collect()
-    }
-}
-
-/// The signal in a status. Shells and container runtimes report the signal n as the exit status 128 + n.
-fn signal(status: &str) -> Option<Signal> {
-    let number_after = |word: &str| {
-        let rest = status.split_once(word)?.1.trim_start_matches([':', ' ']);
-        rest.split(|letter: char| !letter.is_ascii_digit()).next()?.parse::<i32>().ok()
-    };
-    let code = number_after("exit status").or_else(|| number_after("exit code"));
-    Signal::try_from(number_after("signal").or_else(|| Some(code? - 128))?).ok()
-}
-
-/// A program may choose an exit status or an abort to refuse its files, but none of these signals.
-fn is_invalid_access(status: &str) -> bool {
-    matches!(signal(status), Some(Signal::SIGSEGV | Signal::SIGBUS | Signal::SIGILL | Signal::SIGFPE))
-}
-
 /// Adds the end of a server that may refuse to run to its node's proof, if the end is a crash. Returns whether it is.
 pub(crate) fn note_end(proof: &mut Value, status: &str, log: &str) -> bool {
     let is_crash = is_invalid_access(status);
@@ -74,11 +30,6 @@ pub(crate) fn note_end(proof: &mut Value, status: &str, log: &str) -> bool {
         note_crash(proof, status, log);
     }
     is_crash
-}
-
-pub(crate) fn note_crash(proof: &mut Value, status: &str, log: &str) {
-    proof[CRASHED] = status.into();
-    proof["log"] = log.into();
 }
 
 /// What a server does on damaged files.
@@ -232,6 +183,7 @@ impl Damaged {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Crash;
 
     #[test]
     fn invalid_memory_access_is_no_refusal() {

@@ -11,14 +11,12 @@
 use super::kill::{expose_start, revive};
 use super::stop::stop;
 use crate::backoff::Backoff;
-use crate::faults::injection::{
-    Active, Definition, Done, FaultError, Injection, Scene, Undoing, merged, names,
-};
+use crate::faults::injection::{Active, Done, FaultError, Injection, Scene, Undoing, merged, names};
 use crate::faults::repeat::Repeating;
-use crate::faults::words::{Word, words};
-use crate::faults::{Detachment, Family, Target};
-use crate::testbed::{Need, Rollback, Testbed, Version};
+use crate::faults::{Detachment, Target};
+use crate::testbed::{Rollback, Testbed, Version};
 use crate::{NodeIndex, ProcessState};
+use evidence::faults::Switch;
 use rand::seq::SliceRandom;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -51,97 +49,51 @@ impl Active for Restarting {
     }
 }
 
-pub(crate) struct Rolling;
-
-impl Word for () {
-    fn word(self) -> &'static str {
-        "rolling"
-    }
+pub(in crate::faults) async fn restart_all(scene: &mut Scene) -> Result<Option<Injection>, FaultError> {
+    let Some(nodes) = take_all(scene) else { return Ok(None) };
+    Ok(roll(scene, nodes.into_iter().map(|node| Restart { node, to: None }).collect()).await)
 }
 
-impl Definition for Rolling {
-    type Detail = ();
-    const DETAILS: &[()] = &[()];
-    const FAMILY: Family = Family::Stop;
-
-    fn nodes_min((): ()) -> usize {
-        1
-    }
-
-    async fn inject(scene: &mut Scene, (): ()) -> Result<Option<Injection>, FaultError> {
-        let Some(nodes) = take_all(scene) else { return Ok(None) };
-        Ok(roll(scene, nodes.into_iter().map(|node| Restart { node, to: None }).collect()).await)
-    }
-}
-
-words! {
-    /// The kind of version change.
-    Switch {
-        /// Every member that runs the old version gets the new one.
-        Rolling = "rolling",
-        /// Upgrades the named members. Without names it upgrades one, but leaves at least one of several in the old version.
-        One = "one",
-        /// Rolls the named members back. Without names it first upgrades as many as the store's promise allows.
-        Rollback = "rollback",
-    }
-}
-
-pub(crate) struct Upgrade;
-
-impl Definition for Upgrade {
-    type Detail = Switch;
-    const DETAILS: &[Switch] = Switch::ALL;
-    const FAMILY: Family = Family::Upgrade;
-
-    fn nodes_min(_: Switch) -> usize {
-        1
-    }
-
-    fn needs(switch: Switch) -> Vec<Need> {
-        match switch {
-            Switch::Rolling | Switch::One => vec![Need::Upgrade],
-            Switch::Rollback => vec![Need::Upgrade, Need::Rollback],
+pub(in crate::faults) async fn upgrade(
+    scene: &mut Scene,
+    switch: Switch,
+) -> Result<Option<Injection>, FaultError> {
+    let testbed = Arc::clone(&scene.testbed);
+    let is_old = |node: &NodeIndex| testbed.version_of(*node) == Version::Old;
+    let mut old: Vec<NodeIndex> = testbed.current_members().into_iter().filter(is_old).collect();
+    old.shuffle(&mut scene.rng);
+    let must_stay_mixed = testbed.database().rollback() == Rollback::WhileMixed;
+    if !scene.named.is_empty() {
+        let to = if switch == Switch::Rollback { Version::Old } else { Version::New };
+        if to == Version::Old && must_stay_mixed && old.is_empty() {
+            let why = "the store promises a rollback only while the versions are mixed; leave one member in the old version";
+            return Err(FaultError::NotProved(why.to_owned()));
         }
+        let nodes = scene.take_members(Target::All);
+        return switch_now(scene, &nodes, to).await;
     }
-
-    async fn inject(scene: &mut Scene, switch: Switch) -> Result<Option<Injection>, FaultError> {
-        let testbed = Arc::clone(&scene.testbed);
-        let is_old = |node: &NodeIndex| testbed.version_of(*node) == Version::Old;
-        let mut old: Vec<NodeIndex> = testbed.current_members().into_iter().filter(is_old).collect();
-        old.shuffle(&mut scene.rng);
-        let must_stay_mixed = testbed.database().rollback() == Rollback::WhileMixed;
-        if !scene.named.is_empty() {
-            let to = if switch == Switch::Rollback { Version::Old } else { Version::New };
-            if to == Version::Old && must_stay_mixed && old.is_empty() {
-                let why = "the store promises a rollback only while the versions are mixed; leave one member in the old version";
-                return Err(FaultError::NotProved(why.to_owned()));
-            }
-            let nodes = scene.take_members(Target::All);
-            return switch_now(scene, &nodes, to).await;
+    let upgrade = |node| Restart { node, to: Some(Version::New) };
+    let restarts = match switch {
+        Switch::One => {
+            let may_upgrade = old.len() > 1 || testbed.members() == 1;
+            let node = may_upgrade.then(|| old.into_iter().find(|node| scene.take_node(*node))).flatten();
+            return switch_now(scene, node.as_slice(), Version::New).await;
         }
-        let upgrade = |node| Restart { node, to: Some(Version::New) };
-        let restarts = match switch {
-            Switch::One => {
-                let may_upgrade = old.len() > 1 || testbed.members() == 1;
-                let node = may_upgrade.then(|| old.into_iter().find(|node| scene.take_node(*node))).flatten();
-                return switch_now(scene, node.as_slice(), Version::New).await;
+        Switch::Rolling => {
+            let Some(nodes) = take_all(scene) else { return Ok(None) };
+            nodes.into_iter().filter(is_old).map(upgrade).collect()
+        }
+        Switch::Rollback => {
+            let Some(mut nodes) = take_all(scene) else { return Ok(None) };
+            if must_stay_mixed {
+                let Some(spared) = old.pop() else { return Ok(None) };
+                nodes.retain(|node| *node != spared);
             }
-            Switch::Rolling => {
-                let Some(nodes) = take_all(scene) else { return Ok(None) };
-                nodes.into_iter().filter(is_old).map(upgrade).collect()
-            }
-            Switch::Rollback => {
-                let Some(mut nodes) = take_all(scene) else { return Ok(None) };
-                if must_stay_mixed {
-                    let Some(spared) = old.pop() else { return Ok(None) };
-                    nodes.retain(|node| *node != spared);
-                }
-                let back = nodes.into_iter().map(|node| Restart { node, to: Some(Version::Old) });
-                old.into_iter().map(upgrade).chain(back).collect()
-            }
-        };
-        Ok(roll(scene, restarts).await)
-    }
+            let back = nodes.into_iter().map(|node| Restart { node, to: Some(Version::Old) });
+            old.into_iter().map(upgrade).chain(back).collect()
+        }
+    };
+    Ok(roll(scene, restarts).await)
 }
 
 /// All members in a random order; `None` if another fault has reserved one.

@@ -7,11 +7,11 @@
 //! Proof: packets were delayed, or connections cut. Undone when the node's port answers.
 
 use super::client::await_port;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, names};
-use crate::faults::words::words;
-use crate::faults::{Family, Reach};
-use crate::testbed::{Need, Tap};
+use crate::faults::Reach;
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, names};
+use crate::testbed::Tap;
 use crate::{Disturbance, Disturbed, NodeIndex};
+use evidence::faults::Rudeness;
 use rand::RngExt;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -21,16 +21,6 @@ const DELAYS_MS: [u32; 4] = [30, 100, 400, 1500];
 /// Time for which the start of the fault waits for an affected packet. In a scenario, the requests may come later.
 const EFFECT_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(20);
-
-words! {
-    /// The misbehaviour of clients.
-    Rudeness {
-        /// Their packets are late.
-        Slow = "slow",
-        /// Their connections end at a byte of a request.
-        Cut = "cut",
-    }
-}
 
 #[derive(Debug)]
 struct Tapped {
@@ -64,38 +54,25 @@ impl Active for Tapped {
     }
 }
 
-pub(crate) struct RudeClient;
-
-impl Definition for RudeClient {
-    type Detail = Rudeness;
-    const DETAILS: &[Rudeness] = Rudeness::ALL;
-    const FAMILY: Family = Family::Client;
-
-    fn nodes_min(_: Rudeness) -> usize {
-        1
-    }
-
-    fn needs(_: Rudeness) -> Vec<Need> {
-        vec![Need::ClientPackets, Need::ClientLinks, Need::Packets]
-    }
-
-    async fn inject(scene: &mut Scene, rudeness: Rudeness) -> Result<Option<Injection>, FaultError> {
-        let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
-        let mut disturbance = Disturbance::default();
-        match rudeness {
-            Rudeness::Slow => {
-                disturbance.delay_ms = DELAYS_MS[scene.rng.random_range(0..DELAYS_MS.len())];
-                disturbance.jitter_ms = disturbance.delay_ms / 2;
-            }
-            Rudeness::Cut => disturbance.loss_percent = scene.rng.random_range(10..=50),
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    rudeness: Rudeness,
+) -> Result<Option<Injection>, FaultError> {
+    let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+    let mut disturbance = Disturbance::default();
+    match rudeness {
+        Rudeness::Slow => {
+            disturbance.delay_ms = DELAYS_MS[scene.rng.random_range(0..DELAYS_MS.len())];
+            disturbance.jitter_ms = disturbance.delay_ms / 2;
         }
-        let act_at = Instant::now();
-        let tap = scene.testbed.hosts().disturb_clients(node, disturbance).await?;
-        while hits(tap.counts()) == 0 && act_at.elapsed() < EFFECT_TIMEOUT {
-            sleep(POLL).await;
-        }
-        let proof = Ok(json!({"packets": tap.counts()}));
-        let detail = json!({"nodes": names(&[node]), "disturbance": disturbance});
-        Ok(Some(Injection { active: Box::new(Tapped { node, tap: Some(tap) }), detail, act_at, proof }))
+        Rudeness::Cut => disturbance.loss_percent = scene.rng.random_range(10..=50),
     }
+    let act_at = Instant::now();
+    let tap = scene.testbed.hosts().disturb_clients(node, disturbance).await?;
+    while hits(tap.counts()) == 0 && act_at.elapsed() < EFFECT_TIMEOUT {
+        sleep(POLL).await;
+    }
+    let proof = Ok(json!({"packets": tap.counts()}));
+    let detail = json!({"nodes": names(&[node]), "disturbance": disturbance});
+    Ok(Some(Injection { active: Box::new(Tapped { node, tap: Some(tap) }), detail, act_at, proof }))
 }

@@ -8,7 +8,6 @@
 
 use super::kill::{Killed, prove_end};
 use crate::NodeIndex;
-use crate::faults::Family;
 use crate::faults::injection::{FaultError, NodeFault, Scene, Started};
 use crate::testbed::Testbed;
 use serde_json::{Map, Value};
@@ -16,8 +15,6 @@ use serde_json::{Map, Value};
 pub(crate) struct Stop;
 
 impl NodeFault for Stop {
-    const FAMILY: Family = Family::Stop;
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let proof = start(&scene.testbed, &nodes).await;
         Ok((Box::new(Killed(nodes)), proof))

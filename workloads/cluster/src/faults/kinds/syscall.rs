@@ -11,14 +11,14 @@
 //! Proof: the tracer's report of the affected calls, or, for a sync that strace holds, the blocked thread. Undone when
 //! the tracer has detached, and the node answers itself. It needs servers on this machine, to which a tracer may attach.
 
-use super::crash_point::{self, CrashPoint};
+use super::crash_point;
 use super::{kill, read_error};
-use crate::faults::Family;
-use crate::faults::injection::{Active, Definition, FaultError, Injection, Scene, Undoing, merged};
-use crate::faults::words::words;
+use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged};
 use crate::linux::proc;
-use crate::testbed::{HAS_OWN_TRACER, Need, OPENS, READS, RENAMES, SYNCS, WRITES};
+use crate::testbed::{HAS_OWN_TRACER, OPENS, READS};
 use crate::{Armed, Failpoint, NodeIndex, Tampering};
+use evidence::disk_call::{RENAMES, SYNCS, WRITES};
+use evidence::faults::{Call, CrashPoint};
 use rand::RngExt;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -52,97 +52,50 @@ impl Active for Tampered {
     }
 }
 
-words! {
-    /// The effect on system calls for the log files of a process.
-    Call {
-        /// Every sync takes longer.
-        SlowSync = "slow-sync",
-        /// The first sync of each thread takes until the fault ends.
-        StuckSync = "stuck-sync",
-        /// Every write takes longer, and then the process is killed.
-        SlowWriteKill = "slow-write-kill",
-        /// One sync fails, and its data is lost.
-        FailedSync = "failed-sync",
-        /// The process is killed instead of a write.
-        KillAtWrite = "kill-at-write",
-        /// The process is killed instead of a sync.
-        KillAtSync = "kill-at-sync",
-        /// Renaming one file fails.
-        FailedRename = "failed-rename",
-        /// The process is killed instead of renaming a file.
-        KillAtRename = "kill-at-rename",
-        /// The process is killed instead of sending a message.
-        KillAtSend = "kill-at-send",
-        /// The process is killed instead of removing a file.
-        KillAtUnlink = "kill-at-unlink",
-        /// The process is killed instead of setting the length of a file.
-        KillAtTruncate = "kill-at-truncate",
-        /// The process is killed instead of creating or emptying a file.
-        KillAtCreate = "kill-at-create",
-        /// Opening one file fails.
-        FailedOpen = "failed-open",
-        /// One read fails.
-        FailedRead = "failed-read",
-    }
-}
-
 /// Affects the calls of one node: the leader's in half of the cases.
-pub(crate) struct Syscall;
-
-impl Definition for Syscall {
-    type Detail = Call;
-    const DETAILS: &[Call] = Call::ALL;
-    const FAMILY: Family = Family::Syscall;
-
-    fn nodes_min(_: Call) -> usize {
-        1
+pub(in crate::faults) async fn inject(
+    scene: &mut Scene,
+    call: Call,
+) -> Result<Option<Injection>, FaultError> {
+    let (calls, when) = match call {
+        Call::FailedOpen => return read_error::inject(scene, OPENS).await,
+        Call::FailedRead => return read_error::inject(scene, READS).await,
+        Call::KillAtWrite => return crash_point::inject(scene, CrashPoint::Write).await,
+        Call::KillAtSync => return crash_point::inject(scene, CrashPoint::Sync).await,
+        Call::KillAtRename => return crash_point::inject(scene, CrashPoint::Rename).await,
+        Call::KillAtSend => return crash_point::inject(scene, CrashPoint::Send).await,
+        Call::KillAtUnlink => return crash_point::inject(scene, CrashPoint::Unlink).await,
+        Call::KillAtTruncate => return crash_point::inject(scene, CrashPoint::Truncate).await,
+        Call::KillAtCreate => return crash_point::inject(scene, CrashPoint::Create).await,
+        Call::SlowSync | Call::StuckSync => (SYNCS, None),
+        Call::FailedSync => (SYNCS, Some(1)),
+        Call::SlowWriteKill => (WRITES, None),
+        Call::FailedRename => (RENAMES, Some(1)),
+    };
+    let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
+    let failpoint =
+        Failpoint { calls, tampering: draw(scene, call), when, on_log: call != Call::FailedRename };
+    // A server that cannot sync its log may end, so this is no crash.
+    scene.testbed.expect_end(node).await;
+    let act_at = Instant::now();
+    let armed = scene.testbed.arm(node, &failpoint).await?;
+    let files: Vec<String> = armed.files.iter().map(|file| file.display().to_string()).collect();
+    let detail = json!({
+        "nodes": [node.to_string()], "calls": failpoint.calls, "when": failpoint.when, "files": files,
+        "tampering": format!("{:?}", failpoint.tampering),
+    });
+    if !failpoint.on_log {
+        scene.provoke_rename(node);
     }
-
-    fn needs(_: Call) -> Vec<Need> {
-        vec![Need::Syscalls]
+    let proof = prove(scene, node, call, &armed).await;
+    if proof.is_err() && !failpoint.on_log {
+        // Files are rarely renamed, so there was no suitable moment.
+        armed.disarm().await?;
+        scene.testbed.start_node(node).await?;
+        return Ok(None);
     }
-
-    async fn inject(scene: &mut Scene, call: Call) -> Result<Option<Injection>, FaultError> {
-        let (calls, when) = match call {
-            Call::FailedOpen => return read_error::inject(scene, OPENS).await,
-            Call::FailedRead => return read_error::inject(scene, READS).await,
-            Call::KillAtWrite => return crash_point::inject(scene, CrashPoint::Write).await,
-            Call::KillAtSync => return crash_point::inject(scene, CrashPoint::Sync).await,
-            Call::KillAtRename => return crash_point::inject(scene, CrashPoint::Rename).await,
-            Call::KillAtSend => return crash_point::inject(scene, CrashPoint::Send).await,
-            Call::KillAtUnlink => return crash_point::inject(scene, CrashPoint::Unlink).await,
-            Call::KillAtTruncate => return crash_point::inject(scene, CrashPoint::Truncate).await,
-            Call::KillAtCreate => return crash_point::inject(scene, CrashPoint::Create).await,
-            Call::SlowSync | Call::StuckSync => (SYNCS, None),
-            Call::FailedSync => (SYNCS, Some(1)),
-            Call::SlowWriteKill => (WRITES, None),
-            Call::FailedRename => (RENAMES, Some(1)),
-        };
-        let Some(node) = scene.take_leader_or_one() else { return Ok(None) };
-        let failpoint =
-            Failpoint { calls, tampering: draw(scene, call), when, on_log: call != Call::FailedRename };
-        // A server that cannot sync its log may end, so this is no crash.
-        scene.testbed.expect_end(node).await;
-        let act_at = Instant::now();
-        let armed = scene.testbed.arm(node, &failpoint).await?;
-        let files: Vec<String> = armed.files.iter().map(|file| file.display().to_string()).collect();
-        let detail = json!({
-            "nodes": [node.to_string()], "calls": failpoint.calls, "when": failpoint.when, "files": files,
-            "tampering": format!("{:?}", failpoint.tampering),
-        });
-        if !failpoint.on_log {
-            scene.provoke_rename(node);
-        }
-        let proof = prove(scene, node, call, &armed).await;
-        if proof.is_err() && !failpoint.on_log {
-            // Files are rarely renamed, so there was no suitable moment.
-            armed.disarm().await?;
-            scene.testbed.start_node(node).await?;
-            return Ok(None);
-        }
-        let active = Box::new(Tampered { node, call, armed: Some(armed) });
-        Ok(Some(Injection { active, detail, act_at, proof }))
-    }
+    let active = Box::new(Tampered { node, call, armed: Some(armed) });
+    Ok(Some(Injection { active, detail, act_at, proof }))
 }
 
 fn draw(scene: &mut Scene, call: Call) -> Tampering {

@@ -8,9 +8,7 @@
 //! links are open, and the node answers itself.
 
 use super::{kill, partition};
-use crate::faults::Family;
 use crate::faults::injection::{Active, FaultError, NodeFault, Scene, Started, Undoing, merged};
-use crate::testbed::Need;
 use crate::{Block, Link, NodeIndex};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,12 +36,6 @@ impl Active for Vanished {
 pub(crate) struct Vanish;
 
 impl NodeFault for Vanish {
-    const FAMILY: Family = Family::Vanish;
-
-    fn needs() -> Vec<Need> {
-        vec![Need::Links]
-    }
-
     async fn start(scene: &Scene, nodes: Vec<NodeIndex>) -> Result<Started, FaultError> {
         let others: Vec<NodeIndex> = scene.testbed.indexes().filter(|node| !nodes.contains(node)).collect();
         let both = |&a: &NodeIndex, &b: &NodeIndex| [Link::new(a, b), Link::new(b, a)];

@@ -101,7 +101,7 @@ fn may_overlap(one: Fault, other: Fault) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::set::tests::set;
+    use crate::faults::possible::tests::set;
 
     #[test]
     fn plan_keeps_to_its_faults_and_overlap() {

@@ -288,7 +288,7 @@ mod tests {
     use super::*;
 
     fn options(seed: u64, seconds: u64, faults: &str, nodes: usize) -> Options {
-        let faults = crate::faults::set::tests::set(faults).for_nodes(nodes).0;
+        let faults = crate::faults::possible::tests::set(faults).for_nodes(nodes).0;
         Options::new(seed, Duration::from_secs(seconds), faults)
     }
 

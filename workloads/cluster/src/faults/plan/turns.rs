@@ -174,7 +174,7 @@ impl Rotation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::set::tests::set;
+    use crate::faults::possible::tests::set;
 
     fn turns(seed: u64, seconds: u64, faults: &str) -> Turns {
         let (faults, time_limit) = (set(faults), Duration::from_secs(seconds));

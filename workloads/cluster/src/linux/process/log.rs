@@ -1,8 +1,8 @@
 //! The output of processes: copied to a file of bounded size, and quoted in errors.
 
 use super::arrivals::TimedLog;
-use super::stack;
 use checker::render::without_colours;
+use evidence::stack;
 use std::fs::File;
 use std::io::{self, PipeWriter, Read, Seek, SeekFrom};
 use std::path::Path;

@@ -5,9 +5,10 @@ use crate::http2::Failure;
 use crate::interval::EVENT;
 use crate::objective::judge::judge;
 use crate::objective::{Judged, Measurement, Objective};
-use crate::outage::{Outage, Timeline};
+use crate::outage::timeline_of;
 use crate::summary::{BenchResults, OpSummary, Quantiles, Row};
 use crate::watchers::LAST_EVENTS_LIMIT;
+use evidence::timeline::Outage;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -163,8 +164,7 @@ impl Store {
             cells.entry(((one.end() / ROW) as usize, one.kind)).or_default().push(*one);
         }
         let results = self.results(&cells);
-        let timeline =
-            Timeline::of_rows(results.rows.iter().filter(|row| !row.outside), |_| (ROW / EVERY) as f64);
+        let timeline = timeline_of(results.rows.iter().filter(|row| !row.outside), |_| (ROW / EVERY) as f64);
         let deadline = Duration::from_millis(self.deadline);
         let measurement = Measurement {
             results: &results,

@@ -33,7 +33,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
             Some(not_here("only root can look at the packets of containers; use sudo".to_owned()))
         }
         Need::Payload => no_iptables().or_else(no_payload).map(not_here),
-        Need::Packets => no_iptables().map(not_here).or_else(|| need.lack_of_hosts(Kind::Netns)),
+        Need::Packets => no_iptables().map(not_here).or_else(|| Lack::of_hosts(need, Kind::Netns)),
         Need::DataFiles | Need::Disks => no_loop_devices().map(not_here),
         Need::SlowDisks if !Path::new("/sys/fs/cgroup/blkio").exists() => Some(not_here(
             "with cgroup v2, a process cannot be throttled without leaving its container".to_owned(),
@@ -42,12 +42,12 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         Need::Syscalls if !daemon::can_signal() => {
             Some(not_here("only root can trace the processes of containers; use sudo".to_owned()))
         }
-        Need::Syscalls | Need::TimeOfDay => need.lack_of_hosts(Kind::Local),
+        Need::Syscalls | Need::TimeOfDay => Lack::of_hosts(need, Kind::Local),
         Need::Drift | Need::Uptime => never(
             "containers share the monotonic clock of this machine; use a system file with --cluster netns or local",
         ),
         Need::Names => None,
-        Need::ClientPackets => Need::lack_of_client_packets(None),
+        Need::ClientPackets => Lack::of_client_packets(None),
         Need::Messages => never("only a --program has single messages"),
         Need::Pods => never("only the pods of a --statefulset can be deleted"),
         // These are up to the store.

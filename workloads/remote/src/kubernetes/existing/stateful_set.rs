@@ -136,7 +136,7 @@ impl StatefulSet {
             Need::Pods => None,
             Need::Links => Lack::always(self.no_links?),
             Need::Leader => Lack::always("a StatefulSet does not tell which pod leads"),
-            Need::TimeOfDay | Need::Drift | Need::Uptime => Need::lack_of_remote_clocks(),
+            Need::TimeOfDay | Need::Drift | Need::Uptime => Lack::of_remote_clocks(),
             _ => Lack::always(ONLY),
         }
     }
@@ -146,10 +146,11 @@ impl StatefulSet {
         let (known, others): (Vec<Fault>, Vec<Fault>) = faults.iter().partition(|fault| {
             matches!(fault, Fault::Kill(_) | Fault::Delete(_) | Fault::Pause(_) | Fault::Partition(_))
         });
-        let (possible, mut left_out) = FaultSet::from_iter(known).possible(|need| self.lack(need));
+        let (possible, mut left_out) =
+            cluster::faults::possible(&FaultSet::from_iter(known), |need| self.lack(need));
         for fault in others {
             let is_of_clocks = fault.family() == Family::Clock;
-            let lack = if is_of_clocks { Need::lack_of_remote_clocks() } else { Lack::always(ONLY) };
+            let lack = if is_of_clocks { Lack::of_remote_clocks() } else { Lack::always(ONLY) };
             left_out.extend(lack.map(|lack| (fault, lack)));
         }
         (possible, left_out)

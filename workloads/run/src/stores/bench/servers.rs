@@ -1,8 +1,9 @@
 //! The servers that a benchmark sends its load to, and whose use of resources it records.
 
 use crate::failure::Failure;
+use cluster::ProcessState;
 use cluster::linux::process::listening_process;
-use cluster::{Cluster, ProcessState};
+use etcd_cluster::Cluster;
 use external::Store;
 use harness::Driver;
 use load::{ADAPTER_SUFFIX, Endpoint, MonitoredServer};

@@ -3,7 +3,8 @@
 use super::Member;
 use crate::runner::collected::SharedCollected;
 use crate::runner::identity;
-use cluster::{Cluster, Kind};
+use cluster::Kind;
+use etcd_cluster::Cluster;
 use external::{Identity, Model};
 use futures_util::future::join_all;
 use remote::compose;

@@ -146,7 +146,7 @@ impl StoreKind for EtcdApi {
         }
         match placement.site() {
             site if need == Need::Spares && !placement.is(Kind::Compose) => {
-                Need::lack_of_spares(self.members(), site.and_then(|site| site.size()))
+                Lack::of_spares(self.members(), site.and_then(|site| site.size()))
             }
             Some(site) if need.is_of_hosts() => site.lack(need),
             _ => cluster::etcd::lack(need, placement.kind_on_host(), system, self.upgrade_from.is_some()),
@@ -163,7 +163,7 @@ impl StoreKind for EtcdApi {
     }
 
     fn possible(&self, faults: FaultSet) -> (FaultSet, Vec<(Fault, Lack)>) {
-        faults.possible(|need| self.lack(need))
+        cluster::faults::possible(&faults, |need| self.lack(need))
     }
 
     fn check_faults(&self, request: &Request, asked: &FaultSet) -> Result<(), Failure> {

@@ -56,7 +56,7 @@ pub(super) async fn compare(
         return undecided(format!("{name} did not answer a write: {error}"));
     }
     // After that, all members have applied the same entries.
-    if let Err(missing) = settle_with(operators, ABSENT, LIMIT, stop).await {
+    if let Err(harness::Unsettled { why: missing, .. }) = settle_with(operators, ABSENT, LIMIT, stop).await {
         return undecided(missing);
     }
     let mut held = BTreeMap::new();

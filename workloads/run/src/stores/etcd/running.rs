@@ -16,11 +16,12 @@ use checker::Options;
 use checker::history::event::What;
 use checker::history::recorder::Recorder;
 use checker::online::Check;
+use cluster::System;
 use cluster::faults::{Family, Fault};
 use cluster::testbed::Testbed;
-use cluster::{Cluster, System};
 use etcd::scenario::WorkloadName;
 use etcd::{Scope, Setup, WatchPace};
+use etcd_cluster::Cluster;
 use harness::activity::Activities;
 use harness::{Clients, Driver, Flag, Job, Settings};
 use judge::Ended;
@@ -134,7 +135,7 @@ impl Driver for RunningEtcd {
         self.seen().changes += changes;
     }
 
-    async fn settle(&self, limit: Duration) -> Result<Vec<What>, String> {
+    async fn settle(&self, limit: Duration) -> Result<Vec<What>, harness::Unsettled> {
         if !self.is_inspected() {
             return Ok(Vec::new());
         }

@@ -4,6 +4,7 @@ use super::member::{Member, statuses};
 use crate::runner::Stop;
 use checker::history::event::What;
 use etcd::driver::Client;
+use harness::Unsettled;
 use proto::etcdserverpb::{DeleteRangeRequest, HashKvResponse, RangeRequest, StatusResponse};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -67,26 +68,26 @@ pub(super) async fn refusal(members: &[Member]) -> Option<String> {
 /// the next entry. The entry deletes `absent`, which no client of the store writes, so it creates no revision.
 ///
 /// # Errors
-/// A text that tells which condition was not met within `within`.
+/// The condition that was not met within `within`.
 pub(super) async fn settle_with(
     members: &[Member],
     absent: &str,
     within: Duration,
     stop: &Stop,
-) -> Result<Vec<What>, String> {
+) -> Result<Vec<What>, Unsettled> {
     let end = Instant::now() + within;
     let mut clients: Vec<Client> = members.iter().map(|member| member.client(DEADLINE)).collect();
     let mut written: Option<Instant> = None;
     loop {
-        let missing = match look(members, &mut clients, absent, &mut written).await {
+        let Unsettled { why, node } = match look(members, &mut clients, absent, &mut written).await {
             Ok(observations) => return Ok(observations),
             Err(missing) => missing,
         };
         if Instant::now() >= end {
-            return Err(format!("after {:.0} s {missing}", within.as_secs_f64()));
+            return Err(Unsettled { why: format!("after {:.0} s {why}", within.as_secs_f64()), node });
         }
         if stop.is_stopped() {
-            return Err(format!("interrupted while {missing}"));
+            return Err(Unsettled { why: format!("interrupted while {why}"), node });
         }
         tokio::time::sleep(POLL).await;
     }
@@ -98,30 +99,39 @@ async fn look(
     clients: &mut [Client],
     absent: &str,
     written: &mut Option<Instant>,
-) -> Result<Vec<What>, String> {
-    let silent =
-        |(name, error): (String, etcd::driver::DriverError)| format!("{name} does not answer: {error}");
+) -> Result<Vec<What>, Unsettled> {
+    let silent = |(name, error): (String, etcd::driver::DriverError)| {
+        of_member(&name, &format!("does not answer: {error}"))
+    };
     let before = statuses(members, clients).await.map_err(silent)?;
     if written.is_none_or(|at| at.elapsed() > WRITE_AGAIN) {
         let request = DeleteRangeRequest { key: absent.to_owned().into(), ..DeleteRangeRequest::default() };
         let answer = clients[0].delete_range(request).await;
-        answer.map_err(|error| format!("{} takes no write: {error}", members[0].name))?;
+        answer.map_err(|error| of_member(&members[0].name, &format!("takes no write: {error}")))?;
         *written = Some(Instant::now());
-        return Err("the members have not been looked at since the last write".into());
+        return Err(of_all("the members have not been looked at since the last write"));
     }
     agree(members, &before)?;
     let mut hashes = Vec::with_capacity(members.len());
     for (member, client) in members.iter().zip(&mut *clients) {
         let hash = client.hash_kv(0).await;
-        hashes.push(hash.map_err(|error| format!("{} gives no hash: {error}", member.name))?);
+        hashes.push(hash.map_err(|error| of_member(&member.name, &format!("gives no hash: {error}")))?);
     }
     // The hashes are comparable only if nothing was applied in the meantime.
     let after = statuses(members, clients).await.map_err(silent)?;
     agree(members, &after)?;
     if applied(&before) != applied(&after) {
-        return Err("something is still being applied".into());
+        return Err(of_all("something is still being applied"));
     }
     Ok(observations(members, &after, &hashes))
+}
+
+fn of_member(name: &str, lack: &str) -> Unsettled {
+    Unsettled { why: format!("{name} {lack}"), node: Some(name.to_owned()) }
+}
+
+fn of_all(why: &str) -> Unsettled {
+    Unsettled { why: why.to_owned(), node: None }
 }
 
 fn applied(statuses: &[StatusResponse]) -> Vec<u64> {
@@ -129,15 +139,16 @@ fn applied(statuses: &[StatusResponse]) -> Vec<u64> {
 }
 
 /// Fails if the members differ in their applied index or their leader.
-fn agree(members: &[Member], statuses: &[StatusResponse]) -> Result<(), String> {
+fn agree(members: &[Member], statuses: &[StatusResponse]) -> Result<(), Unsettled> {
     let say = |what: &str, value: fn(&StatusResponse) -> u64| {
         let values: BTreeMap<&str, u64> =
             members.iter().map(|member| member.name.as_str()).zip(statuses.iter().map(value)).collect();
-        format!("the members differ in their {what}: {values:?}")
+        let lowest = values.iter().min_by_key(|(_, value)| **value).map(|(name, _)| (*name).to_owned());
+        Unsettled { why: format!("the members differ in their {what}: {values:?}"), node: lowest }
     };
-    let Some(first) = statuses.first() else { return Err("there is no member".into()) };
+    let Some(first) = statuses.first() else { return Err(of_all("there is no member")) };
     if first.leader == 0 {
-        return Err(format!("{} knows of no leader", members[0].name));
+        return Err(of_member(&members[0].name, "knows of no leader"));
     }
     if statuses.iter().any(|status| status.leader != first.leader) {
         return Err(say("leader", |status| status.leader));
@@ -209,7 +220,7 @@ mod tests {
         ] {
             match (agree(&members(), &[first, second]), say) {
                 (Ok(()), None) => {}
-                (Err(error), Some(say)) => assert!(error.contains(say), "{error}"),
+                (Err(error), Some(say)) => assert!(error.why.contains(say), "{error:?}"),
                 (other, say) => panic!("{other:?}, expected {say:?}"),
             }
         }
@@ -228,7 +239,8 @@ mod tests {
     async fn settle_reports_an_unreachable_store() {
         let stop = Stop::default();
         let error = settle_with(&members(), ABSENT, Duration::ZERO, &stop).await.unwrap_err();
-        assert!(error.contains("n1 does not answer: refused"), "{error}");
+        assert!(error.why.contains("n1 does not answer: refused"), "{error:?}");
+        assert_eq!(error.node.as_deref(), Some("n1"));
         let error = newest_revision(&members(), Duration::ZERO).await.unwrap_err();
         assert!(error.contains("no member answers"), "{error}");
     }

@@ -13,9 +13,10 @@ use crate::runner::store::{PreparedStore, RunningStore, Workload, weight};
 use crate::stores::room::{Guard, stop_run};
 use async_trait::async_trait;
 use cluster::faults::{self, Plan, Planned};
-use cluster::{Cluster, Spec, System, Tuning};
+use cluster::{Spec, System, Tuning};
 use etcd::TxnRevisions;
 use etcd::scenario::{WorkloadName, phases};
+use etcd_cluster::Cluster;
 use external::Mix;
 use harness::Flag;
 use judge::NodeResult;
@@ -223,8 +224,11 @@ impl EtcdStore {
         cluster::etcd::prepare(&mut spec, run.faults_to_prepare());
         collected.lock().system = Some(system.to_string());
         let first = self.upgrade_from.as_ref().unwrap_or(system).clone();
-        let started =
-            progress.follow_start(&doing, remote::start_cluster(placement.site(), spec, first)).await;
+        let start = async {
+            let (layout, version) = remote::lay_out_etcd(placement.site(), &spec, &first).await?;
+            Cluster::start_on(layout, spec, first, version).await
+        };
+        let started = progress.follow_start(&doing, start).await;
         let mut collected = collected.lock();
         match started {
             Ok(cluster) => {

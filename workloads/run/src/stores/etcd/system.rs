@@ -87,7 +87,7 @@ pub(crate) fn txn_revisions_of(
 /// Checks that this program contains the planted bug.
 #[cfg(feature = "plant")]
 fn known_plant(name: &str) -> Result<(), Failure> {
-    use server::plant::Plant;
+    use store::plant::Plant;
     let known = || Plant::ALL.iter().map(|plant| plant.name()).collect::<Vec<_>>().join(", ");
     match name.parse::<Plant>() {
         Ok(_) => Ok(()),

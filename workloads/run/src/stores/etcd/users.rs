@@ -6,10 +6,11 @@
 
 use super::member::Member;
 use crate::runner::Stop;
+use cluster::NodeIndex;
 use cluster::task::erased;
-use cluster::{Cluster, NodeIndex};
 use etcd::driver::{Access, AuthChange, Certainty, Client, DriverError, Token};
 use etcd::scenario::WorkloadName;
+use etcd_cluster::Cluster;
 use generator::{Purpose, rng};
 use proto::etcdserverpb::RangeRequest;
 use rand::{Rng, RngExt};

@@ -17,9 +17,9 @@ use crate::stores::external::ProtocolStore;
 use cluster::faults::{Fault, FaultSet, UnknownFault};
 use cluster::testbed::{Need, Script};
 use cluster::{Delays, Kind, Lack, netns};
+use evidence::duration;
 use external::{Chosen, Mix, Source, Subject, WorkloadName};
 use harness::activity::Offer;
-use harness::duration;
 use judge::{Fact, Results};
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,7 +128,7 @@ impl StoreKind for Subject {
                 let lack = Lack { text: NOT_STARTED.to_owned(), of_machine: false };
                 (FaultSet::default(), faults.iter().map(|fault| (fault, lack.clone())).collect())
             }
-            None => faults.possible(|need| self.lack(need)),
+            None => cluster::faults::possible(&faults, |need| self.lack(need)),
         }
     }
 

@@ -1,11 +1,11 @@
 //! A running cluster of etcd or of our server.
 
-use super::MemberStatus;
-use super::database::Etcd;
-use super::layout::{lay_out, version_of};
-use crate::starting::{self, Excerpt};
-use crate::testbed::{Layout, Testbed};
-use crate::{ClusterError, Kind, Node, NodeIndex, ProcessState, Spec, System};
+use crate::database::Etcd;
+use crate::status::MemberStatus;
+use cluster::etcd::{lay_out, version_of};
+use cluster::starting::{self, Excerpt};
+use cluster::testbed::{Layout, Testbed};
+use cluster::{ClusterError, Kind, Node, NodeIndex, ProcessState, Spec, System};
 use futures_util::future::join_all;
 use proto::etcdserverpb::SnapshotResponse;
 use std::collections::BTreeMap;
@@ -28,42 +28,21 @@ pub struct Cluster {
     version: String,
 }
 
-impl Spec {
-    /// Checks the number of nodes.
-    ///
-    /// # Errors
-    /// If no cluster can have that many.
-    pub fn check_size(&self) -> Result<(), ClusterError> {
-        if (1..=Spec::NODES_MAX).contains(&self.nodes) {
-            return Ok(());
-        }
-        Err(ClusterError::Spec(format!("a cluster has 1 to {} nodes, not {}", Spec::NODES_MAX, self.nodes)))
-    }
-}
-
 impl Cluster {
     /// Starts a cluster on this machine with clean data, and waits until every node answers a linearizable read.
     ///
-    /// For a `netns` cluster the process must have called [`enter`](crate::hosts::netns::enter).
+    /// For a `netns` cluster the process must have called [`enter`](cluster::hosts::netns::enter).
     ///
     /// # Errors
     /// If a node does not start serving. All processes are stopped in that case.
     pub async fn start(spec: Spec) -> Result<Cluster, ClusterError> {
-        let first = spec.system.clone();
-        Cluster::start_from(spec, first).await
-    }
-
-    /// The same, but the nodes run the program of `first` until a fault upgrades them.
-    ///
-    /// # Errors
-    /// As [`Cluster::start`].
-    pub async fn start_from(spec: Spec, first: System) -> Result<Cluster, ClusterError> {
         spec.check_size()?;
+        let first = spec.system.clone();
         let (layout, version) = lay_out(&spec, &first).await?;
         Cluster::start_on(layout, spec, first, version).await
     }
 
-    /// The same on given hosts, where the program of `first` reports `version`.
+    /// The same on given hosts. The nodes run the program of `first`, which reports `version`, until a fault upgrades them.
     ///
     /// # Errors
     /// As [`Cluster::start`].

@@ -26,7 +26,7 @@ impl Reach {
         }
     }
 
-    pub(super) fn in_proof(proof: &Value) -> Option<Reach> {
+    pub fn in_proof(proof: &Value) -> Option<Reach> {
         let sentence = |field: &str| proof[field].as_str().map(str::to_owned);
         sentence(MISSED).map(Reach::Missed).or(sentence(TOUCHED).map(Reach::Touched))
     }

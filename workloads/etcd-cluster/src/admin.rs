@@ -1,7 +1,7 @@
 //! Requests of an operator to a member: maintenance and membership changes.
 
-use super::credentials::Credentials;
-use super::status::MemberClient;
+use crate::credentials::Credentials;
+use crate::status::MemberClient;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -26,38 +26,38 @@ impl MemberClient {
         InterceptedService::new(endpoint.connect_lazy(), self.credentials.clone())
     }
 
-    pub(super) async fn defragment(&self) -> Result<(), Status> {
+    pub(crate) async fn defragment(&self) -> Result<(), Status> {
         MaintenanceClient::new(self.connect(REQUEST_TIMEOUT)).defragment(DefragmentRequest {}).await.map(drop)
     }
 
-    pub(super) async fn snapshot(&self) -> Result<Streaming<SnapshotResponse>, Status> {
+    pub(crate) async fn snapshot(&self) -> Result<Streaming<SnapshotResponse>, Status> {
         Ok(MaintenanceClient::new(self.connect(REQUEST_TIMEOUT))
             .snapshot(SnapshotRequest {})
             .await?
             .into_inner())
     }
 
-    pub(super) async fn compact(&self, revision: i64) -> Result<(), Status> {
+    pub(crate) async fn compact(&self, revision: i64) -> Result<(), Status> {
         let request = CompactionRequest { revision, physical: true };
         KvClient::new(self.connect(REQUEST_TIMEOUT)).compact(request).await.map(drop)
     }
 
-    pub(super) async fn read_at(&self, revision: i64) -> Result<(), Status> {
+    pub(crate) async fn read_at(&self, revision: i64) -> Result<(), Status> {
         let request = RangeRequest { key: "assay/absent".into(), revision, ..RangeRequest::default() };
         KvClient::new(self.connect(REQUEST_TIMEOUT)).range(request).await.map(drop)
     }
 
-    pub(super) async fn move_leader(&self, target_id: u64) -> Result<(), Status> {
+    pub(crate) async fn move_leader(&self, target_id: u64) -> Result<(), Status> {
         let request = MoveLeaderRequest { target_id };
         MaintenanceClient::new(self.connect(REQUEST_TIMEOUT)).move_leader(request).await.map(drop)
     }
 
-    pub(super) async fn members(&self) -> Result<Vec<Member>, Status> {
+    pub(crate) async fn members(&self) -> Result<Vec<Member>, Status> {
         let request = MemberListRequest { linearizable: true };
         Ok(ClusterClient::new(self.connect(CHANGE_TIMEOUT)).member_list(request).await?.into_inner().members)
     }
 
-    pub(super) async fn remove_member(&self, id: u64) -> Result<(), Status> {
+    pub(crate) async fn remove_member(&self, id: u64) -> Result<(), Status> {
         ClusterClient::new(self.connect(CHANGE_TIMEOUT))
             .member_remove(MemberRemoveRequest { id })
             .await
@@ -65,13 +65,13 @@ impl MemberClient {
     }
 
     /// Returns the new member's id.
-    pub(super) async fn add_member(&self, peer_url: &str, is_learner: bool) -> Result<u64, Status> {
+    pub(crate) async fn add_member(&self, peer_url: &str, is_learner: bool) -> Result<u64, Status> {
         let request = MemberAddRequest { peer_ur_ls: vec![peer_url.to_owned()], is_learner };
         let answer = ClusterClient::new(self.connect(CHANGE_TIMEOUT)).member_add(request).await?.into_inner();
         answer.member.map(|member| member.id).ok_or_else(|| Status::internal("the answer names no member"))
     }
 
-    pub(super) async fn promote_member(&self, id: u64) -> Result<(), Status> {
+    pub(crate) async fn promote_member(&self, id: u64) -> Result<(), Status> {
         ClusterClient::new(self.connect(CHANGE_TIMEOUT))
             .member_promote(MemberPromoteRequest { id })
             .await

@@ -1,6 +1,5 @@
 //! What a phase has observed of activities and states. The judge turns it into a verdict.
 
-use super::lines::Change;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,4 +60,20 @@ pub enum Occasion {
     Restart { fault: String, nodes: Vec<String> },
     /// The other state is that of this node.
     Replica(String),
+}
+
+/// The first lines in which two states differ.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    pub lost: Vec<String>,
+    pub gained: Vec<String>,
+}
+
+impl Change {
+    /// One line without its numbers, so that all runs of a search quote the same.
+    pub fn example(&self) -> String {
+        let line = self.gained.iter().chain(&self.lost).next().map_or("", |line| line.trim());
+        let mask = |word| if str::contains(word, char::is_numeric) { "*" } else { word };
+        line.split_whitespace().map(mask).collect::<Vec<_>>().join(" ")
+    }
 }

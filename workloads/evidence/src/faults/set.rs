@@ -1,9 +1,8 @@
 //! Sets of faults, as `--faults` names them.
 
-use super::{Effect, Family, Fault, UnknownFault};
-use crate::testbed::Need;
-use crate::{Lack, virtual_time};
-use std::collections::{BTreeMap, BTreeSet};
+use super::catalog::{Fault, UnknownFault};
+use super::words::Family;
+use std::collections::BTreeSet;
 
 /// The requested faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -44,22 +43,6 @@ impl FaultSet {
         (fit.into_iter().collect(), rest)
     }
 
-    /// Splits the faults into those whose needs are met, and the others with the first lack. `lack` is asked at most once
-    /// for each need, since it may run programs.
-    pub fn possible(self, lack: impl Fn(Need) -> Option<Lack>) -> (FaultSet, Vec<(Fault, Lack)>) {
-        let mut lacks = BTreeMap::new();
-        let mut possible = BTreeSet::new();
-        let mut left_out = Vec::new();
-        for fault in self.0 {
-            let lack = |need| lacks.entry(need).or_insert_with(|| lack(need)).clone();
-            match fault.needs().into_iter().find_map(lack).or_else(|| lack_on_virtual_time(fault)) {
-                Some(lack) => left_out.push((fault, lack)),
-                None => drop(possible.insert(fault)),
-            }
-        }
-        (FaultSet(possible), left_out)
-    }
-
     /// The faults without those that compact the history.
     #[must_use]
     pub fn without_compaction(&self) -> FaultSet {
@@ -89,12 +72,6 @@ impl FaultSet {
     }
 }
 
-fn lack_on_virtual_time(fault: Fault) -> Option<Lack> {
-    let is_lacking =
-        virtual_time::is_chosen() && matches!(fault, Fault::Packet(Effect::Reorder | Effect::Duplicate));
-    Lack::always("virtual time carries streams, not single packets; use packet-delay").filter(|_| is_lacking)
-}
-
 impl FromIterator<Fault> for FaultSet {
     fn from_iter<I: IntoIterator<Item = Fault>>(faults: I) -> FaultSet {
         FaultSet(faults.into_iter().collect())
@@ -102,12 +79,11 @@ impl FromIterator<Fault> for FaultSet {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+mod tests {
     use super::*;
-    use crate::faults::{Shape, Target};
-    use crate::{Kind, System, etcd};
+    use crate::faults::Shape;
 
-    pub(in crate::faults) fn set(text: &str) -> FaultSet {
+    fn set(text: &str) -> FaultSet {
         FaultSet::parse(text, &[], |_| None).expect(text)
     }
 
@@ -123,17 +99,6 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn all_hides_only_what_etcd_does_not_promise() {
-        assert_eq!(set("all"), set("*"));
-        let of_etcd = |text: &str| FaultSet::parse(text, &[], etcd::fault_names).unwrap();
-        assert_eq!(of_etcd("disk,syscall,syscall-failed-*,client"), set("disk-*,syscall-*,client-*"));
-        let hidden =
-            "file,upgrade-*,delete,message,backup,clock-fast,clock-slow,syscall-failed-*,partition-name-*";
-        assert_eq!(of_etcd(&format!("all,{hidden}")), set("*"));
-        assert!(!of_etcd("all").families().contains(&Family::File));
-    }
-
-    #[test]
     fn an_unknown_name_is_answered_with_the_known_ones() {
         let text = FaultSet::parse("kill,earthquake", &[], |_| None).unwrap_err().to_string();
         assert!(text.contains("earthquake") && text.contains("partition-one-way"), "{text}");
@@ -144,21 +109,5 @@ pub(super) mod tests {
         assert_eq!(set("kill,partition").for_nodes(3).1, [Fault::Partition(Shape::Ring)]);
         let alone = set("all").for_nodes(1).0.families();
         assert!(!alone.contains(&Family::Partition) && alone.contains(&Family::Disk));
-    }
-
-    #[test]
-    fn unsupported_faults_are_left_out_with_a_reason() {
-        let system = System::Etcd { dir: "/nowhere".into() };
-        let (possible, left_out) = set("kill-one,packet-delay,client-one")
-            .possible(|need| etcd::lack(need, Kind::Local, &system, false));
-        assert_eq!(possible.iter().collect::<Vec<_>>(), [Fault::Kill(Target::One)]);
-        assert_eq!(left_out.len(), 2);
-        let has_namespaces = crate::netns::available().is_ok();
-        for (_, lack) in left_out {
-            assert_eq!(
-                (!lack.of_machine, lack.text.contains("--cluster netns")),
-                (has_namespaces, has_namespaces)
-            );
-        }
     }
 }

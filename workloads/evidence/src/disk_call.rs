@@ -1,8 +1,15 @@
 //! The kinds of calls to the disk that steps name.
 
-use crate::testbed::{CREATIONS, RENAMES, SYNCS, TRUNCATIONS, UNLINKS, WRITES};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::path::Path;
+
+pub const WRITES: &str = "write,pwrite64,writev,pwritev,pwritev2,sendfile,splice,copy_file_range";
+pub const SYNCS: &str = "fdatasync,fsync,msync,syncfs";
+pub const RENAMES: &str = "rename,renameat,renameat2";
+pub const UNLINKS: &str = "unlink,unlinkat,rmdir";
+pub const TRUNCATIONS: &str = "truncate,ftruncate,fallocate";
+/// An `open` counts if it creates or empties its file.
+pub const CREATIONS: &str = "open,openat,creat,mkdir,mkdirat,link,linkat,symlink,symlinkat";
 
 /// A kind of system calls that change a file in a node's data folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +40,7 @@ impl DiskCall {
     }
 
     /// Those of its system calls.
-    pub(crate) fn names(self) -> impl Iterator<Item = String> {
+    pub fn names(self) -> impl Iterator<Item = String> {
         self.calls.split(',').map(str::to_owned)
     }
 }

@@ -12,7 +12,7 @@ pub struct Kinds(BTreeMap<String, (String, u64)>);
 
 impl Kinds {
     /// Lines are alike if they differ only in words with digits, such as times, indexes and ids.
-    pub(crate) fn of_line(line: &str) -> String {
+    pub fn of_line(line: &str) -> String {
         let words = line.split(|letter: char| !letter.is_alphanumeric());
         words
             .filter(|word| !word.is_empty() && !word.contains(char::is_numeric))

@@ -1,13 +1,13 @@
 //! The members of a cluster, as the nemesis sees them.
 
-use super::layout::listen_urls;
-use super::status::{MemberClient, MemberStatus};
-use crate::task::erased;
-use crate::testbed::{
+use crate::status::{MemberClient, MemberStatus};
+use async_trait::async_trait;
+use cluster::etcd::listen_urls;
+use cluster::task::erased;
+use cluster::testbed::{
     Admin, Database, Launch, Layout, Members, Rollback, Roster, SnapshotParts, Version, View,
 };
-use crate::{ClockBounds, ClusterError, Node, NodeIndex, Spec, System};
-use async_trait::async_trait;
+use cluster::{ClockBounds, ClusterError, Node, NodeIndex, Spec, System};
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,30 +35,30 @@ const METRICS_TIMEOUT: Duration = Duration::from_secs(2);
 const METRICS_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Debug)]
-pub(super) struct Etcd {
-    pub(super) spec: Spec,
+pub(crate) struct Etcd {
+    pub(crate) spec: Spec,
     /// The program that nodes run until they are upgraded to that of `spec`.
     first: System,
     /// The versions of `first` and of the program of `spec`.
     versions: [String; 2],
     nodes: Vec<Node>,
     roster: Arc<Roster>,
-    pub(super) listen_urls: Vec<String>,
-    pub(super) clients: Vec<MemberClient>,
+    pub(crate) listen_urls: Vec<String>,
+    pub(crate) clients: Vec<MemberClient>,
     known: Mutex<Known>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(crate) struct Known {
     /// Node of each member id. Old ids are kept, because a member that is replaced gets a new id.
-    pub(super) ids: BTreeMap<u64, NodeIndex>,
+    pub(crate) ids: BTreeMap<u64, NodeIndex>,
     /// Nodes that joined an existing cluster.
-    pub(super) joined: BTreeSet<NodeIndex>,
+    pub(crate) joined: BTreeSet<NodeIndex>,
     upgraded: BTreeSet<NodeIndex>,
 }
 
 impl Etcd {
-    pub(super) fn new(
+    pub(crate) fn new(
         spec: Spec,
         first: System,
         versions: [String; 2],
@@ -79,11 +79,11 @@ impl Etcd {
         })
     }
 
-    pub(super) fn known(&self) -> MutexGuard<'_, Known> {
+    pub(crate) fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock()
     }
 
-    pub(super) async fn statuses(&self) -> BTreeMap<NodeIndex, MemberStatus> {
+    pub(crate) async fn statuses(&self) -> BTreeMap<NodeIndex, MemberStatus> {
         let mut answers = JoinSet::new();
         for (index, client) in self.clients.iter().cloned().enumerate() {
             if self.roster.is_outside(NodeIndex(index)) {
@@ -96,7 +96,7 @@ impl Etcd {
         answers.join_all().await.into_iter().flatten().collect()
     }
 
-    pub(super) fn leader_of(&self, statuses: &BTreeMap<NodeIndex, MemberStatus>) -> Option<NodeIndex> {
+    pub(crate) fn leader_of(&self, statuses: &BTreeMap<NodeIndex, MemberStatus>) -> Option<NodeIndex> {
         let knowing = statuses.values().filter(|status| status.leader.is_some());
         let id = knowing.max_by_key(|status| status.raft_term)?.leader?;
         self.known().ids.get(&id).copied()

@@ -1,17 +1,6 @@
 //! Words in the names of several kinds of faults, and the macro that declares such words.
 
-use crate::testbed::Need;
 use std::fmt;
-
-/// A word at the end of a fault's name.
-pub(super) trait Word: Copy + 'static {
-    fn word(self) -> &'static str;
-
-    /// The rest of the name, if it has a parameter.
-    fn ending(self) -> String {
-        String::new()
-    }
-}
 
 /// Declares an enumeration of plain variants, each with its word on the command line.
 macro_rules! words {
@@ -31,12 +20,6 @@ macro_rules! words {
                 match self {
                     $($name::$variant => $word,)*
                 }
-            }
-        }
-
-        impl $crate::faults::words::Word for $name {
-            fn word(self) -> &'static str {
-                self.name()
             }
         }
     };
@@ -158,28 +141,5 @@ words! {
         All = "all",
     }
 }
-
-impl Target {
-    /// Minimum number of nodes of which this is a part, or all of a single one.
-    pub(super) fn nodes_min(self) -> usize {
-        match self {
-            Target::Leader | Target::One | Target::All => 1,
-            Target::Majority | Target::Follower | Target::Lagging => 2,
-            Target::Minority => 3,
-        }
-    }
-
-    /// What the store must tell so that these nodes can be found.
-    pub(super) fn needs(self) -> Option<Need> {
-        match self {
-            Target::Leader | Target::Follower => Some(Need::Leader),
-            Target::Lagging => Some(Need::Admin),
-            Target::One | Target::Minority | Target::Majority | Target::All => None,
-        }
-    }
-}
-
-/// Targets that an operator or a single signal would hit. Faults on a whole cluster are limited to kills and pauses.
-pub(super) const SINGLE: &[Target] = &[Target::Leader, Target::One];
 
 pub(super) use words;

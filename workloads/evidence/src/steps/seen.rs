@@ -1,7 +1,6 @@
 //! The events that a `watch` step has seen, in the terms of the steps that can wait for them.
 
-use super::nodes::Roles;
-use cluster::events::{DiskCall, Passed, Sort};
+use crate::disk_call::DiskCall;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,17 +26,4 @@ pub enum SeenKind {
     Send { to: SeenNode },
     /// A program has sent a message of this type.
     Message { name: String, to: SeenNode },
-}
-
-impl SeenEvent {
-    pub(super) fn of(Passed { node, sort, count, .. }: Passed, roles: &Roles) -> Option<SeenEvent> {
-        let named = |node| SeenNode { name: roles.name(node).to_owned(), roles: roles.of(node) };
-        let kind = match sort {
-            Sort::Disk { call, file } => SeenKind::Disk { call, file },
-            Sort::Send { to } => SeenKind::Send { to: named(to?) },
-            Sort::Message { name, to } => SeenKind::Message { name, to: named(to) },
-            Sort::Connect { .. } => return None,
-        };
-        Some(SeenEvent { node: named(node), kind, count })
-    }
 }

@@ -7,9 +7,7 @@ use std::path::Path;
 use std::{fs, io};
 
 /// The field of the answer to an optional step whose event did not come.
-pub(super) const SKIPPED: &str = "skipped";
-/// Why a step ends when an anomaly or an interruption has stopped the run.
-pub(super) const STOPPED: &str = "the run was stopped";
+pub const SKIPPED: &str = "skipped";
 /// Maximum length of a step's result, in characters.
 const RESULT_CHARS: usize = 300;
 const EXECUTED: &str = "steps.json";
@@ -37,7 +35,7 @@ pub enum Reach {
 
 impl Reach {
     /// `answer` is the one that a test would get.
-    pub(super) fn of(answer: &Value, is_stopped: bool) -> Reach {
+    pub fn of(answer: &Value, is_stopped: bool) -> Reach {
         match answer["ok"].as_bool() {
             Some(false) if is_stopped => Reach::Stopped,
             Some(false) => Reach::Unreached,
@@ -47,7 +45,8 @@ impl Reach {
     }
 }
 
-pub(super) fn of_step(ended_s: f64, place: &str, answer: &Value) -> String {
+/// A line of `steps.txt`.
+pub fn trail_line(ended_s: f64, place: &str, answer: &Value) -> String {
     let shown = if *answer == json!({}) { "done".to_owned() } else { answer.to_string() };
     format!("{ended_s:8.3} s  {} -> {shown:.RESULT_CHARS$}", place.trim_end_matches(','))
 }

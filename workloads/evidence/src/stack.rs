@@ -4,7 +4,7 @@
 const TRAILING_MAX: usize = 3;
 
 /// Whether this line reports a panic of a Rust, Go or Zig program.
-pub(crate) fn is_panic(line: &str) -> bool {
+pub fn is_panic(line: &str) -> bool {
     line.contains("panicked at")
         || line.starts_with("panic:")
         || line.starts_with("fatal error:")
@@ -12,7 +12,7 @@ pub(crate) fn is_panic(line: &str) -> bool {
 }
 
 /// The lines of a log since the last start of its server, without the empty ones.
-pub(super) fn of_last_start(log: &str) -> Vec<&str> {
+pub fn of_last_start(log: &str) -> Vec<&str> {
     let backwards = log.lines().rev().take_while(|line| !line.starts_with("--- start "));
     let mut lines: Vec<&str> = backwards.filter(|line| !line.trim().is_empty()).collect();
     lines.reverse();
@@ -20,7 +20,7 @@ pub(super) fn of_last_start(log: &str) -> Vec<&str> {
 }
 
 /// The lines with the message of a panic, or of the stack trace with which the log ends. Empty if it has neither.
-pub(super) fn message<'a, 'b>(lines: &'a [&'b str]) -> &'a [&'b str] {
+pub fn message<'a, 'b>(lines: &'a [&'b str]) -> &'a [&'b str] {
     if let Some(at) = lines.iter().position(|line| is_panic(line)) {
         // Rust names only the place in that line.
         let count = if lines[at].contains("panicked at") { 2 } else { 1 };
@@ -39,7 +39,7 @@ pub(super) fn message<'a, 'b>(lines: &'a [&'b str]) -> &'a [&'b str] {
 
 /// Whether a logger has marked this line as the reason to end the process: by glog's prefix, such as `F0102`, by its level, or as a
 /// failed assertion. The word alone is no mark, since a farewell or the name of a function may have it.
-pub(crate) fn is_fatal(line: &str) -> bool {
+pub fn is_fatal(line: &str) -> bool {
     const LEVELS: [&str; 7] = [
         "fatal:",
         "[fatal]",
@@ -60,7 +60,7 @@ pub(crate) fn is_fatal(line: &str) -> bool {
 
 /// The lines that show why a process has ended: its [`message`], or else its last fatal line. Empty if it has neither, or if its last
 /// line names an exception, as in Python.
-pub(super) fn cause<'a, 'b>(lines: &'a [&'b str]) -> &'a [&'b str] {
+pub fn cause<'a, 'b>(lines: &'a [&'b str]) -> &'a [&'b str] {
     let name = lines.last().and_then(|last| last.split(':').next()).unwrap_or_default();
     match message(lines) {
         [] if name.ends_with("Error") || name.ends_with("Exception") => &[],

@@ -1,6 +1,6 @@
 //! The status of a member, and a check whether it serves requests.
 
-use super::credentials::Credentials;
+use crate::credentials::Credentials;
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{RangeRequest, StatusRequest};
@@ -34,15 +34,15 @@ pub struct MemberStatus {
 
 /// A connection to one member. It is established at the first use, and again after a loss.
 #[derive(Clone, Debug)]
-pub(super) struct MemberClient {
-    pub(super) endpoint: Endpoint,
+pub(crate) struct MemberClient {
+    pub(crate) endpoint: Endpoint,
     channel: Channel,
-    pub(super) credentials: Credentials,
+    pub(crate) credentials: Credentials,
 }
 
 impl MemberClient {
     /// Creates a client of the member at `url`. Must be called in a tokio runtime.
-    pub(super) fn new(url: &str) -> Result<MemberClient, String> {
+    pub(crate) fn new(url: &str) -> Result<MemberClient, String> {
         let endpoint = Endpoint::from_shared(url.to_owned())
             .map_err(|e| format!("{url}: {e}"))?
             .connect_timeout(ANSWER_TIMEOUT)
@@ -50,7 +50,7 @@ impl MemberClient {
         Ok(MemberClient { channel: endpoint.connect_lazy(), endpoint, credentials: Credentials::default() })
     }
 
-    pub(super) async fn status(&self) -> Result<MemberStatus, Status> {
+    pub(crate) async fn status(&self) -> Result<MemberStatus, Status> {
         let mut member = MaintenanceClient::with_interceptor(self.channel.clone(), self.credentials.clone());
         let answer = within(member.status(StatusRequest::default())).await?.into_inner();
         let header = answer.header.unwrap_or_default();
@@ -67,7 +67,7 @@ impl MemberClient {
     }
 
     /// Executes a linearizable read of a key that is never written.
-    pub(super) async fn linearizable_read(&self) -> Result<(), Status> {
+    pub(crate) async fn linearizable_read(&self) -> Result<(), Status> {
         let request = RangeRequest { key: "assay/ready".into(), count_only: true, ..Default::default() };
         let mut member = KvClient::with_interceptor(self.channel.clone(), self.credentials.clone());
         within(member.range(request)).await.map(drop)

@@ -35,7 +35,6 @@ pub fn is_answer(kind: &str) -> bool {
 
 /// Evidence that a phase lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Gap {
     pub kind: GapKind,
     pub sentence: String,
@@ -60,7 +59,8 @@ impl Gap {
         }
     }
 
-    pub(crate) fn outage_if(self, is_outage: bool, node: Option<&str>) -> Gap {
+    #[must_use]
+    pub fn outage_if(self, is_outage: bool, node: Option<&str>) -> Gap {
         Gap { is_outage, node: node.map(str::to_owned), ..self }
     }
 }
@@ -68,7 +68,6 @@ impl Gap {
 /// The kinds of missing evidence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum GapKind {
     /// A planned fault was not seen to take effect, or to end.
     FaultFailed,

@@ -8,10 +8,10 @@ use tonic::{Request, Status};
 
 /// A token for one member, which all clones share. Requests carry none before the first one is set.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Credentials(Arc<RwLock<Option<MetadataValue<Ascii>>>>);
+pub(crate) struct Credentials(Arc<RwLock<Option<MetadataValue<Ascii>>>>);
 
 impl Credentials {
-    pub(super) fn set(&self, token: MetadataValue<Ascii>) {
+    pub(crate) fn set(&self, token: MetadataValue<Ascii>) {
         *self.0.write() = Some(token);
     }
 }
