@@ -18,12 +18,13 @@ const LOAD_MAX: Duration = Duration::from_secs(180);
 
 /// A shorter limit leaves no room for a calm run and a round, so these get their time anyway.
 pub(super) const KEPT_LIMIT_MIN: Duration = Duration::from_secs(25);
-/// The time in which interrupted runs end, and the results are written.
-const EXIT: Duration = Duration::from_secs(1);
+/// The least time in which interrupted runs end, and the results are written. On a busy machine that takes several seconds.
+const EXIT_MIN: Duration = Duration::from_secs(1);
 
 /// When the runs must be interrupted, so that the search ends within a tenth of its limit.
 pub(super) fn last_moment(start: Instant, time_limit: Duration) -> Instant {
-    start + time_limit + (time_limit / 10).saturating_sub(EXIT)
+    let overtime = time_limit / 10;
+    start + time_limit + overtime.saturating_sub(EXIT_MIN.max(overtime / 2))
 }
 
 pub(super) struct Budget {
@@ -31,6 +32,8 @@ pub(super) struct Budget {
     /// The time of a start of servers.
     start_up: Duration,
     pace: Pace,
+    /// The usual time from the end of the last fault of a round to its verdict, on real time.
+    tail: Option<Duration>,
     /// The least time of load for the workloads that have needed more than they got, such as for a lease to expire.
     needs: BTreeMap<String, Duration>,
 }
@@ -56,7 +59,7 @@ impl Pace {
 
 impl Budget {
     pub(super) fn new(end: Instant, pace: Pace) -> Budget {
-        Budget { end, start_up: Duration::ZERO, pace, needs: BTreeMap::new() }
+        Budget { end, start_up: Duration::ZERO, pace, tail: None, needs: BTreeMap::new() }
     }
 
     pub(super) fn note_start_up(&mut self, start_up: Duration) {
@@ -119,6 +122,15 @@ impl Budget {
         let doubled = (round.load.time_limit.unwrap_or_default() * 2).clamp(LENGTHENED[0], LENGTHENED[1]);
         let need = self.needs.entry(round.workload().to_owned()).or_default();
         *need = doubled.max(*need);
+    }
+
+    pub(super) fn tail(&self) -> Duration {
+        self.tail.unwrap_or_default()
+    }
+
+    pub(super) fn note_tail(&mut self, latest: Duration) {
+        let smoothed = |mean: Duration| mean.mul_f64(1.0 - SMOOTHING) + latest.mul_f64(SMOOTHING);
+        self.tail = Some(self.tail.map_or(latest, smoothed));
     }
 
     pub(super) fn note(&mut self, took: Duration, length: Duration) {

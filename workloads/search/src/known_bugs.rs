@@ -7,16 +7,18 @@ use run::setup::known_bugs::avoid_known_bugs;
 use run::trial::{self, OVERHEAD, Order, Pool};
 use std::time::Duration;
 
-/// The time of these runs. A search that is not four times as long gives them further time.
-const RUNS_TIME: Duration = Duration::from_secs(15);
+/// The time of each such run. The machine may have room for only one at a time.
+const RUN_TIME: Duration = Duration::from_secs(15);
 
 impl Search {
     /// Marks the known bugs as tested, though not by the rounds, and takes the time of their runs from the rounds.
     pub(super) fn keep_known_bugs_out_of_rounds(&mut self) {
         if !self.space.runs_for_known_bugs.is_empty() {
             avoid_known_bugs(&mut self.request);
-            if self.time_limit >= RUNS_TIME * 4 {
-                self.time_limit -= RUNS_TIME;
+            // A shorter search gives them further time.
+            if self.time_limit >= RUN_TIME * 4 {
+                let needed = RUN_TIME * self.space.runs_for_known_bugs.len() as u32;
+                self.time_limit -= needed.min(self.time_limit / 4);
             }
         }
     }

@@ -26,6 +26,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use std::{fmt, io};
 
+/// The time for the checks of a round that its search has interrupted. The search waits for them, beyond its limit or after a finding.
+const LATE_CHECKS: Duration = Duration::from_secs(1);
+
 /// Why a run has no results.
 #[derive(Debug)]
 pub enum RunError {
@@ -105,6 +108,13 @@ pub async fn run_and_keep(
         write_early(&spec.out, results.clone());
     }
     let cancel = checker::Cancel::default();
+    if was_stopped && spec.is_round {
+        let cancel = cancel.clone();
+        std::thread::spawn(move || {
+            std::thread::sleep(LATE_CHECKS);
+            cancel.cancel();
+        });
+    }
     let checking = tokio::task::spawn_blocking({
         let spec = Arc::clone(&spec);
         let cancel = cancel.clone();

@@ -17,16 +17,18 @@ const FAIR_SHARE: f64 = 0.5;
 /// No run starts while a thread waits longer for a core, on average. The timeouts of servers are ten times as long or more.
 const WAIT_MAX: Duration = Duration::from_millis(10);
 /// No run starts beyond this number of runnable threads for each core of the machine. A thread that wakes gets a core at once even then,
-/// so its wait does not show that. Runs that take less than the given share of the cores only wait, and get company anyway.
+/// so its wait does not show that. Runs that want less than the given share of the cores only wait, and get company anyway.
 const CROWD_MAX: f64 = 4.0;
 const WAITING_SHARE: f64 = 0.25;
 /// The CPU time of other programs looks like that of containers. So if those took this share of the cores before the first run, the given
-/// number of such runs for each core may start whatever they seem to take. Else one long wait would hold up the search.
+/// number of such runs for each core may start whatever they seem to take, as long as few threads wait for a core. Else one long wait
+/// would hold up the search.
 const BUSY_SHARE: f64 = 0.5;
 const CONTAINER_RUNS_MIN: f64 = 4.0;
+const CROWD_BESIDE_CONTAINERS: f64 = 2.0;
 /// The time of that measurement. The kernel counts in steps of 10 ms.
 const FIRST_LOOK: Duration = Duration::from_millis(200);
-/// Beyond this number of runnable threads for each core of the machine, it is worth the time to find out on which cores they are.
+/// Beyond this number of runnable threads for each own core, it is worth the time to find out on which cores they are.
 const CROWD_NOTICED: f64 = 1.0;
 /// Runnable threads for each core from which deadlines mean nothing, and the time constant of their average.
 const RUNNABLE_OVERLOAD: f64 = 10.0;
@@ -111,6 +113,8 @@ pub(super) struct Machine {
     /// The same threads per core of the machine, over a shorter time.
     crowd: f64,
     usage: Usage,
+    /// The time that the averages cover.
+    measured: Duration,
     reading: Reading,
     /// The CPU time that the runs have taken since the reading.
     spent: Duration,
@@ -135,6 +139,7 @@ impl Machine {
             runnable: 0.0,
             crowd: 0.0,
             usage: Usage { idle: cores.worth, ..Usage::default() },
+            measured: Duration::ZERO,
             reading: Reading::of(&cores),
             cores,
             spent: Duration::ZERO,
@@ -168,9 +173,11 @@ impl Machine {
             idle,
             wait: self.reading.waits.mean_since(before.waits).as_secs_f64(),
         };
+        self.measured += elapsed;
         self.add_usage(latest, elapsed);
         let mut threads = runnable_threads().unwrap_or(0);
-        if self.cores_of_runs() < self.all_cores && threads as f64 > self.all_cores as f64 * CROWD_NOTICED {
+        let own = self.cores_of_runs();
+        if own < self.all_cores && threads as f64 > own as f64 * CROWD_NOTICED {
             threads = threads.saturating_sub(processes.runnable_elsewhere(&self.cores));
         }
         self.add_runnable(threads, elapsed);
@@ -181,8 +188,13 @@ impl Machine {
         if self.width.has_containers { self.all_cores } else { self.cores.count().min(self.all_cores) }
     }
 
+    /// The first readings replace the guess that the machine is idle, since most runs start in the first seconds.
+    fn weight_of_usage(&self, elapsed: Duration) -> f64 {
+        weight(elapsed, USAGE_OVER).max(elapsed.div_duration_f64(self.measured.max(elapsed)))
+    }
+
     fn add_usage(&mut self, latest: Usage, elapsed: Duration) {
-        let weight = weight(elapsed, USAGE_OVER);
+        let weight = self.weight_of_usage(elapsed);
         self.usage.runs += (latest.runs - self.usage.runs) * weight;
         self.usage.taken += (latest.taken - self.usage.taken) * weight;
         self.usage.idle += (latest.idle - self.usage.idle) * weight;
@@ -192,7 +204,7 @@ impl Machine {
     fn add_runnable(&mut self, threads: usize, elapsed: Duration) {
         let per_core = |cores: usize| threads as f64 / cores as f64;
         self.runnable += (per_core(self.cores_of_runs()) - self.runnable) * weight(elapsed, RUNNABLE_OVER);
-        self.crowd += (per_core(self.all_cores) - self.crowd) * weight(elapsed, USAGE_OVER);
+        self.crowd += (per_core(self.all_cores) - self.crowd) * self.weight_of_usage(elapsed);
     }
 
     /// Takes the CPU time of a run until its cluster was up.
@@ -220,17 +232,28 @@ impl Machine {
         let budget = self.budget();
         // Young runs do not show in the averages yet, so each run counts as a usual one. The next one counts half, which leaves
         // the load below the budget as often as above it.
-        let each = self.usage.taken / self.usage.runs.max(f64::EPSILON);
+        let each = self.demand() / self.usage.runs.max(f64::EPSILON);
         let expected = each * (runs as f64 + 0.5);
         // Half of a heavy cluster is more than the room that the budget leaves.
         let fits =
             expected <= budget && (!self.width.has_servers || each * (runs + 1) as f64 <= self.cores.worth);
-        let only_wait = self.usage.taken <= self.cores.worth * WAITING_SHARE && !self.is_overloaded();
-        let are_few = self.was_busy && (runs as f64) < self.cores.worth * CONTAINER_RUNS_MIN;
+        let only_wait = self.demand() <= self.cores.worth * WAITING_SHARE && !self.is_overloaded();
+        let are_few = self.was_busy
+            && self.crowd <= CROWD_BESIDE_CONTAINERS
+            && (runs as f64) < self.cores.worth * CONTAINER_RUNS_MIN;
         (fits || are_few)
             && (self.crowd <= CROWD_MAX || only_wait)
             && youngest >= start_cost.div_f64(budget)
             && self.usage.wait <= WAIT_MAX.as_secs_f64()
+    }
+
+    /// The cores that the runs would take if no other program were in their way. A runnable thread gets only its share of a crowded core,
+    /// so the time that the runs are seen to take falls as the machine gets busier.
+    fn demand(&self) -> f64 {
+        let Usage { taken, idle, .. } = self.usage;
+        let of_others = 1.0 - (taken + idle) / self.cores.worth;
+        let per_core = self.crowd * self.all_cores as f64 / self.cores_of_runs() as f64;
+        taken * (1.0 + (per_core - 1.0).max(0.0) * (of_others / BUSY_SHARE).clamp(0.0, 1.0))
     }
 
     /// The cores that the runs may take.
@@ -272,6 +295,7 @@ mod tests {
         let mut machine = one_core();
         machine.usage = Usage { idle: 1.0 - others, wait: wait.as_secs_f64(), ..Usage::default() };
         machine.add_start(LIGHT_START);
+        machine.measured = USAGE_OVER;
         let mut runs = 1;
         for _ in 0..120 {
             let taken = runs as f64 * each;
@@ -302,6 +326,8 @@ mod tests {
         assert!(!machine.has_cpu_time(1, GROWN_UP), "on an idle machine, the time is that of the containers");
         machine.was_busy = true;
         assert_eq!([1, 3, 4].map(|runs| machine.has_cpu_time(runs, GROWN_UP)), [true, true, false]);
+        machine.crowd = CROWD_MAX;
+        assert!(!machine.has_cpu_time(1, GROWN_UP), "an overloaded machine has no room for them");
         assert_eq!([0, 1].map(|starting| machine.may_start_beside(starting)), [true, false]);
     }
 
@@ -329,8 +355,20 @@ mod tests {
             let mut machine = Machine { all_cores: 1, ..one_core() };
             machine.add_start(LIGHT_START);
             machine.add_runnable(6, RUNNABLE_OVER);
-            machine.usage = Usage { runs: 5.0, taken, ..Usage::default() };
+            machine.usage = Usage { runs: 5.0, taken, idle: 1.0 - taken, ..Usage::default() };
             assert_eq!(machine.has_cpu_time(5, GROWN_UP), has_time, "{taken}");
+        }
+    }
+
+    #[test]
+    fn starved_run_does_not_pass_for_a_light_one() {
+        for others in 1..=8 {
+            let mut machine = Machine { all_cores: 1, ..one_core() };
+            machine.add_start(LIGHT_START);
+            let taken = 1.0 / (others + 1) as f64;
+            machine.add_usage(Usage { runs: 1.0, taken, ..Usage::default() }, READING_EVERY);
+            machine.add_runnable(others + 1, READING_EVERY);
+            assert!(!machine.has_cpu_time(1, GROWN_UP), "beside {others} busy threads");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Adds each run that has ended to the outcome.
 
+use super::limit::tail;
 use super::{Job, Round, Schedule};
 use crate::attempts::{self, Failed};
 use crate::doubt::{NoVerdict, OVERLOADED_MACHINE, has_doubt};
@@ -113,6 +114,13 @@ impl Schedule<'_> {
         };
         self.outcome.time.add_run(kind, request, trial, out);
         self.capacity.learn(&trial.results);
+        // The other families have long waits, which a round that is wound up leaves out.
+        if matches!(job, Job::Round(Round { topic: Topic::Core | Topic::Mixed, .. }))
+            && trial.results.verdict == Conclusion::Valid
+            && let Some(tail) = tail(&trial.results)
+        {
+            self.budget.note_tail(tail);
+        }
         self.cells.note_failovers(&trial.results.facts);
         self.space.rate_max = self.capacity.rate_max();
         if !self.space.shows_messages && !request.clock.virtual_time && trial.results.total().ok > 0 {
