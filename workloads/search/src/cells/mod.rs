@@ -19,6 +19,7 @@ mod situation;
 #[cfg(test)]
 mod tests;
 mod turns;
+mod unlisted;
 mod watched;
 
 pub(super) use fill::Order;

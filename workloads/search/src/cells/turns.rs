@@ -4,6 +4,7 @@ use super::ledger::{Ledger, Tally};
 use super::map::CellMap;
 use super::settings::Settings;
 use super::situation::{Events, Situation};
+use super::unlisted::Writes;
 use super::watched::{Watched, candidacy};
 use crate::acts::{Act, Stage};
 use crate::episodes::Episode;
@@ -60,12 +61,14 @@ pub(super) struct Setup {
 pub(super) struct Entry {
     pub(super) name: String,
     pub(super) place: [String; 2],
-    /// `None` for a variation.
+    /// `None` if no list has it.
     pub(super) situation: Option<Situation>,
     pub(super) steps: Episode,
     /// The words for the first actor and for the shared node.
     pub(super) cast: [String; 2],
     pub(super) is_first_watch: bool,
+    /// See [`Writes`].
+    pub(super) bursts_on_trial: Option<usize>,
 }
 
 pub(super) struct Playing {
@@ -105,6 +108,7 @@ pub(crate) struct Cells {
     has_had_large_round: bool,
     /// The rounds of crash images under each group of settings in this search.
     image_rounds: BTreeMap<Settings, u32>,
+    pub(super) writes: Writes,
 }
 
 impl Setup {
@@ -192,7 +196,7 @@ impl Cells {
             self.next_settings(space, rng)?
         };
         let rounds: usize = self.rounds.values().map(Vec::len).sum();
-        let is_large = topic == Topic::Core
+        let is_large = topic.has_short_cells()
             && space.sizes.contains(&5)
             && !(self.do_basics_wait && self.has_had_large_round)
             && (rounds + 1).is_multiple_of(LARGE_EVERY[usize::from(space.shows_messages)]);
@@ -234,6 +238,7 @@ impl Cells {
         let has = |family| space.faults.families().contains(&family);
         match topic {
             Topic::Core => true,
+            Topic::Unlisted => !self.do_basics_wait,
             Topic::Alone => self.own.iter().any(Template::runs_alone),
             Topic::Activities => space.has_state || !space.activities.is_empty(),
             Topic::Upgrades => has(Family::Upgrade),
@@ -355,7 +360,7 @@ impl Entry {
         })
     }
 
-    /// A variation.
+    /// It has no name yet.
     pub(super) fn of_acts(acts: &[Act], stage: &Stage<'_>, key: &str, rng: &mut ChaCha8Rng) -> Option<Entry> {
         let staged = crate::acts::steps(stage, acts, key, rng)?;
         Some(Entry { cast: [staged.first_actor, staged.shared], ..Entry::of_steps(staged.steps) })
@@ -368,12 +373,13 @@ impl Entry {
 
     fn of_steps(steps: Episode) -> Entry {
         Entry {
-            name: "a drawn variation".to_owned(),
+            name: String::new(),
             place: Default::default(),
             situation: None,
             steps,
             cast: Default::default(),
             is_first_watch: false,
+            bursts_on_trial: None,
         }
     }
 }
