@@ -21,6 +21,7 @@ mod tests;
 mod turns;
 mod unlisted;
 mod watched;
+mod writes;
 
 pub(super) use fill::Order;
 pub(super) use map::{CellMap, StoredTour};

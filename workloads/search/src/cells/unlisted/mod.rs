@@ -6,7 +6,6 @@
 
 mod links;
 mod vary;
-mod writes;
 
 use super::episode::Episode as Of;
 use super::fill::{Order, ROUND_BYTES, SITUATIONS_MAX, has_fault};
@@ -23,7 +22,6 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 use std::time::Duration;
-pub(super) use writes::Writes;
 
 const TRIAL: &str = "writes until the store does something new";
 /// The chance of each further change.

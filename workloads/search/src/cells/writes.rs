@@ -1,4 +1,5 @@
 //! Finds out how many writes it takes until the store does something new, such as a snapshot or a new segment of its log.
+//! Only the unlisted situations use that.
 
 use crate::acts::{Act, Company, Side, Stop, Work};
 use crate::point::{Event, Point};
@@ -11,7 +12,7 @@ use std::collections::BTreeSet;
 const BURSTS: [usize; 3] = [3, 8, 20];
 
 #[derive(Default)]
-pub(in crate::cells) struct Writes {
+pub(super) struct Writes {
     trials: usize,
     /// The calls and messages that were known before the first trial.
     known: BTreeSet<Point>,
