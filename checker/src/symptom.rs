@@ -31,6 +31,9 @@ pub enum Symptom {
     RepeatedWrite,
     /// The store went on from an older value than that of an acknowledged write, or ended with one.
     LostWrite,
+    /// A compare-and-set succeeded from a value that no write has stored, and that no read has found. The store may have had that value,
+    /// or may not have compared it.
+    FalseMatch,
     /// A write took effect although the store had refused it.
     RefusedWrite,
     /// An answer has a value that no client wrote.
@@ -149,7 +152,7 @@ impl<'a> Key<'a> {
     }
 
     fn symptom(&self) -> Symptom {
-        let of_values = self.answers.iter().filter_map(|answer| self.without_write(answer.value));
+        let of_values = self.answers.iter().filter_map(|answer| self.without_write(answer));
         let mut replaced_at = FxHashMap::default();
         let is_old = |answer: &&Answer<'_>| {
             let at = replaced_at.entry(answer.value).or_insert_with(|| self.replaced_at(answer.value));
@@ -162,10 +165,14 @@ impl<'a> Key<'a> {
         all.max().unwrap_or(Symptom::NoOrder)
     }
 
-    fn without_write(&self, value: i64) -> Option<Symptom> {
+    fn without_write(&self, &Answer { by, value, .. }: &Answer<'_>) -> Option<Symptom> {
         let is_absence = value == self.history.codes().number(&Value::Null);
         if value == self.initial || is_absence || self.writers.contains_key(&value) {
             return None;
+        }
+        // The client has chosen this value, so it may be a refused one by mere chance.
+        if by.f == "cas" {
+            return Some(Symptom::FalseMatch);
         }
         Some(if self.refused.contains(&value) { Symptom::RefusedWrite } else { Symptom::UnwrittenValue })
     }

@@ -52,9 +52,10 @@ fn later_answers_tell_the_symptom() {
         ("w1 (2 r2 w3 ) | r2", Symptom::RepeatedWrite),
         ("w1 f2 r2", Symptom::RefusedWrite),
         ("w1 x12 r2", Symptom::RefusedWrite),
-        ("w1 x12 c23", Symptom::RefusedWrite),
+        ("w1 x12 r2 c23", Symptom::RefusedWrite),
+        ("w1 x12 c23", Symptom::FalseMatch),
         ("w1 r7", Symptom::UnwrittenValue),
-        ("w1 c78", Symptom::UnwrittenValue),
+        ("w1 c78", Symptom::FalseMatch),
         ("w1 x12", Symptom::NoOrder),
     ] {
         assert_eq!(symptom(words), Some(expected), "{words}");

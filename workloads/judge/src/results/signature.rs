@@ -236,10 +236,15 @@ fn signatures(checks: &[Check], faults: &[FaultResult]) -> Vec<Signature> {
     let mut all: Vec<Signature> =
         anomalies.map(|(check, anomaly)| Signature::of(check, anomaly, faults)).collect();
     let late = checks.iter().filter_map(|check| check.counts.get(PERHAPS_LATE)).max();
-    all.iter_mut().for_each(|one| one.late = late.copied().unwrap_or(0));
+    // A wrong value answers for the late writes only if no other anomaly can.
+    let is_wrong_value = |one: &Signature| one.symptom >= Some(Symptom::FalseMatch);
+    let are_all_wrong_values = all.iter().all(is_wrong_value);
+    for one in all.iter_mut().filter(|one| are_all_wrong_values || !is_wrong_value(one)) {
+        one.late = late.copied().unwrap_or(0);
+    }
     // The final reads count a loss even if no reported anomaly shows it. Then each of them must answer for it. But they also count the
     // writes that a refused or unwritten value has replaced.
-    let is_shown = all.iter().any(|one| one.lost > 0 || one.symptom >= Some(Symptom::RefusedWrite));
+    let is_shown = all.iter().any(|one| one.lost > 0 || is_wrong_value(one));
     for one in all.iter_mut().filter(|one| one.lost > 0 || !is_shown) {
         let counted = checks.iter().map(|check| lost_per_fault(check, faults, &one.faults)).max();
         one.lost = one.lost.max(counted.unwrap_or(0));
@@ -329,12 +334,13 @@ impl Signature {
 
     /// Whether `seen` shows this mistake, or too little to tell it from this one. The size of a loss does not count.
     fn has_mistake_of(&self, seen: &Signature) -> bool {
-        use Symptom::{LostWrite, MissedWrite, NoOrder, StaleRead};
+        use Symptom::{FalseMatch, LostWrite, MissedWrite, NoOrder, RefusedWrite, StaleRead, UnwrittenValue};
         let is_same_kind = self.anomaly == seen.anomaly;
         let fits = match (self.symptom, seen.symptom) {
             (Some(_), Some(NoOrder))
             | (Some(StaleRead | LostWrite), Some(MissedWrite))
-            | (Some(MissedWrite), Some(StaleRead)) => true,
+            | (Some(MissedWrite), Some(StaleRead))
+            | (Some(RefusedWrite | UnwrittenValue), Some(FalseMatch)) => true,
             (Some(own), Some(other)) => own == other,
             // This kind names no symptom, so it stands for the mildest ones. The others name theirs.
             (None, Some(other)) if self.anomaly == "not-linearizable" => is_same_kind && other <= StaleRead,

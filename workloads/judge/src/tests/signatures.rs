@@ -1,6 +1,6 @@
 use crate::{Anomaly, Check, FaultResult, Results, Signature};
 use checker::Symptom::{
-    self, LostWrite, MissedWrite, NoOrder, RefusedWrite, RepeatedWrite, StaleRead, UnwrittenValue,
+    self, FalseMatch, LostWrite, MissedWrite, NoOrder, RefusedWrite, RepeatedWrite, StaleRead, UnwrittenValue,
 };
 use checker::user_model::{AFFECTED, METHODS, MISSED_AT_END};
 use serde_json::json;
@@ -42,13 +42,15 @@ fn printed(seen: &Signature) -> Signature {
 
 #[test]
 fn item_accepts_its_symptom_and_vaguer_signs_of_it() {
-    let all = [NoOrder, MissedWrite, StaleRead, RepeatedWrite, LostWrite, RefusedWrite, UnwrittenValue];
+    let all =
+        [NoOrder, MissedWrite, StaleRead, RepeatedWrite, LostWrite, FalseMatch, RefusedWrite, UnwrittenValue];
     for (own, accepted) in [
         (NoOrder, &[NoOrder][..]),
         (MissedWrite, &[NoOrder, MissedWrite, StaleRead]),
         (StaleRead, &[NoOrder, MissedWrite, StaleRead]),
         (LostWrite, &[NoOrder, MissedWrite, LostWrite]),
-        (RefusedWrite, &[NoOrder, RefusedWrite]),
+        (FalseMatch, &[NoOrder, FalseMatch]),
+        (RefusedWrite, &[NoOrder, FalseMatch, RefusedWrite]),
     ] {
         let item = printed(&after_kill(own, &[]));
         let found: Vec<_> = all.into_iter().filter(|seen| item.accepts(&after_kill(*seen, &[]))).collect();
@@ -78,6 +80,17 @@ fn writes_that_may_only_be_late_accept_no_loss() {
     let seen = |count| after_kill(MissedWrite, &[(count, 40)]);
     let item = printed(&seen("lost or not yet visible"));
     assert!(item.accepts(&seen("lost or not yet visible")) && !item.accepts(&seen("lost")), "{item}");
+}
+
+#[test]
+fn wrong_value_answers_for_late_writes_only_alone() {
+    let late = |symptoms: &[Symptom]| -> Vec<u64> {
+        let anomalies = symptoms.iter().map(|symptom| register(*symptom, [0.5, 2.5])).collect();
+        let results = run(anomalies, "kill-one", &[("lost or not yet visible", 7)]);
+        results.signatures().iter().map(|seen| seen.late).collect()
+    };
+    assert_eq!(late(&[FalseMatch]), [7]);
+    assert_eq!(late(&[FalseMatch, MissedWrite]), [0, 7]);
 }
 
 #[test]
