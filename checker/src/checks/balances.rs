@@ -18,6 +18,8 @@ use crate::sort::SharedSort;
 const SELECTED_MAX: usize = 14;
 /// The same for the read from which the initial balances follow.
 const CANDIDATES_SELECTED_MAX: usize = 8;
+/// Number of acknowledged transfers, the latest ones, that are tried as the cause of a wrong read.
+const CULPRITS_MAX: usize = 2000;
 
 /// A read that the transfers do not explain.
 pub(super) struct Unexplained<'a> {
@@ -26,6 +28,16 @@ pub(super) struct Unexplained<'a> {
     pub(super) first: Option<OpId>,
     /// An account whose balance is out of its bounds, and these bounds.
     pub(super) account: Option<(usize, Range)>,
+    /// The initial balances that the earlier reads allow.
+    starts: Vec<Vec<Range>>,
+    window: ReadTime,
+}
+
+/// How a transfer may have gone wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mishap {
+    Doubled,
+    Lost,
 }
 
 pub(super) enum Found<'a> {
@@ -207,16 +219,57 @@ impl<'a> Ledger<'a> {
                     read,
                     first: first.map(|first| first.id),
                     account,
+                    starts: rejected,
+                    window: window(read),
                 }));
             }
             let needs_search = open.is_none() && is_current(read) && self.shows_final_state(read);
             if needs_search && !self.has_selection(context, &kept, read)? {
                 let first = first.map(|first| first.id);
-                return Ok(Found::Unexplained(Unexplained { read, first, account: None }));
+                return Ok(Found::Unexplained(Unexplained {
+                    read,
+                    first,
+                    account: None,
+                    starts: kept,
+                    window: window(read),
+                }));
             }
             starts = kept;
         }
         Ok(Found::Starts(starts))
+    }
+
+    /// Returns the transfer whose repetition or loss would explain a read, if there is exactly one. Large amounts differ, so they
+    /// identify their transfer.
+    pub(super) fn culprit(&self, wrong: &Unexplained<'_>) -> Option<(&'a Call<Transfer>, Mishap)> {
+        let Unexplained { read, starts, window, .. } = wrong;
+        let open = self.open(*window, SELECTED_MAX)?;
+        let change = self.change(*window);
+        let fits = |(transfer, mishap): &(&Call<Transfer>, Mishap)| {
+            let is_open = transfer.returned.is_none_or(|end| end >= window.from);
+            // An open transfer may be missing anyway. To take effect twice, it must leave the selection.
+            let times = match (mishap, is_open) {
+                (Mishap::Lost, true) => return false,
+                (Mishap::Lost, false) => -1,
+                (Mishap::Doubled, _) => 1,
+            };
+            let mut change = change.clone();
+            for (account, amount) in changes(&transfer.op) {
+                let (least, most) = &mut change[account];
+                *least += times * amount + if is_open { amount.max(0) } else { 0 };
+                *most += times * amount + if is_open { amount.min(0) } else { 0 };
+            }
+            let mut others = open.clone();
+            others.retain(|other| !std::ptr::eq(*other, &transfer.op));
+            starts.iter().any(|start| explains(start, &change, Some(&others), &read.op))
+        };
+        let acknowledged = begun(&self.acknowledged, *window).iter().rev().take(CULPRITS_MAX);
+        let suspects = acknowledged.chain(begun(&self.unanswered, *window));
+        let mut fitting = suspects
+            .flat_map(|transfer| [(*transfer, Mishap::Doubled), (*transfer, Mishap::Lost)])
+            .filter(fits);
+        let first = fitting.next()?;
+        fitting.next().is_none().then_some(first)
     }
 
     /// Returns the initial balances that explain a read.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::balances::{Found, Ledger, Unexplained};
+use super::balances::{Found, Ledger, Mishap, Unexplained};
 use super::context::{Context, REPORTED_MAX, ResultBuilder, not_observed};
 use super::{agreement, bank_order};
 use crate::budget::Stop;
@@ -139,7 +139,7 @@ fn compare(
     // The initial balances that explain the reads, and overdraw no account.
     let follow = |are_all_current: bool| {
         Ok(match ledger.follow(context, |read| are_all_current || read.op.initial.is_some())? {
-            Found::Unexplained(wrong) => Err(explain(context, bank, &wrong)),
+            Found::Unexplained(wrong) => Err(explain(context, bank, ledger, &wrong)),
             Found::Starts(starts) if allows_debt(context) => Ok(starts),
             Found::Starts(mut starts) => match ledger.overdraft(&mut starts) {
                 Some((transfer, account, most)) => Err(overdraft(context, bank, transfer, account, most)),
@@ -206,7 +206,7 @@ fn evidence(
     if allows_old && let Found::Unexplained(wrong) = ledger.follow(context, is_final)? {
         return Ok(not_observed(format!(
             "whether transfers were kept: a final read may be old. If it is not, {}",
-            explain(context, bank, &wrong).sentence
+            explain(context, bank, ledger, &wrong).sentence
         )));
     }
     let last_answer = bank.reads.iter().filter_map(|read| read.returned).max();
@@ -243,7 +243,8 @@ fn evidence_of_run(bank: &Bank, ledger: &Ledger<'_>) -> Verdict {
 fn explain(
     context: Context<'_>,
     bank: &Bank,
-    Unexplained { read, first, account }: &Unexplained<'_>,
+    ledger: &Ledger<'_>,
+    wrong @ Unexplained { read, first, account, .. }: &Unexplained<'_>,
 ) -> Anomaly {
     let by = context.mention(read.id);
     let end = if read.op.initial.is_some() { " at the end" } else { "" };
@@ -257,6 +258,20 @@ fn explain(
         ),
         None => format!("no selection of the open transfers leaves the balances that {by} read{end}{since}"),
     };
+    let sentence = format!("every acknowledged transfer takes effect once, so {finding}");
+    if let Some((transfer, mishap)) = ledger.culprit(wrong) {
+        let what = match mishap {
+            Mishap::Doubled => "took effect twice",
+            Mishap::Lost => "is missing",
+        };
+        let call = invocation(context.operation(transfer.id));
+        let ids: Vec<OpId> = first.iter().copied().chain([transfer.id]).collect();
+        return Anomaly {
+            kind: AnomalyKind::WrongAnswer,
+            sentence: format!("the balances fit if {} `{call}` {what}: {sentence}", transfer.id),
+            witness: witness(context.history, &ids, &[read.id], Vec::new()),
+        };
+    }
     let account = account.map(|(account, _)| account);
     let concerns = |transfer: &&Call<Transfer>| {
         Some(transfer.invoked) <= read.returned
@@ -266,7 +281,7 @@ fn explain(
     let ids: Vec<OpId> = latest.map(|transfer| transfer.id).chain(*first).collect();
     Anomaly {
         kind: AnomalyKind::WrongAnswer,
-        sentence: format!("every acknowledged transfer takes effect once, so {finding}"),
+        sentence,
         witness: witness(context.history, &ids, &[read.id], Vec::new()),
     }
 }

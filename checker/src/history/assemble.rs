@@ -438,8 +438,8 @@ impl Builder {
                 self.open_faults.insert(fault, self.history.faults.len());
                 self.history.faults.push(started);
             }
-            What::NemesisEnd { fault, .. } => match self.open_faults.remove(&fault) {
-                Some(index) => self.history.faults[index].end = Some(at),
+            What::NemesisEnd { fault, proof, .. } => match self.open_faults.remove(&fault) {
+                Some(index) => self.history.faults[index].close(at, &proof),
                 None => self.problem(line, ProblemKind::FaultEndsUnstarted { fault }),
             },
             What::NemesisError { f, fault, error } => self.fault_error(at, f, fault, error),

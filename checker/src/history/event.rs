@@ -17,6 +17,9 @@ pub const VERSION: u32 = 1;
 /// nothing about the order of events of different processes.
 pub(crate) const CLOCK_SESSIONS: &str = "sessions";
 
+/// The field of a power loss's proof that names, for each node, the files that have lost data. Only the fault's end has it.
+pub const LOST_FILES: &str = "lost_files";
+
 /// Value of [`Header::clock`] for a history without times, which knows only the order of its events.
 pub(crate) const CLOCK_POSITION: &str = "position";
 

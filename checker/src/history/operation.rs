@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::event::{OpError, ProcessId};
+use super::event::{LOST_FILES, OpError, ProcessId};
 use super::json::Json;
 
 /// Identifier of an operation in its history: the number of its invocation, from 0.
@@ -167,6 +167,14 @@ pub struct Fault {
 }
 
 impl Fault {
+    /// `undoing` is the proof of its end.
+    pub(super) fn close(&mut self, at: Moment, undoing: &Value) {
+        self.end = Some(at);
+        if let Some((proof, files)) = self.proof.as_object_mut().zip(undoing.get(LOST_FILES)) {
+            proof.insert(LOST_FILES.to_owned(), files.clone());
+        }
+    }
+
     /// The time from the injection to `start`. A fault is recorded only when its proof is complete.
     pub(crate) fn proving_ns(&self) -> u64 {
         self.proof["proved_after_ms"].as_u64().unwrap_or(0).saturating_mul(1_000_000)

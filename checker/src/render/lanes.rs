@@ -9,6 +9,7 @@ use super::describe::{answer, invocation, who};
 use crate::history::{Moment, Operation, Outcome};
 use crate::sort::SharedSort;
 use crate::verdict::Witness;
+use crate::witness::suspects;
 
 const WIDTH: f64 = 900.0;
 const LEFT: f64 = 40.0;
@@ -25,11 +26,12 @@ const TEXT_CHARS: usize = ((WIDTH - 20.0) / CHAR) as usize;
 pub(super) fn draw(witness: &Witness) -> Canvas {
     let operations = abridged(&witness.operations);
     let scale = Scale::new(&witness.operations);
-    let top = 10.0 + LINE * witness.faults.len() as f64;
+    let faults = suspects(witness);
+    let top = 10.0 + LINE * faults.len() as f64;
     let bottom = top + ROW * operations.len() as f64;
     let legend = legend(witness);
     let mut canvas = Canvas::new(WIDTH, bottom + 40.0 + LINE * legend.len() as f64);
-    for (row, fault) in witness.faults.iter().enumerate() {
+    for (row, fault) in faults.iter().enumerate() {
         let from = scale.x(fault.start.i);
         let to = fault.end.map_or(WIDTH, |end| scale.x(end.i));
         canvas.rect("open pale", [from, 0.0], [(to - from).max(2.0), bottom]);

@@ -8,6 +8,7 @@ use super::visible;
 use crate::history::Fault;
 use crate::isolation::levels::Levels;
 use crate::verdict::{Anomaly, CheckReport, Verdict};
+use crate::witness::suspects;
 
 /// Maximum number of operations printed for one witness.
 const LINES_MAX: usize = 24;
@@ -92,8 +93,12 @@ pub fn anomaly(anomaly: &Anomaly) -> String {
     for state in &witness.states {
         let _ = writeln!(text, "    possible then: {}", visible(state));
     }
-    for fault in &witness.faults {
+    let suspects = suspects(witness);
+    for fault in &suspects {
         let _ = writeln!(text, "{UNDER_FAULT}{}", visible(&fault_line(fault)));
+    }
+    if witness.faults.len() > suspects.len() {
+        let _ = writeln!(text, "{UNDER_FAULT}faults not listed here: {}", witness.faults.len() - suspects.len());
     }
     text
 }

@@ -2,6 +2,7 @@
 mod premises;
 mod repeats;
 mod shrink;
+mod suspects;
 mod writes;
 
 use std::collections::BTreeSet;
@@ -10,6 +11,7 @@ pub(crate) use premises::{PREMISES_TIME, add_premises};
 pub(crate) use repeats::fold_repeats;
 pub use shrink::{Shrunk, shrink};
 pub(crate) use shrink::{cut, cut_at, earliest};
+pub(crate) use suspects::suspects;
 pub(crate) use writes::{Overwritten, add_writes, overwritten};
 
 use crate::history::clients::client;
@@ -76,6 +78,10 @@ pub(crate) fn circumstances(history: &History, operation: &Operation) -> String 
     let under = match names.as_slice() {
         [] if !history.conventions().records_faults && history.faults().is_empty() => None,
         [] => Some(after(history.faults(), operation.invoked.t)),
+        // A call that was open for long has met many. The latest ones are nearest to its answer.
+        [earlier @ .., one, last] if earlier.len() > 1 => {
+            Some(format!("under {one}, {last} and {} earlier faults", earlier.len()))
+        }
         names => Some(format!("under {}", names.join(", "))),
     };
     at.into_iter().chain(under).collect::<Vec<_>>().join(", ")

@@ -77,6 +77,26 @@ fn deletions_that_always_answer_true_may_only_tell_success() {
 }
 
 #[test]
+fn wrong_balances_name_the_transfer_that_explains_them() {
+    let explained = |amounts: [i64; 2], moved: i64| {
+        let [one, other] =
+            amounts.map(|amount| ("transfer", json!({"from": 0, "to": 1, "amount": amount}), NULL));
+        let [first, last] = [0, moved].map(|moved| ("read", NULL, json!([1000 - moved, 1000 + moved])));
+        report("bank", Some("strict-serializable"), &[first, one, other, last])
+    };
+    let doubled = explained([70, 11], 151);
+    assert_has(&doubled, "the balances fit if #1 `");
+    assert_has(&doubled, "` took effect twice");
+    let lost = explained([70, 11], 70);
+    assert_has(&lost, "the balances fit if #2 `");
+    assert_has(&lost, "` is missing");
+    for (amounts, moved) in [([70, 70], 210), ([70, 11], 5)] {
+        let text = explained(amounts, moved);
+        assert!(text.contains("verdict: anomaly") && !text.contains("balances fit"), "{text}");
+    }
+}
+
+#[test]
 fn old_balances_depend_on_the_level() {
     let verdict = |model, last: Value| {
         let transfer = ("transfer", json!({"from": 0, "to": 1, "amount": 5}), NULL);

@@ -4,7 +4,7 @@ use crate::hosts::local::Plain;
 use crate::hosts::netns::{self, Clients, Lab, Why};
 use crate::hosts::supervised::Supervised;
 use crate::linux::address::Address;
-use crate::linux::disk::{Disk, mount_point};
+use crate::linux::disk::{self, Disk};
 use crate::testbed::{Hosts, Layout};
 use crate::{ClusterError, Kind, Node, NodeIndex, virtual_time};
 use nix::sys::statvfs::statvfs;
@@ -63,7 +63,7 @@ pub(crate) async fn make_network(
 }
 
 pub(crate) fn data_on_disk(hosts: &dyn Hosts, dir: &Path, node: NodeIndex) -> Option<PathBuf> {
-    hosts.has_disk(node).then(|| mount_point(dir, node).join("data"))
+    hosts.has_disk(node).then(|| disk::data_folder(dir, node))
 }
 
 /// Creates a host with an address of its own for each client port in `ports`: a network namespace, in which the node's

@@ -1,6 +1,7 @@
 //! Faults on the disk and the memory of a node. Those on disks fail if nodes have no disks of their own.
 
 use super::Testbed;
+use crate::linux::disk::Loss;
 use crate::linux::disk::work::{OnDisk, OnFiles, Work};
 use crate::{ClusterError, MemoryLimit, NodeIndex, ProcessState};
 use serde::de::DeserializeOwned;
@@ -39,6 +40,18 @@ impl Testbed {
     /// The system's error for a test write to a node's disk; `None` if the write succeeds.
     pub(crate) async fn disk_complaint(&self, index: NodeIndex) -> Result<Option<String>, ClusterError> {
         self.on_disk(index, OnDisk::Trial).await
+    }
+
+    /// The node's process must not run.
+    pub(crate) async fn cut_power(&self, index: NodeIndex) -> Result<(), ClusterError> {
+        self.on_files::<()>(index, OnFiles::ReadContents).await?;
+        self.on_disk(index, OnDisk::CutPower).await
+    }
+
+    /// Describes the data files that [`Testbed::cut_power`] has changed, the latest one first. The disk must work again.
+    pub(crate) async fn lost_files(&self, index: NodeIndex) -> Result<Vec<String>, ClusterError> {
+        let losses: Vec<Loss> = self.on_files(index, OnFiles::ListLosses).await?;
+        Ok(losses.iter().filter(|loss| self.database().is_data(&loss.path)).map(Loss::to_string).collect())
     }
 
     /// Mounts a node's disk again. The node's process must not run.

@@ -10,11 +10,13 @@ use super::sequence::label;
 use super::trace;
 use super::traffic::client;
 use checker::History;
+use checker::history::event::LOST_FILES;
 use checker::render::visible;
 use checker::sort::SharedSort;
 use evidence::journal::Fate;
-use judge::Fact;
-use judge::Results;
+use judge::words::cut;
+use judge::{Fact, FaultResult, Results};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -38,6 +40,7 @@ pub fn story(results: &Results, dir: &Path) -> Vec<(Priority, String)> {
         }
     }
     lines.extend(versions(results));
+    lines.extend(lost_files(results));
     lines.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
     lines.into_iter().map(|(_, priority, line)| (priority, line)).collect()
 }
@@ -53,6 +56,33 @@ fn versions(results: &Results) -> Option<Line> {
     })?;
     let at = at_ms as f64 / 1e3;
     Some((at, Priority::High, visible(&format!("from {at:.3} s on, {text}")).into_owned()))
+}
+
+/// The files that lost data in the power losses that may explain the clearest anomaly: the first one after the operations of its
+/// witness have begun, and the last one before its end.
+fn lost_files(results: &Results) -> Vec<Line> {
+    let Some((name, _, anomaly)) = results.clearest_anomaly() else { return Vec::new() };
+    let phase =
+        results.workloads.iter().find(|workload| workload.name == name).map(|workload| workload.phase);
+    let [from_s, until_s] = anomaly.span_s.unwrap_or([f64::INFINITY; 2]);
+    let losses = || {
+        let all = results.faults.iter().filter(|fault| phase.is_none_or(|phase| phase == fault.phase));
+        all.filter(|fault| fault.act_s() <= until_s && fault.proof[LOST_FILES].is_object())
+    };
+    let mut chosen: Vec<_> =
+        losses().find(|fault| fault.act_s() >= from_s).into_iter().chain(losses().next_back()).collect();
+    chosen.dedup_by_key(|fault| (fault.phase, fault.number));
+    let line = |fault: &FaultResult| {
+        let of_node = |(node, files): (&String, &Value)| {
+            let files: Vec<&str> = files.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+            format!("{node} loses unsynced data of {}", files.join(", "))
+        };
+        let nodes: Vec<String> =
+            fault.proof[LOST_FILES].as_object().into_iter().flatten().map(of_node).collect();
+        let text = format!("at {:.3} s, {}", fault.act_s(), nodes.join("; "));
+        (fault.act_s(), Priority::High, visible(&cut(&text, LINE_CHARS).to_string()).into_owned())
+    };
+    chosen.into_iter().map(line).collect()
 }
 
 fn tell(results: &Results, dir: &Path) -> Option<Vec<Line>> {

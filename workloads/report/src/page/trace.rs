@@ -200,10 +200,14 @@ impl<'a> Trace<'a> {
         if each.is_empty() { "no message".to_owned() } else { each.join(" and ") }
     }
 
+    fn call(&self) -> String {
+        format!("{} `{}`", self.write.operation.id, render::invocation(self.write.operation))
+    }
+
     fn ways(&self) -> Vec<Line> {
         let mut lines = Vec::new();
         let mut ways = BTreeSet::new();
-        let call = format!("{} `{}`", self.write.operation.id, render::invocation(self.write.operation));
+        let call = self.call();
         for (number, carrier) in self.carriers.iter().enumerate() {
             let way = |to: &&'a str| (&carrier.first.from, kind(carrier.first), *to);
             let is_again = carrier.delivered.iter().any(|to| ways.contains(&way(to)));
@@ -235,7 +239,12 @@ impl<'a> Trace<'a> {
         let mut lines = Vec::new();
         if !write.operation.is_info() && write.to <= wrong.to {
             let answer = if write.operation.is_ok() { "acknowledges" } else { "refuses" };
-            let mut text = format!("{node} {answer} it; it has been at {}", listed(&self.holders(write.to)));
+            let holders = self.holders(write.to);
+            let mut text = if holders.is_empty() {
+                format!("{node} {answer} {}, which no message has carried so far", self.call())
+            } else {
+                format!("{node} {answer} it; it has been at {}", listed(&holders))
+            };
             if let Some(Carrier { first, at, .. }) = self.replication() {
                 let heard = self.heard(&first.from, *at, write.to);
                 text += &format!("; since sending it, {} has got {heard}", first.from);

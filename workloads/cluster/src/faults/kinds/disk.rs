@@ -9,6 +9,7 @@
 //! Proof: the error or the duration of a test write by the harness. Undone when the disk works and the node answers
 //! itself. `netns` supports it as root: each node then has its own file system in a file (ext4).
 
+use super::power::Losses;
 use super::{kill, lost_disk, power};
 use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, merged};
 use crate::linux::disk::work::OnDisk;
@@ -49,10 +50,13 @@ impl Active for Troubled {
             if let Some(complaint) = testbed.disk_complaint(node).await? {
                 return Err(FaultError::NotUndone(format!("{node}'s disk still says: {complaint}")));
             }
+            let mut losses = Losses::default();
+            if self.trouble == DiskTrouble::PowerLoss {
+                losses.note(testbed, node).await?;
+            }
             let revived = kill::revive_or_restart(scene, node).await?;
-            Ok(
-                json!({node.to_string(): merged(revived, json!({"disk": "takes writes", "server_had_ended": ended}))}),
-            )
+            let of_node = merged(revived, json!({"disk": "takes writes", "server_had_ended": ended}));
+            Ok(losses.added_to(json!({node.to_string(): of_node})))
         })
     }
 }
@@ -91,7 +95,7 @@ async fn start(
         DiskTrouble::PowerLoss => {
             // In this order, because a machine without power cannot react to errors of its disk.
             proof = json!({"ended": power::end(testbed, node).await?});
-            testbed.on_disk::<()>(node, OnDisk::CutPower).await?;
+            testbed.cut_power(node).await?;
         }
         DiskTrouble::Full => {
             // A virtual disk takes no filler.

@@ -17,6 +17,7 @@ use crate::faults::{Reach, Target};
 use crate::linux::disk::work::{OnDisk, OnFiles};
 use crate::testbed::{Scope, Testbed};
 use crate::{Failpoint, NodeIndex, ProcessState, Tampering};
+use checker::history::event::LOST_FILES;
 use evidence::disk_call::SYNCS;
 use evidence::faults::PowerLoss;
 use futures_util::future::join_all;
@@ -27,6 +28,31 @@ use tokio::time::timeout;
 
 /// Time that a server has to reach a sync.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of files of a node that a proof names.
+const LOST_FILES_MAX: usize = 4;
+
+/// For each node, the files from which a power loss has taken data.
+#[derive(Debug, Default)]
+pub(super) struct Losses(Map<String, Value>);
+
+impl Losses {
+    /// The node's disk must work again, and its server must not have started yet.
+    pub(super) async fn note(&mut self, testbed: &Testbed, node: NodeIndex) -> Result<(), FaultError> {
+        let mut files = testbed.lost_files(node).await?;
+        if files.len() > LOST_FILES_MAX + 1 {
+            let more = files.split_off(LOST_FILES_MAX).len();
+            files.push(format!("{more} more files"));
+        }
+        if !files.is_empty() {
+            self.0.insert(node.to_string(), files.into());
+        }
+        Ok(())
+    }
+
+    pub(super) fn added_to(&self, proof: Value) -> Value {
+        if self.0.is_empty() { proof } else { merged(proof, json!({LOST_FILES: self.0})) }
+    }
+}
 
 /// Nodes whose processes were killed.
 #[derive(Debug)]
@@ -34,14 +60,17 @@ pub(crate) struct Off {
     nodes: Vec<NodeIndex>,
     /// Those whose disks have no power.
     unplugged: Vec<NodeIndex>,
+    losses: Losses,
     miss: Option<Reach>,
 }
 
 impl Active for Off {
     fn undo<'a>(&'a mut self, scene: &'a Scene) -> Undoing<'a> {
         Box::pin(async move {
-            self.replug(&scene.testbed).await?;
-            let mut proof = kill::revive_all(scene, &self.nodes).await?;
+            for node in self.replug(&scene.testbed).await? {
+                self.losses.note(&scene.testbed, node).await?;
+            }
+            let mut proof = self.losses.added_to(kill::revive_all(scene, &self.nodes).await?);
             if let Some(miss) = self.miss.take() {
                 miss.add_to(&mut proof);
             }
@@ -52,7 +81,7 @@ impl Active for Off {
 
 impl Off {
     pub(crate) fn new(nodes: Vec<NodeIndex>) -> Off {
-        Off { nodes, unplugged: Vec::new(), miss: None }
+        Off { nodes, unplugged: Vec::new(), losses: Losses::default(), miss: None }
     }
 
     /// Ends all processes, and then stops all disks.
@@ -70,7 +99,7 @@ impl Off {
         }
         // Routers and monitors may have no disk.
         for &node in self.nodes.iter().filter(|node| testbed.hosts().has_disk(**node)) {
-            testbed.on_disk::<()>(node, OnDisk::CutPower).await?;
+            testbed.cut_power(node).await?;
             self.unplugged.push(node);
         }
         for node in &self.unplugged {
@@ -82,15 +111,17 @@ impl Off {
         Ok(proof)
     }
 
-    async fn replug(&mut self, testbed: &Testbed) -> Result<(), FaultError> {
-        for node in std::mem::take(&mut self.unplugged) {
+    /// Returns the nodes whose disks had no power.
+    async fn replug(&mut self, testbed: &Testbed) -> Result<Vec<NodeIndex>, FaultError> {
+        let nodes = std::mem::take(&mut self.unplugged);
+        for &node in &nodes {
             testbed.kill(node).await?;
             testbed.replug_disk(node).await?;
             if let Some(complaint) = testbed.disk_complaint(node).await? {
                 return Err(FaultError::NotUndone(format!("{node}'s disk still says: {complaint}")));
             }
         }
-        Ok(())
+        Ok(nodes)
     }
 
     async fn tear(&mut self, scene: &mut Scene, node: NodeIndex) -> Result<Value, FaultError> {
@@ -103,6 +134,7 @@ impl Off {
         self.replug(testbed).await?;
         let [unsynced, kept]: [usize; 2] =
             testbed.on_files(node, OnFiles::Tear { seed: scene.rng.random() }).await?;
+        self.losses.note(testbed, node).await?;
         if kept == 0 {
             let remedy = if before_sync {
                 "raise --time-limit for more tries"

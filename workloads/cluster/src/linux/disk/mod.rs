@@ -5,12 +5,14 @@
 
 pub(crate) mod damage;
 pub mod files;
+mod loss;
 mod statistics;
 mod stored;
 mod throttle;
 mod torn;
 pub mod work;
 
+pub(crate) use loss::{Contents, Loss};
 use parking_lot::{Mutex, MutexGuard};
 pub use throttle::Throttle;
 pub(crate) use torn::{Cached, Lengths};
@@ -35,11 +37,18 @@ const SIZE_BYTES: u64 = 4 << 30;
 /// Time limit for a file system to become unused after its last process has ended.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
+const DATA: &str = "data";
+
 /// Name of the file that fills a full disk.
 const FILLER: &str = "filler";
 
 pub fn mount_point(folder: &Path, node: NodeIndex) -> PathBuf {
     folder.join(format!("{node}.disk"))
+}
+
+/// The data folder on the disk that [`Disk::make`] creates in `folder`.
+pub fn data_folder(folder: &Path, node: NodeIndex) -> PathBuf {
+    mount_point(folder, node).join(DATA)
 }
 
 /// The disk of a node.
@@ -86,7 +95,7 @@ impl Disk {
     }
 
     pub fn data(&self) -> PathBuf {
-        self.mount.join("data")
+        self.mount.join(DATA)
     }
 
     async fn mount(&self) -> Result<(), ClusterError> {

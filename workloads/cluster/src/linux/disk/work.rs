@@ -2,7 +2,7 @@
 //! itself, or an agent.
 
 use super::damage::{self, Flips};
-use super::{Cached, Disk, Lengths, blocking, files};
+use super::{Cached, Contents, Disk, Lengths, blocking, files};
 use crate::linux::process::written_files;
 use crate::{ClusterError, Node, NodeIndex};
 use parking_lot::{Mutex, MutexGuard};
@@ -69,6 +69,10 @@ pub enum OnFiles {
     ReadCache,
     /// Writes a part of what has been lost since. The numbers of unsynced and of kept sectors.
     Tear { seed: u64 },
+    /// Notes what the server has written, before a power loss.
+    ReadContents,
+    /// A `Loss` for each file that differs from that now.
+    ListLosses,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,7 +107,7 @@ impl Stamp {
 pub struct Storage {
     node: NodeIndex,
     data: PathBuf,
-    /// A copy of the data folder, beside the node's log.
+    /// The place for a copy of the data folder.
     older: PathBuf,
     memory: Mutex<Memory>,
 }
@@ -115,12 +119,16 @@ struct Memory {
     flips: Flips,
     lengths: Lengths,
     cached: Cached,
+    contents: Contents,
 }
 
 impl Storage {
     pub fn of(node: &Node) -> Arc<Storage> {
-        let (data, older) = (node.data.clone(), node.log.with_extension("older"));
-        Arc::new(Storage { node: node.index, data, older, memory: Mutex::default() })
+        Storage::at(node.index, node.data.clone(), node.log.with_extension("older"))
+    }
+
+    pub fn at(node: NodeIndex, data: PathBuf, older: PathBuf) -> Arc<Storage> {
+        Arc::new(Storage { node, data, older, memory: Mutex::default() })
     }
 
     pub fn note_start(&self) {
@@ -186,6 +194,13 @@ impl Storage {
             }
             OnFiles::ReadLengths => self.memory().lengths = Lengths::read(&self.data),
             OnFiles::ReadCache => self.memory().cached = Cached::read(&self.data)?,
+            OnFiles::ReadContents => {
+                let files = self.list(&self.data).into_iter().map(|file| (file.path, file.bytes));
+                self.memory().contents = Contents::read(&self.data, files);
+            }
+            OnFiles::ListLosses => {
+                return Ok(json!(std::mem::take(&mut self.memory().contents).losses(&self.data)));
+            }
             OnFiles::Tear { seed } => {
                 let cached = std::mem::take(&mut self.memory().cached);
                 let lengths = std::mem::take(&mut self.memory().lengths);
