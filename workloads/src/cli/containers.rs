@@ -59,6 +59,12 @@ pub(super) fn watch(compose: &str, project: &str) -> Result<u8, Failure> {
     Ok(0)
 }
 
+/// `assay compose-disk`.
+pub(super) fn serve_disk() -> Result<u8, Failure> {
+    runtime()?.wait_for(compose::serve_disk())?;
+    Ok(0)
+}
+
 fn runtime() -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }

@@ -150,6 +150,9 @@ enum Command {
     /// Monitor a run in containers.
     #[command(hide = true, name = compose::WATCHDOG)]
     Watchdog { compose: String, project: String },
+    /// Hold the disk of a container for a run without root.
+    #[command(hide = true, name = compose::DISK_HELPER)]
+    DiskHelper,
 }
 
 /// Runs the program with these arguments. The first one is the program's name.
@@ -208,6 +211,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             virtual_time::supervise(&folder, seed, clock_start, disk_model, stop_at_ns)
         }
         Some(Command::Worker) => workers::serve().map(|()| 0),
+        Some(Command::DiskHelper) => containers::serve_disk(),
         Some(Command::Watchdog { compose, project }) => containers::watch(&compose, &project),
     };
     secrets::seal_pending();

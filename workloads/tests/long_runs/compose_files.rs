@@ -180,6 +180,34 @@ fn killed_run_of_a_users_file_leaves_no_disk() {
     wait_for("the removal of all parts", || parts_of(pid).is_empty());
 }
 
+#[test]
+fn member_of_the_docker_group_cuts_links_and_power() {
+    let Some(project) = UsersProject::new(12) else { return };
+    // The user may be unable to enter the folder of the build, so the shell opens the program.
+    let script = r#"chown -R 65534 . && exec 3<"$0" && exec env HOME="$PWD" \
+        setpriv --reuid 65534 --regid 65534 --groups "$(stat -c %g /var/run/docker.sock)" /proc/self/fd/3 run \
+        --compose-file a.yml --compose-file b.yml --nodes-from db --targets peer --adapter ./adapter -w lin-kv --rate 30 --seed 1 \
+        --faults partition-one,disk-power-loss --fault-time 1s --time-limit 5s --out out"#;
+    let mut command = Command::new("sh");
+    command.args(["-c", script, env!("CARGO_BIN_EXE_assay")]).current_dir(&project.folder);
+    let run = command
+        .env("IMAGE", &project.image)
+        .env("SUBNET", &project.subnet)
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let pid = run.id();
+    let output = run.wait_with_output().unwrap();
+    let history = checker::History::load(&project.folder.path().join("out/lin-kv/history.jsonl")).unwrap();
+    for family in ["partition", "disk"] {
+        let is_done = |fault: &checker::history::Fault| {
+            fault.f == family && fault.end.is_some() && fault.errors.is_empty()
+        };
+        assert!(history.faults().iter().any(is_done), "{family}: {output:?}");
+    }
+    assert_eq!(parts_of(pid), Vec::<String>::new());
+}
+
 #[tokio::test]
 async fn sweep_removes_only_the_parts_of_a_dead_run() {
     let Some(project) = UsersProject::new(4) else { return };

@@ -131,16 +131,21 @@ fn no_time_namespaces(kind: Kind) -> Option<Lack> {
 
 /// The missing requirement for nodes with their own disks, if any.
 pub fn no_loop_devices() -> Option<String> {
-    for (program, package) in [("mkfs.ext4", "e2fsprogs"), ("mount", "mount"), ("umount", "mount")] {
-        if !on_path(program) {
-            return Some(format!("there is no program `{program}`; run `sudo apt-get install {package}`"));
-        }
-    }
     // All user ids are mapped to themselves, so this is the machine's real root.
     let map = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
     let own: Vec<&str> = map.split_whitespace().collect();
     if !nix::unistd::geteuid().is_root() || own != ["0", "0", "4294967295"] {
         return Some("disk faults need root; run the command with `sudo`".into());
+    }
+    no_disks_for_root()
+}
+
+/// The same for a process that has root.
+pub fn no_disks_for_root() -> Option<String> {
+    for (program, package) in [("mkfs.ext4", "e2fsprogs"), ("mount", "mount"), ("umount", "mount")] {
+        if !on_path(program) {
+            return Some(format!("there is no program `{program}`; run `sudo apt-get install {package}`"));
+        }
     }
     if !Path::new("/dev/loop-control").exists() {
         return Some("the kernel has no loop devices; run `sudo modprobe loop`".into());

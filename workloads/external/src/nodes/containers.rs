@@ -44,9 +44,6 @@ pub(crate) async fn of_system(
     for (node, role) in layout.nodes.iter_mut().zip(file.roles(members)) {
         let address = containers.address(node.index);
         node.client_url = role.port.map(|port| format!("tcp://{address}:{port}")).unwrap_or_default();
-        if file.compose.is_none() {
-            node.data.extend(Path::new(compose_file::DATA).file_name());
-        }
     }
     Ok((containers, layout))
 }
@@ -68,6 +65,7 @@ async fn setup_of_image(
         folder.to_owned(),
     );
     (setup.starts, setup.data) = (false, Some(compose_file::VOLUME.to_owned()));
+    setup.subfolder.extend(Path::new(compose_file::DATA).file_name());
     setup.disks = if disks { ids[..members].to_vec() } else { Vec::new() };
     Ok(setup)
 }

@@ -7,6 +7,12 @@ use std::os::unix::net::UnixStream;
 use std::sync::LazyLock;
 use std::{env, fs};
 
+static DAEMON: LazyLock<Option<UnixCredentials>> = LazyLock::new(|| {
+    let of_client = || Some(env::var("DOCKER_HOST").ok()?.strip_prefix("unix://")?.to_owned());
+    let socket = env::var("DOCKER_SOCKET").ok().or_else(of_client);
+    listener(socket.as_deref().unwrap_or("/var/run/docker.sock"))
+});
+
 /// The process that listens on a socket.
 pub(super) fn listener(socket: &str) -> Option<UnixCredentials> {
     getsockopt(&UnixStream::connect(socket).ok()?, PeerCredentials).ok()
@@ -15,13 +21,13 @@ pub(super) fn listener(socket: &str) -> Option<UnixCredentials> {
 /// Whether the daemon is outside this process's container, as in a CI job with the daemon's socket mounted. The process ids and
 /// paths that the daemon uses then mean nothing here.
 pub(super) fn is_outside() -> bool {
-    static IS_OUTSIDE: LazyLock<bool> = LazyLock::new(|| {
-        let of_client = || Some(env::var("DOCKER_HOST").ok()?.strip_prefix("unix://")?.to_owned());
-        let socket = env::var("DOCKER_SOCKET").ok().or_else(of_client);
-        // The kernel reports 0 for a peer that has no id in this namespace. Source: Linux, net/core/sock.c, `cred_to_ucred`.
-        listener(socket.as_deref().unwrap_or("/var/run/docker.sock")).is_some_and(|peer| peer.pid() == 0)
-    });
-    *IS_OUTSIDE
+    // The kernel reports 0 for a peer that has no id in this namespace. Source: Linux, net/core/sock.c, `cred_to_ucred`.
+    DAEMON.is_some_and(|peer| peer.pid() == 0)
+}
+
+/// Whether this process is no root, but a privileged container of the daemon can do root's work on this machine for it.
+pub(super) fn lends_root() -> bool {
+    !geteuid().is_root() && !is_outside() && DAEMON.is_some_and(|peer| peer.uid() == 0)
 }
 
 /// Whether this process can enter the namespaces of containers.

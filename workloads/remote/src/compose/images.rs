@@ -35,6 +35,12 @@ impl Image {
         Image::named("HARNESS_IMAGE", "assay-harness:dev", "/usr/local/bin/assay", BUILD)
     }
 
+    /// The user's image with iptables and bash, for a daemon whose machine lacks them.
+    pub(super) fn named_helper() -> Option<String> {
+        let image = Image::harness();
+        image.build.is_none().then_some(image.name)
+    }
+
     fn named(variable: &str, default: &str, program: &'static str, build: &'static str) -> Image {
         match env::var(variable) {
             Ok(name) if !name.is_empty() => Image { name, program, build: None },
@@ -70,7 +76,7 @@ impl Image {
             doing: format!("looking for image {}", self.name),
             message: "it is not here".to_owned(),
             remedy: match self.build {
-                Some(build) => format!("make it with {build}"),
+                Some(build) => format!("make it with {build}, in a clone of Assay's repository"),
                 None => format!("fetch it with docker pull {}", self.name),
             },
         }

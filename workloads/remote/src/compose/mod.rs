@@ -26,7 +26,9 @@ mod machine;
 mod pause;
 mod server;
 
-pub use containers::{Containers, Files, Likely, Outline, Replica, Setup, Survey, Variables};
+pub use containers::{
+    Containers, DISK_HELPER, Files, Likely, Outline, Replica, Setup, Survey, Variables, serve_disk,
+};
 pub(crate) use fleet::Fleet;
 pub use fleet::NODES_MAX;
 pub use host::parent::{end_sharing, share_with};

@@ -5,6 +5,7 @@
 
 use super::super::daemon;
 use super::super::engine::Engine;
+use super::super::host::Project;
 use super::namespace::Namespace;
 use super::shaping::{Purpose, Senders, Shaping};
 use checker::sort::SharedSort;
@@ -32,7 +33,7 @@ pub(super) type Address = (IpAddr, Option<String>);
 #[derive(Debug)]
 pub(super) struct Firewall {
     engine: Engine,
-    project: String,
+    project: Project,
     container: String,
     /// The last known addresses, in their order: IPv4 first.
     addresses: Mutex<Vec<Address>>,
@@ -57,13 +58,12 @@ struct State {
 }
 
 impl Firewall {
-    pub(super) fn new(engine: Engine, project: &str, container: &str) -> Firewall {
-        let (project, container) = (project.to_owned(), container.to_owned());
+    pub(super) fn new(engine: Engine, project: &Project, container: &str) -> Firewall {
         let shapings = [Purpose::Latency, Purpose::Faults].map(Shaping::new);
         Firewall {
             engine,
-            project,
-            container,
+            project: project.clone(),
+            container: container.to_owned(),
             addresses: Mutex::default(),
             state: Default::default(),
             shapings,

@@ -4,7 +4,7 @@ use super::super::daemon;
 use super::super::images::Image;
 use cluster::Kind;
 use cluster::Lack;
-use cluster::hosts::preflight::{no_loop_devices, on_path};
+use cluster::hosts::preflight::{no_disks_for_root, no_loop_devices, on_path};
 use cluster::linux::disk::Throttle;
 use cluster::linux::tool::tool_path;
 use cluster::testbed::Need;
@@ -34,7 +34,7 @@ pub(super) fn lack(need: Need) -> Option<Lack> {
         }
         Need::Payload => no_iptables().or_else(no_payload).map(not_here),
         Need::Packets => no_iptables().map(not_here).or_else(|| Lack::of_hosts(need, Kind::Netns)),
-        Need::DataFiles | Need::Disks => no_loop_devices().map(not_here),
+        Need::DataFiles | Need::Disks => no_disks().map(not_here),
         Need::SlowDisks if !Path::new("/sys/fs/cgroup/blkio").exists() => Some(not_here(
             "with cgroup v2, a process cannot be throttled without leaving its container".to_owned(),
         )),
@@ -69,14 +69,26 @@ fn succeeds(command: &mut Command) -> bool {
 }
 
 fn no_iptables() -> Option<String> {
+    let lacks =
+        |program: &str| (!on_path(program)).then(|| format!("there is no program `{program}`; install it"));
     if daemon::can_enter() {
-        return (!on_path("iptables-restore"))
-            .then(|| "there is no program `iptables`; install it".to_owned());
+        return lacks("iptables");
     }
-    let image = Image::harness();
-    let why = if daemon::is_outside() { OUTSIDE } else { "only root can enter the network of a container" };
-    (!succeeds(Command::new("docker").args(["image", "inspect", &image.name])))
-        .then(|| format!("{why}, so a partition needs an image with iptables; {}", image.missing()))
+    if let Some(image) = Image::named_helper() {
+        return (!succeeds(Command::new("docker").args(["image", "inspect", &image])))
+            .then(|| format!("the image {image} of HARNESS_IMAGE is not here; run `docker pull {image}`"));
+    }
+    // Only a helper can look at the programs of another machine. Without them, the fault has no proof.
+    if daemon::is_outside() { None } else { lacks("iptables").or_else(|| lacks("bash")) }
+}
+
+fn no_disks() -> Option<String> {
+    if !daemon::lends_root() {
+        return no_loop_devices();
+    }
+    no_disks_for_root().or_else(|| {
+        (!on_path("nsenter")).then(|| "there is no program `nsenter`; install util-linux".to_owned())
+    })
 }
 
 /// Tries a rule in a new network namespace, which ends with the command.

@@ -12,6 +12,7 @@ mod contents;
 mod copies;
 mod derived;
 mod description;
+mod disk_helper;
 mod dockerfile;
 mod files;
 mod firewall;
@@ -39,6 +40,7 @@ mod volume;
 mod whole;
 
 pub use config::{Replica, Survey};
+pub use disk_helper::{SUBCOMMAND as DISK_HELPER, serve as serve_disk};
 pub use files::{Files, Variables};
 pub use likely::Likely;
 pub use outline::Outline;

@@ -1,7 +1,7 @@
 //! The network namespace of a running container, for rules and probes. The container's image needs no program for them.
 
 use super::super::daemon;
-use super::super::host::docker;
+use super::super::host::{Project, docker, helper};
 use super::super::images::Image;
 use super::super::labels::PROJECT;
 use cluster::linux::iptables::PROBE_PORTS;
@@ -18,6 +18,9 @@ use tokio::time::sleep;
 
 /// Time limit for a port of probes to become free.
 const PORT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The longest time that every `sleep` accepts, in s.
+const FOREVER: &str = "2147483647";
 
 /// The port of the discard service. A host refuses or accepts a connection there; both show that packets pass.
 pub(super) const DISCARD_PORT: u16 = 9;
@@ -36,15 +39,22 @@ pub(super) enum Namespace {
 
 impl Namespace {
     /// Enters the namespace of a container whose first process is `pid`.
-    pub(super) async fn enter(project: &str, container: &str, pid: u32) -> Result<Namespace, ClusterError> {
+    pub(super) async fn enter(
+        project: &Project,
+        container: &str,
+        pid: u32,
+    ) -> Result<Namespace, ClusterError> {
         if daemon::can_enter() {
             let entering = ClusterError::io(format!("entering the network of {container}"));
             return Place::beside(container, pid).map(Namespace::Thread).map_err(entering);
         }
-        let label = format!("--label={PROJECT}={project}");
+        let label = format!("--label={PROJECT}={}", project.name());
         let network = format!("--network=container:{container}");
-        let options = ["run", "--detach", "--cap-add=NET_ADMIN", "--entrypoint=sleep", &label, &network];
-        let id = docker(options.into_iter().chain([&*Image::harness().name, "2147483647"])).await?;
+        let options = ["--detach", "--cap-add=NET_ADMIN", "--entrypoint=sleep", &label, &network];
+        let id = match Image::named_helper() {
+            Some(image) => docker([&["run"][..], &options, &[&image, FOREVER]].concat()).await?,
+            None => docker(helper::arguments(project, &options, &[FOREVER]).await?).await?,
+        };
         Ok(Namespace::Sidecar(id.trim().to_owned()))
     }
 

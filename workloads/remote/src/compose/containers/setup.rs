@@ -1,5 +1,6 @@
 //! Derives the project of a run from the user's files, and lets compose create it.
 
+use super::super::daemon;
 use super::super::engine::Engine;
 use super::super::host::{docker, parent, socket, used_subnets};
 use super::super::labels::{PROJECT, SERVICE};
@@ -39,6 +40,8 @@ pub struct Setup {
     pub disks: Vec<String>,
     /// The data folder in these containers; `None` for the only writable volume of each.
     pub data: Option<String>,
+    /// The folder below that one in which a server has its files; mostly empty.
+    pub subfolder: PathBuf,
     /// Whether each node has a time of day of its own.
     pub clocks: bool,
     /// The address that the first node has had in another run. It gets that again if the subnet is free.
@@ -56,6 +59,7 @@ impl Setup {
             spares: Vec::new(),
             disks: Vec::new(),
             data: None,
+            subfolder: PathBuf::new(),
             clocks: false,
             first_address: None,
         }
@@ -63,7 +67,18 @@ impl Setup {
 
     /// Runs with equal keys can use the same containers, one after the other.
     pub(super) fn key(&self, config: &Config) -> u64 {
-        let Setup { files, services, folder: _, starts, spares, disks, data, clocks, first_address } = self;
+        let Setup {
+            files,
+            services,
+            folder: _,
+            starts,
+            spares,
+            disks,
+            data,
+            subfolder: _,
+            clocks,
+            first_address,
+        } = self;
         resolved::key(&(
             &config.merged,
             (&files.variables, files.allows_outside),
@@ -146,6 +161,9 @@ impl Builder<'_> {
                 clocks::mount(service, &self.setup.log(&replica.name), &derived.project.make_folder()?)?;
             }
         }
+        if daemon::lends_root() && own.disks.iter().any(Option::is_some) {
+            own.notes.push("the run has no root, so privileged containers mount the nodes' disks".to_owned());
+        }
         mounts::replace_volumes(&mut content, &config.name, &mut own.notes);
         if let Err(error) = self.up(&content, earlier, &mut own).await {
             let all = others::describe_all(self.engine, derived.project.name()).await.unwrap_or_default();
@@ -207,8 +225,8 @@ impl Builder<'_> {
             Volume::save_first_content((&container, name), &target, &archive).await?;
             docker(["rm", "--volumes", &container]).await?;
         }
-        let volume = Volume::make(&project.make_folder()?, node, target, archive).await?;
-        mounts::bind(service, &volume.disk.data(), &volume.target);
+        let volume = Volume::make(project, node, target, &self.setup.subfolder, archive).await?;
+        mounts::bind(service, &volume.source, &volume.target);
         Ok(Some(volume))
     }
 

@@ -48,6 +48,10 @@ impl Starter {
     }
 }
 
+fn has_hooks(service: &Value) -> bool {
+    ["pre_start", "post_start"].iter().any(|key| !service[key].is_null())
+}
+
 #[async_trait]
 impl Origin for Starter {
     async fn provide(&mut self, _launch: Launcher<'_>) -> Result<String, ClusterError> {
@@ -62,8 +66,12 @@ impl Origin for Starter {
         let before = engine.describe(container).await.map_err(|error| error.during(starting()))?;
         // Without `--no-deps`, compose would undo the faults on other nodes, and run jobs again.
         let up = ["up", "--detach", "--no-deps"];
-        let started =
-            derived.compose(&[&up[..], &["--no-recreate", &self.service]].concat(), self.limit).await;
+        // Only hooks need compose, which takes much longer than the engine.
+        let started = if has_hooks(&derived.content()["services"][&self.service]) {
+            derived.compose(&[&up[..], &["--no-recreate", &self.service]].concat(), self.limit).await
+        } else {
+            engine.start(container).await.map_err(|error| error.during(starting()))
+        };
         let after = engine.describe(container).await.map_err(|error| error.during(starting()))?;
         // A hook fails if the server has ended at once. The caller reports that end.
         if after["State"]["Running"] == false && after["State"]["StartedAt"] != before["State"]["StartedAt"] {

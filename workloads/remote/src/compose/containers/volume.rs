@@ -3,10 +3,12 @@
 //! The disk starts with a copy of what the container has in that folder, with owners and modes: the content of the
 //! image, or of a folder or volume of the user. The original is not changed.
 
-use super::super::host::docker;
+use super::super::daemon;
+use super::super::host::{Project, docker};
 use super::description::Description;
+use super::disk_helper::{DiskHelper, Order, Request};
 use checker::sort::SharedSort;
-use cluster::linux::disk::Disk;
+use cluster::linux::disk::{self, Disk};
 use cluster::linux::tool::run;
 use cluster::{ClusterError, NodeIndex};
 use serde_json::Value;
@@ -17,11 +19,20 @@ use std::process::{Command, Stdio};
 /// The data of a node on its disk.
 #[derive(Debug)]
 pub(super) struct Volume {
-    pub(super) disk: Disk,
+    pub(super) holder: Holder,
+    /// The folder on this machine.
+    pub(super) source: PathBuf,
     /// The folder in the container.
     pub(super) target: String,
     /// A tar file with the first content.
     archive: PathBuf,
+}
+
+/// The process that has mounted a disk.
+#[derive(Debug)]
+pub(super) enum Holder {
+    Own(Disk),
+    Helper(DiskHelper),
 }
 
 impl Volume {
@@ -47,33 +58,49 @@ impl Volume {
         Ok(())
     }
 
-    /// Creates a disk in `folder` with the content of such a file.
+    /// Creates a disk with the content of such a file. Faults hit the files in its `subfolder`.
     pub(super) async fn make(
-        folder: &Path,
+        project: &Project,
         node: NodeIndex,
         target: String,
+        subfolder: &Path,
         archive: PathBuf,
     ) -> Result<Volume, ClusterError> {
-        let volume = Volume { disk: Disk::make(folder, node).await?, target, archive };
+        let folder = if daemon::lends_root() { project.helpers_folder() } else { project.make_folder()? };
+        let source = disk::data_folder(&folder, node);
+        let holder = if daemon::lends_root() {
+            let order = Order { node, folder, archive: archive.clone(), data: source.join(subfolder) };
+            Holder::Helper(DiskHelper::start(project, &order).await?)
+        } else {
+            Holder::Own(Disk::make(&folder, node).await?)
+        };
+        let volume = Volume { holder, source, target, archive };
         volume.reset().await?;
         Ok(volume)
     }
 
     /// Replaces the data with the first content. The container must not run.
     pub(super) async fn reset(&self) -> Result<(), ClusterError> {
-        let data = self.disk.data();
-        if data.exists() {
-            fs::remove_dir_all(&data).map_err(ClusterError::io(format!("clearing {}", data.display())))?;
+        match &self.holder {
+            Holder::Own(disk) => put_first_content(disk, &self.archive).await,
+            Holder::Helper(helper) => helper.ask(&Request::Reset).await.map(drop),
         }
-        let mount = data.parent().unwrap_or(&data);
-        let name = data.file_name().unwrap_or_default().display();
-        let mut tar = Command::new("tar");
-        tar.args(["--extract", "--same-permissions", "--numeric-owner", "--file"]).arg(&self.archive);
-        // The archive's top folder has the name that it has in the container. `S` leaves symbolic links as they are.
-        run(tar.arg(format!("--transform=s,^[^/]*,{name},S")).arg("--directory").arg(mount), "").await?;
-        // The first content must survive a power loss.
-        self.disk.sync().await
     }
+}
+
+pub(super) async fn put_first_content(disk: &Disk, archive: &Path) -> Result<(), ClusterError> {
+    let data = disk.data();
+    if data.exists() {
+        fs::remove_dir_all(&data).map_err(ClusterError::io(format!("clearing {}", data.display())))?;
+    }
+    let mount = data.parent().unwrap_or(&data);
+    let name = data.file_name().unwrap_or_default().display();
+    let mut tar = Command::new("tar");
+    tar.args(["--extract", "--same-permissions", "--numeric-owner", "--file"]).arg(archive);
+    // The archive's top folder has the name that it has in the container. `S` leaves symbolic links as they are.
+    run(tar.arg(format!("--transform=s,^[^/]*,{name},S")).arg("--directory").arg(mount), "").await?;
+    // The first content must survive a power loss.
+    disk.sync().await
 }
 
 /// The writable volumes and folders of a container, as the engine describes them.

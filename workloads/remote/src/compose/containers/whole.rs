@@ -6,6 +6,7 @@ use super::super::host::{Compose, Project, Watchdog, parking, socket};
 use super::config::{Config, Replica, Survey};
 use super::derived::Derived;
 use super::description::Description;
+use super::disk_helper::Request;
 use super::files::{Files, Variables};
 use super::firewall::Firewall;
 use super::links::Links;
@@ -14,9 +15,11 @@ use super::services::{self, container_name};
 use super::setup::{Builder, Replacements, Setup};
 use super::shaping::Purpose;
 use super::starter::Starter;
+use super::volume::Holder;
 use super::{lack, others, readiness, reset, route, scripts, volume};
 use async_trait::async_trait;
 use cluster::linux::disk::Disk;
+use cluster::linux::disk::work::Work;
 use cluster::linux::place::Place;
 use cluster::testbed::{Hosts, Need, Port, Script, Server};
 use cluster::{ClusterError, Delays, Disturbed, Hindrance, Lack, Link, Node, NodeIndex, Probe};
@@ -122,8 +125,7 @@ impl Containers {
             descriptions.push(Description::of(&found));
             data_folders.push(volume::choose(&found, &[], setup.data.as_deref()).ok());
         }
-        let firewall =
-            |container: &Description| Firewall::new(engine.clone(), project.name(), &container.name);
+        let firewall = |container: &Description| Firewall::new(engine.clone(), &project, &container.name);
         let links = Arc::new(Links::new(descriptions.iter().map(firewall)));
         route::provide(&project, &links).await?;
         let mut started = descriptions.clone();
@@ -164,7 +166,7 @@ impl Containers {
             peer_url: String::new(),
             peer_listen_url: String::new(),
             log: self.setup.log(&name),
-            data: self.data_folder(index),
+            data: self.data_folder(index).components().chain(self.setup.subfolder.components()).collect(),
             name,
         };
         let container = self.container(index);
@@ -188,7 +190,7 @@ impl Containers {
     /// The place of a node's data on this machine. It exists only if the node has a disk.
     fn data_folder(&self, node: NodeIndex) -> PathBuf {
         let unused = || self.setup.folder.join(format!("{}.data", self.replicas()[node.0].name));
-        self.disk(node).map_or_else(unused, Disk::data)
+        self.own.disks[node.0].as_ref().map_or_else(unused, |volume| volume.source.clone())
     }
 
     /// `true` also if docker does not answer.
@@ -360,7 +362,21 @@ impl Hosts for Containers {
     }
 
     fn disk(&self, node: NodeIndex) -> Option<&Disk> {
-        self.own.disks[node.0].as_ref().map(|volume| &volume.disk)
+        match &self.own.disks[node.0].as_ref()?.holder {
+            Holder::Own(disk) => Some(disk),
+            Holder::Helper(_) => None,
+        }
+    }
+
+    fn has_disk(&self, node: NodeIndex) -> bool {
+        self.own.disks[node.0].is_some()
+    }
+
+    async fn delegate(&self, node: NodeIndex, work: &Work) -> Option<Result<Value, ClusterError>> {
+        let Holder::Helper(helper) = &self.own.disks[node.0].as_ref()?.holder else { return None };
+        let state = self.engine.inspect(&self.container(node)).await.ok().map(|found| found.state);
+        let pid = state.filter(|state| state.running).map(|state| state.pid);
+        Some(helper.ask(&Request::Work { work: work.clone(), pid }).await)
     }
 
     async fn wipe(&self, node: &Node) -> Result<(), ClusterError> {

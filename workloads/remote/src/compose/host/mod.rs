@@ -2,6 +2,7 @@
 mod docker;
 mod fresh_image;
 mod front;
+pub(super) mod helper;
 mod leftovers;
 mod owner;
 pub(super) mod parent;

@@ -4,7 +4,7 @@ use super::super::daemon;
 use super::super::labels::{COMPOSE_PROJECT, PROJECT};
 use super::docker::{Compose, docker};
 use super::owner::Owner;
-use super::{parked_list, removal};
+use super::{helper, parked_list, removal};
 use cluster::ClusterError;
 use cluster::linux::proc;
 use futures_util::future::join_all;
@@ -91,6 +91,11 @@ impl Project {
     /// The folder for copies of the user's folders.
     pub(in super::super) fn copies(&self) -> PathBuf {
         self.folder().join("copies")
+    }
+
+    /// The folder for the disks of [helpers](helper). It belongs to root.
+    pub(in super::super) fn helpers_folder(&self) -> PathBuf {
+        self.folder().join("helpers")
     }
 
     /// The folder for files that end with the project, such as disks. It is not below the run's folder: containers often mount a folder
@@ -209,6 +214,7 @@ impl Project {
         let used_images = self.images_for_copies().await;
         stop.await?;
         self.remove_copies(&used_images).await;
+        self.remove_disks_of_helpers().await?;
         self.clear_folder(&[OWNER_FILE, WATCHDOG_FILE, LASTING])
     }
 
@@ -231,9 +237,22 @@ impl Project {
         let used_images = self.images_for_copies().await;
         let labelled = self.remove_labelled().await;
         self.remove_copies(&used_images).await;
+        let disks = self.remove_disks_of_helpers().await;
         let images = self.remove_images().await;
         // Without the claim, which ends with the folder, `assay clean` would not find the remaining parts.
-        servers.and(labelled).and(images).and(self.remove_folder()).inspect_err(|_| drop(self.claim()))
+        let parts = servers.and(labelled).and(disks).and(images);
+        parts.and(self.remove_folder()).inspect_err(|_| drop(self.claim()))
+    }
+
+    /// A helper that was killed has left its disk mounted.
+    async fn remove_disks_of_helpers(&self) -> Result<(), ClusterError> {
+        const SCRIPT: &str = r#"for disk in "$0"/*.disk; do umount -l "$disk"; done; rm -rf "$0""#;
+        let folder = self.helpers_folder();
+        if !is_own(&self.folder()) || !folder.symlink_metadata().is_ok_and(|found| found.is_dir()) {
+            return Ok(());
+        }
+        let command = ["sh", "-c", SCRIPT, &folder.to_string_lossy()];
+        docker(helper::arguments_as_root(self, &["--rm"], &command).await?).await.map(drop)
     }
 
     /// The images of the project's containers, if these may have written files that this user cannot remove.
