@@ -3,13 +3,10 @@
 //! The workload draws each write again, so that it goes on with new keys and values, and its final reads cover the old ones.
 
 use crate::{Clients, Completion, Invocation, Load, Wanted};
-use checker::history::event::{OpError, ProcessId, What};
+use checker::history::event::{OpError, What};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io;
-
-/// Above the processes of a load, and below those of steps.
-const FIRST_PROCESS: ProcessId = 100_000;
 
 impl<L: Load> Clients<L> {
     /// Records the operations among these events in their order. Those without a completion end with an unknown outcome.
@@ -22,12 +19,12 @@ impl<L: Load> Clients<L> {
             self.load.on_abandoned(&op, &completion);
             self.complete(&mut process, &op, invoked, completion)
         };
-        for (id, what) in (self.settings.first_process + FIRST_PROCESS..).zip(events) {
+        for what in events {
             let (p, completion) = match what {
                 What::Invoke { p, node, f, key, value } => {
                     let op = self.draw_again(&f, key, &value.into())?;
                     let node = self.settings.nodes.iter().position(|name| Some(name) == node.as_ref());
-                    let process = self.process(id, node.unwrap_or_default(), self.settings.deadline);
+                    let process = self.new_process(node.unwrap_or_default(), self.settings.deadline);
                     let invoked = self.invoke(&process, &op)?;
                     if open.insert(p, (process, op, invoked)).is_some() {
                         return Err(io::Error::other(format!("the process {p} has two open requests")));

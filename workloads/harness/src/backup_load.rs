@@ -8,7 +8,6 @@
 use crate::wait::REFUSED_PAUSE;
 use crate::{Clients, Load, Process, is_service};
 use async_trait::async_trait;
-use checker::history::event::ProcessId;
 use cluster::testbed::BackupLoad;
 use std::io;
 use std::sync::Arc;
@@ -17,8 +16,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-/// Above the processes of the load, and below those of a scenario's steps.
-const FIRST_PROCESS: ProcessId = 400_000;
 /// More keys make a quick copy last longer, and cost two requests each before every backup.
 const KEYS: usize = 32;
 /// The pause after a write is the age of the backup, divided by this. So a backup of a minute gets only about a thousand writes.
@@ -31,9 +28,7 @@ pub(crate) struct BackupWriter<L: Load> {
 
 impl<L: Load> BackupWriter<L> {
     pub(crate) fn new(clients: Arc<Clients<L>>) -> BackupWriter<L> {
-        let id = clients.settings.first_process + FIRST_PROCESS;
-        let client = clients.load.open(0, id, clients.settings.deadline);
-        let process = Process { id, node: 0, deadline: clients.settings.deadline, client };
+        let process = clients.new_process(0, clients.settings.deadline);
         BackupWriter { clients, process: Mutex::new(process) }
     }
 
@@ -45,9 +40,7 @@ impl<L: Load> BackupWriter<L> {
         let is_served = is_service(&completion);
         self.clients.complete(process, op, invoked, completion)?;
         if !is_served {
-            process.id += 1;
-            process.node = (process.node + 1) % settings.nodes.len();
-            process.client = load.open(process.node, process.id, process.deadline);
+            *process = self.clients.new_process((process.node + 1) % settings.nodes.len(), process.deadline);
         }
         Ok(is_served)
     }

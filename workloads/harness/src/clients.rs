@@ -16,6 +16,9 @@ use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
+/// Number of further processes for each spare node. With two, a write without an answer does not keep all reads from it.
+pub(crate) const PROCESSES_OF_SPARE: usize = 2;
+
 /// Gets events as they are recorded, so that progress can be shown.
 pub type Show = Arc<dyn Fn(&What) + Send + Sync>;
 
@@ -101,22 +104,31 @@ pub struct Process<L: Load> {
     pub client: L::Client,
 }
 
+/// Number of processes of the load at a time.
+fn slots(settings: &Settings) -> usize {
+    settings.processes + settings.roster.spares().len() * PROCESSES_OF_SPARE
+}
+
 impl<L: Load> Clients<L> {
     pub fn new(load: L, settings: Settings) -> Clients<L> {
         let coverage = Mutex::new(Coverage::new(settings.nodes.len()));
-        let next_process = AtomicU64::new(settings.first_process);
+        // The first processes of the load have the numbers of their slots.
+        let next_process = AtomicU64::new(settings.first_process + slots(&settings) as ProcessId);
         Clients { load, settings, next_process, coverage, audited: OnceCell::new() }
     }
 
     pub(crate) fn process(&self, id: ProcessId, node: usize, deadline: Duration) -> Process<L> {
-        self.next_process.fetch_max(id + 1, Relaxed);
         Process { id, node, deadline, client: self.load.open(node, id, deadline) }
+    }
+
+    /// A process with the next free number.
+    pub(crate) fn new_process(&self, node: usize, deadline: Duration) -> Process<L> {
+        self.process(self.next_process.fetch_add(1, Relaxed), node, deadline)
     }
 
     /// A new process for operations after the load.
     pub fn late_process(&self, node: usize) -> Process<L> {
-        let deadline = self.settings.deadline.max(L::FINAL_DEADLINE);
-        self.process(self.next_process.fetch_add(1, Relaxed), node, deadline)
+        self.new_process(node, self.settings.deadline.max(L::FINAL_DEADLINE))
     }
 
     /// Executes and records an operation after the load. A process whose operation has an unknown outcome is replaced.

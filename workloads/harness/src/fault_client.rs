@@ -2,28 +2,20 @@
 
 use crate::completion::is_refusal;
 use crate::ending::text;
-use crate::{Clients, Completion, Load, Process, is_service};
+use crate::{Clients, Completion, Load, is_service};
 use async_trait::async_trait;
-use checker::history::event::ProcessId;
 use cluster::NodeIndex;
 use cluster::testbed::Client;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
-
-/// Above the processes of a backup's writer, and below those of a scenario's steps.
-const FIRST_PROCESS: ProcessId = 450_000;
 
 pub(crate) struct FaultClient<L> {
     clients: Arc<Clients<L>>,
-    next_process: AtomicU64,
 }
 
 impl<L: Load> FaultClient<L> {
     pub(crate) fn new(clients: Arc<Clients<L>>) -> FaultClient<L> {
-        let next_process = (clients.settings.first_process + FIRST_PROCESS).into();
-        FaultClient { clients, next_process }
+        FaultClient { clients }
     }
 }
 
@@ -34,9 +26,7 @@ impl<L: Load> Client for FaultClient<L> {
         if settings.stop.is_cancelled() {
             return Ok(None);
         }
-        let id = self.next_process.fetch_add(1, Relaxed);
-        let deadline = settings.deadline;
-        let mut process = Process { id, node, deadline, client: load.open(node, id, deadline) };
+        let mut process = self.clients.new_process(node, settings.deadline);
         // Each write without an answer could excuse a loss.
         let op = load.next_read().unwrap_or_else(|| load.next());
         let invoked = self.clients.invoke(&process, &op)?;

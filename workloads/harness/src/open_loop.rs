@@ -4,7 +4,7 @@
 //! If all processes are busy, for example in an outage, due operations wait in a backlog. Operations that still wait at
 //! the end are counted, but not sent.
 
-use crate::clients::Invoked;
+use crate::clients::{Invoked, PROCESSES_OF_SPARE};
 use crate::wait::REFUSED_PAUSE;
 use crate::{Clients, Completion, Flag, Load, Process};
 use checker::history::event::ProcessId;
@@ -26,9 +26,6 @@ const ROTATE_AFTER: Duration = Duration::from_millis(300);
 const IMPATIENT_ONE_IN: usize = 3;
 /// By how many places operations are early, in turn, if the load has bursts: of one, two and four operations.
 const BURSTS: [u64; 7] = [0, 0, 1, 0, 1, 2, 3];
-
-/// Number of further processes for each spare node. With two, a write without an answer does not keep all reads from it.
-const PROCESSES_OF_SPARE: usize = 2;
 
 /// Counters of the load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -140,9 +137,7 @@ impl<L: Load> Clients<L> {
         }
         if let Some(node) = self.moves_to(&mut slot, is_certain) {
             // A process whose last operation has an unknown outcome never acts again, and each process uses one node.
-            let Process { id, deadline, .. } = slot.process;
-            let slots = self.settings.processes + self.settings.roster.spares().len() * PROCESSES_OF_SPARE;
-            slot.process = self.process(id + slots as ProcessId, node, deadline);
+            slot.process = self.new_process(node, slot.process.deadline);
         }
         Ok(slot)
     }

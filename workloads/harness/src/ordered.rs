@@ -1,19 +1,15 @@
 //! Operations of a workload that the steps of a scenario ask for, one by one.
 
 use crate::{Clients, Completion, Flag, Impossible, Load, Process, Wanted};
-use checker::history::event::{OpError, ProcessId, What};
+use checker::history::event::{OpError, What};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The processes of a load that runs beside the steps stay below this number.
-const FIRST_PROCESS: ProcessId = 500_000;
 /// Maximum number of operations that are drawn in search of a wanted one.
 const DRAWS_MAX: usize = 5000;
 /// The functions that stand for `write` in a workload without [`Load::last_write`].
@@ -47,7 +43,6 @@ pub(crate) struct Ordered<L: Load> {
     clients: Arc<Clients<L>>,
     /// A node's requests share a process as long as they can, so that the guarantees of sessions apply to them.
     idle: Mutex<Vec<Process<L>>>,
-    processes: AtomicU64,
     keys: Mutex<Keys>,
 }
 
@@ -71,8 +66,7 @@ impl Keys {
 
 impl<L: Load> Ordered<L> {
     pub(crate) fn new(clients: Arc<Clients<L>>) -> Ordered<L> {
-        let processes = AtomicU64::new(clients.settings.first_process + FIRST_PROCESS);
-        Ordered { clients, idle: Mutex::default(), processes, keys: Mutex::default() }
+        Ordered { clients, idle: Mutex::default(), keys: Mutex::default() }
     }
 
     fn operations(&self, wanted: &Wanted) -> Result<Vec<L::Op>, Impossible> {
@@ -132,7 +126,7 @@ impl<L: Load> Ordered<L> {
         let mut idle = self.idle.lock();
         match idle.iter().position(|process| process.node == node && process.deadline == deadline) {
             Some(at) => idle.swap_remove(at),
-            None => self.clients.process(self.processes.fetch_add(1, Relaxed), node, deadline),
+            None => self.clients.new_process(node, deadline),
         }
     }
 
