@@ -61,11 +61,18 @@ impl Observations {
         self.terms.must_recover && !self.phases.is_empty()
     }
 
+    /// Whether the end of a server is a finding. A program that has answered nothing may be made for another workload. A search
+    /// leaves the finding to its rounds, which can repeat it.
+    fn must_stay_up(&self) -> bool {
+        let has_answered = self.answers.timely + self.answers.late > 0 && !self.is_foreign();
+        self.must_recover() || !self.phases.is_empty() && has_answered && !self.terms.is_round
+    }
+
     /// Whether the store has promised to avoid this end. It may refuse files that a fault has damaged, also at a later start.
     pub(super) fn breaks_promise(&self, crash: &Crash) -> bool {
         let node = self.nodes.iter().position(|node| *node == crash.node);
         let may_be_refusal = !crash.is_invalid_access() && self.damages(node).next().is_some();
-        self.terms.store.is_crash_an_anomaly || self.must_recover() && !may_be_refusal
+        self.terms.store.is_crash_an_anomaly || self.must_stay_up() && !may_be_refusal
     }
 
     /// The first fault that left a node's files whole, and after which its process ended when it was started again.
@@ -76,12 +83,12 @@ impl Observations {
     }
 }
 
-/// A run has the check of the members only if crashes are anomalies. Otherwise they are breaches of the protocol.
+/// A crash that is no anomaly is a breach of the protocol.
 pub(super) fn nodes_stayed_up(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
     let terms = &observed.terms;
     let in_faults: Vec<Crash> =
         observed.phases.iter().flat_map(|phase| phase.crashes_in_faults.clone()).collect();
-    if observed.has_lost_host() || !terms.store.is_crash_an_anomaly && !observed.must_recover() {
+    if observed.has_lost_host() || !terms.store.is_crash_an_anomaly && !observed.must_stay_up() {
         for crash @ Crash { node, status, .. } in &in_faults {
             let sentence = format!("{node} crashed ({status}): {}", cut(&crash.reason(), REASON_CHARS));
             findings.doubt(Rank::Process, DoubtKind::NoStore, sentence);
@@ -90,13 +97,14 @@ pub(super) fn nodes_stayed_up(Case { observed, .. }: &Case<'_>, findings: &mut F
     }
     let ends = observed.ended.iter().map(|ended| &ended.crash);
     let crashes: Vec<Crash> = ends.filter(|crash| observed.breaks_promise(crash)).cloned().collect();
-    let failed_restart = |node: &str| if terms.must_recover { observed.failed_restart(node) } else { None };
+    let failed_restart =
+        |node: &str| if observed.must_stay_up() { observed.failed_restart(node) } else { None };
     let mut check = members_stay_up(&crashes, &terms.faults, failed_restart);
     check.anomalies.extend(members_stay_up(&in_faults, &terms.faults, failed_restart).anomalies);
+    // Failed restarts come first: a later fault may have started the node once more.
+    check.anomalies.shared_sort_by_key(|anomaly| anomaly.kind == "crash");
+    check.anomalies.dedup_by(|one, other| one.sentence == other.sentence);
     if terms.must_recover {
-        // Failed restarts come first: a later fault may have started the node once more.
-        check.anomalies.shared_sort_by_key(|anomaly| anomaly.kind == "crash");
-        check.anomalies.dedup_by(|one, other| one.sentence == other.sentence);
         // A member that is gone, a broken adapter, a deadline that is too short or damaged files explain an outage.
         let is_explained = check.verdict != Conclusion::Valid
             || !observed.incidents.is_empty()
@@ -110,7 +118,10 @@ pub(super) fn nodes_stayed_up(Case { observed, .. }: &Case<'_>, findings: &mut F
     if !check.anomalies.is_empty() {
         check.verdict = Conclusion::Anomaly;
     }
-    findings.process_checks.push(check);
+    // Without a stated promise, the results have this check only if it has something to say.
+    if terms.store.is_crash_an_anomaly || terms.must_recover || check.verdict != Conclusion::Valid {
+        findings.process_checks.push(check);
+    }
 }
 
 /// The first outage after healing, if every node had served before, and every fault was undone.

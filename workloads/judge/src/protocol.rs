@@ -8,8 +8,6 @@ use evidence::duration;
 
 /// With a greater share of late answers, the run has seen hardly any service.
 const LATE_SHARE_MAX: f64 = 0.75;
-/// Follows the end of a process in a run with faults.
-const CRASH_REMEDY: &str = "; if a server must survive these faults, --must-recover makes that an anomaly, and otherwise name other --faults";
 
 impl Observations {
     /// The breaches that count, and the ends of servers that are no anomalies.
@@ -49,12 +47,10 @@ impl Observations {
 
 pub(super) fn answers_followed_it(Case { observed, .. }: &Case<'_>, findings: &mut Findings) {
     let has_run = !observed.phases.is_empty();
-    let may_promise = has_run && !observed.terms.faults.is_empty() && !observed.terms.must_recover;
     let breaches = observed.counted_breaches();
     for Breach { kind, sentence } in &breaches {
         let rank = if has_run && *kind == ComplaintKind::Silent { Rank::TooLittle } else { Rank::Process };
-        let remedy = if may_promise && *kind == ComplaintKind::Ended { CRASH_REMEDY } else { "" };
-        findings.doubt(rank, doubt_kind(*kind), format!("{sentence}{remedy}"));
+        findings.doubt(rank, doubt_kind(*kind), sentence);
     }
     for part in observed.parts.iter().filter(|part| part.malformed > 0 && breaches.is_empty()) {
         let sentence =

@@ -53,7 +53,7 @@ pub(super) fn share(args: &ShareArgs) -> Result<u8, Failure> {
         let results = &RunFolder::at(run).results().map_err(|error| refuse(&error.to_string()))?;
         let RecordedPlan { request, file: plan } = &RunFolder::at(run).plan()?;
         let finding = Finding::of(run, results, plan, request, &args.reveal)
-            .ok_or_else(|| refuse("the run has no anomaly (a crash is one only with --must-recover)"))?;
+            .ok_or_else(|| refuse("the run has no anomaly (an outage is one only with --must-recover)"))?;
         // Writing a page must not put load on a cluster that Assay did not start.
         let is_live = !request.running.endpoints.is_empty() || request.pods.statefulset.is_some();
         let count = if is_live { 0 } else { args.replays };

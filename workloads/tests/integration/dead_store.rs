@@ -87,7 +87,7 @@ fn kill_is_proved_even_if_the_restart_fails() {
     }
     let results = run("locked", "--faults kill --time-limit 4s");
     let reasons = results["reasons"].to_string();
-    assert_eq!(results["verdict"], "unknown");
+    assert_eq!(results["verdict"], "anomaly", "{reasons}");
     assert!(
         reasons.contains("the folder is locked") && !reasons.contains("no fault of the kind"),
         "{reasons}"

@@ -260,8 +260,7 @@ fn missing_evidence_is_never_valid() {
     let idle = "[custom-faults.idle]\nstart = 'true'\nprove = 'true'\nend = 'true'";
     let cases = [
         (forgetful + "[time-limits]\nfinal-reads = 1", "kill", 3, "n1 served no request after healing"),
-        (logs.clone(), "none", 3, "matches `^PANIC`"),
-        (logs + "crash = 'anomaly'", "none", 1, "matches `^PANIC`"),
+        (logs, "none", 1, "matches `^PANIC`"),
         (format!("{SERVER}{idle}"), "idle", 3, "`prove` succeeds on n1 before the fault"),
         (SERVER.to_owned(), "kill-leader", 2, "add `leader` to the system file"),
         (SERVER.to_owned(), "kill --fault-time 25s", 2, "use --time-limit 50s"),

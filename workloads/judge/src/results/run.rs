@@ -478,7 +478,7 @@ impl Results {
             _ => format!("every check passed, and {proved} of {all} faults are proved to have taken effect"),
         };
         if let Some(share) = Availability::during(&self.faults).share() {
-            text.push_str(&format!("; {:.0} % of the load was served during faults", share * 100.0));
+            text.push_str(&format!("; availability during faults {:.0} %", share * 100.0));
         }
         for what in &self.left_out {
             text.push_str(&format!("; not tested: {what}"));

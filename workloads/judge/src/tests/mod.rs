@@ -48,7 +48,7 @@ fn each_missing_piece_of_evidence_is_a_doubt() {
             "hardly-served",
             "--deadline",
         ),
-        (|run| run.crash("exit status: 1"), "no-store", "--must-recover makes that an anomaly"),
+        (|run| run.crash("exit status: 1"), "no-store", "ended by itself"),
         (|run| run.gap(GapKind::FaultFailed).fault = Some(1), "fault-without-effect", "a gap"),
         (|run| run.gap(GapKind::FaultFailed).fault = Some(0), "not-healed", "a gap"),
         (|run| _ = run.gap(GapKind::NotHealed), "not-healed", "a gap"),
@@ -143,11 +143,13 @@ fn terms_decide_what_a_run_must_show() {
 #[test]
 fn broken_promise_is_an_anomaly_unless_something_explains_it() {
     let lose_host: Change = |run| run.observed.incidents.push(Incident::LostHost("h".into()));
-    let cases: [(Change, &str, Change); 12] = [
+    let cases: [(Change, &str, Change); 14] = [
         (Run::outage, "no-recovery", |run| run.terms().must_recover = false),
         (Run::outage, "no-recovery", |run| run.observed.answers.late = 1),
         (Run::outage, "no-recovery", |run| run.plan("file-truncate", Fate::Proved)),
         (Run::outage, "no-recovery", |run| _ = run.gap(GapKind::NotHealed)),
+        (Run::crash_under_load, "crash", |run| run.observed.answers = Answers::default()),
+        (Run::crash_under_load, "crash", |run| run.plan("file-truncate", Fate::Proved)),
         (
             |run| {
                 run.terms().store.is_crash_an_anomaly = true;

@@ -175,6 +175,11 @@ impl Run {
         self.observed.ended.push(Ended { crash, sentence: "n1 ended by itself".into() });
     }
 
+    pub(super) fn crash_under_load(&mut self) {
+        (self.observed.answers.requests, self.observed.answers.timely) = (100, 100);
+        self.crash("exit status: 1");
+    }
+
     pub(super) fn breach(&mut self, kind: ComplaintKind) {
         self.observed.breaches.push(Breach { kind, sentence: "a breach".into() });
     }

@@ -37,7 +37,7 @@ pub struct Guarantee {
 #[derive(Clone, Debug, Default, PartialEq, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Checks {
-    /// Count a dead store as an anomaly: a crash, a node that cannot start again, or no service after healing.
+    /// Count a store that does not serve after healing as an anomaly, and end the run at the first crash.
     #[arg(long)]
     pub must_recover: bool,
     /// Time that the store gets after the faults to answer, and to show all writes. It replaces `final-reads` of a system file
