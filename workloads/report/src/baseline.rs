@@ -3,6 +3,11 @@
 //! Two runs of the same program also differ, because of the faults that the seed draws and of other load on the
 //! machine. So a run is compared with the spread of several baseline runs, and with the speed of the machine itself. A
 //! difference that may be chance is undecided, never an anomaly.
+//!
+//! - Latency is the geometric mean of each function's median.
+//! - The share of unserved operations must exceed the worst baseline run by more than the spread, and by 5 percentage points.
+//! - The share of a function's calls that succeeded must be less than half of that in every baseline run.
+//! - Every fault of a family must take longer to recover from than all in the baseline.
 
 use super::spread::{Judgement, Level, chance_limit};
 use checker::sort::SharedSort;

@@ -240,7 +240,7 @@ fn faults(results: &Results) -> Option<String> {
         unproved => format!("{unproved} without proof"),
     };
     let served = Availability::during(&results.faults).share();
-    let served = served.map(|share| format!("; {:.0} % of the load was served meanwhile", share * 100.0));
+    let served = served.map(|share| format!("; availability during faults {:.0} %", share * 100.0));
     (!counts.is_empty()).then(|| format!("{}, {proof}{}", counts.join(", "), served.unwrap_or_default()))
 }
 

@@ -117,7 +117,7 @@ fn faults(out: &mut String, faults: &[FaultResult]) -> fmt::Result {
         return Ok(());
     }
     writeln!(out, "<details><summary>{} faults</summary>\n", faults.len())?;
-    writeln!(out, "| at s | fault | lasted s | served meanwhile | outage s | recovery s | proof |")?;
+    writeln!(out, "| at s | fault | lasted s | availability | outage s | recovery s | proof |")?;
     writeln!(out, "|--:|---|--:|--:|--:|--:|---|")?;
     for fault in faults.iter().take(FAULTS_MAX) {
         let lasted = fault.end_s.map_or("not undone".into(), |end_s| format!("{:.1}", end_s - fault.act_s()));

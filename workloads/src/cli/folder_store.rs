@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 /// The default of `assay init`.
-const FILE: &str = "store.toml";
+pub(super) const FILE: &str = "store.toml";
 const SUBCOMMANDS: [&str; 5] = ["run", "search", "bench", "events", "check-adapter"];
 /// The ids of the arguments that name a store, or a run or suite that has one.
 const NAMING: [&str; 10] = [

@@ -1,5 +1,6 @@
 //! `assay list`: shows the available stores, workloads, faults and clusters.
 
+use super::folder_store;
 use cluster::faults::{Family, Fault, FaultSet};
 use cluster::{Kind, netns};
 use etcd::scenario::{Scenario, WorkloadName};
@@ -62,7 +63,7 @@ impl Item {
 pub(super) fn list(args: &ListArgs) -> Result<u8, Failure> {
     let sections = match stores::system_file(args.store, args.system_file.as_deref())? {
         Some((file, name)) => of_store(file, name, args)?,
-        None => everything(args.format),
+        None => everything(args.format).into_iter().chain(of_folder(args)).collect(),
     };
     let text = match args.format {
         Format::Text => {
@@ -97,6 +98,21 @@ fn everything(format: Format) -> Vec<(&'static str, Vec<Item>)> {
         ("stores", STORES.iter().map(|store| Item::new(store.name, store.system_file().about)).collect()),
     ]);
     all
+}
+
+/// The faults of the store that other commands take in this folder. The general lists stay, since messages refer to them.
+fn of_folder(args: &ListArgs) -> Vec<(&'static str, Vec<Item>)> {
+    const TITLES: [&str; 2] = ["faults of ./store.toml", "left out for ./store.toml"];
+    let path = Path::new(folder_store::FILE);
+    if matches!(args.format, Format::Json) || !path.exists() {
+        return Vec::new();
+    }
+    let sections = stores::system_file(None, Some(path))
+        .and_then(|found| found.map_or(Ok(Vec::new()), |(file, name)| of_store(file, name, args)));
+    match sections {
+        Ok(sections) => TITLES.into_iter().zip(sections.into_iter().map(|(_, items)| items)).collect(),
+        Err(failure) => vec![(TITLES[0], vec![Item::new("unknown", failure.to_string())])],
+    }
 }
 
 /// The faults that a store gets, by family, and the others, by reason.

@@ -49,7 +49,12 @@ impl FailoverTest {
         FailoverTest { families, limit }
     }
 
-    /// The same for a store that has no failover to wait for.
+    /// The longest wait for a failover; `None` if no fault may be added.
+    pub fn wait(&self) -> Option<Duration> {
+        (!self.families.is_empty()).then_some(self.limit)
+    }
+
+    /// The same as `adding` for a store that has no failover to wait for.
     pub fn without_waiting(promised: &FaultSet) -> FailoverTest {
         FailoverTest::adding(promised, BESIDE_MIN)
     }

@@ -6,9 +6,10 @@ use super::store::{RunningStore, Workload};
 use super::wind_up;
 use checker::history::event::{Header, VERSION, What};
 use checker::history::recorder::Recorder;
-use cluster::faults::{Plan, PlanFile};
+use cluster::faults::{FailoverTest, Plan, PlanFile};
 use harness::scenario::{Promise, Scenario};
 use harness::{Flag, Phase, Settings, Show, Waiting};
+use judge::words::counted;
 use judge::{Part, Sent};
 use report::{Progress, Tally, inert_line};
 use std::path::PathBuf;
@@ -109,6 +110,15 @@ impl Phases<'_> {
         }
         self.plan_file.plan(number, &plan);
         self.write_plan();
+        if let Some(wait) = plan.failover.as_ref().and_then(FailoverTest::wait).filter(|_| !spec.is_terse) {
+            self.progress.note(&format!(
+                "the load has {} in {} s, and goes on while the store recovers from each. Then come the faults that a test of the \
+                 failover still lacks, each for up to {} s",
+                counted(plan.faults.len(), "fault"),
+                self.duration.as_secs(),
+                wait.as_secs()
+            ));
+        }
         let show = self.show(number, &parts, tallies.clone());
         let duration = self.duration;
         let interrupt = self.interrupt;

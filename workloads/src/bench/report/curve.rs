@@ -64,7 +64,7 @@ impl Search<'_> {
             lines.push(format!("{}  {outcome}", figures.map(|figure| format!("{figure:>11}")).concat()));
         }
         lines.push(format!("\nreport     {}", dir.join(report::PAGE).display()));
-        lines.push(format!("again      {}\n", self.command));
+        lines.push(format!("repeat     {}\n", self.command));
         lines.join("\n")
     }
 }
@@ -193,7 +193,7 @@ mod tests {
         );
         let text = search.text(&Results::default(), Path::new("out"));
         assert!(
-            text.contains("  1 kept, 1 broken\n") && text.ends_with("again      assay bench\n"),
+            text.contains("  1 kept, 1 broken\n") && text.ends_with("repeat     assay bench\n"),
             "{text}"
         );
         let page = judged_curve_html(&search, &Results::default());

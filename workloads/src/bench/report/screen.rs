@@ -73,7 +73,7 @@ pub(crate) fn judged_screen(judged: &JudgedBench, dir: &Path, colour: bool) -> S
     screen.add(Priority::Low, notes.map(|note| row("note", note)));
     screen.always("");
     screen.always(format!("report     {}", dir.join(PAGE).display()));
-    screen.always(format!("again      {}", figures.command));
+    screen.always(format!("repeat     {}", figures.command));
     screen.text(false)
 }
 
@@ -109,7 +109,7 @@ mod tests {
         assert_eq!(text.lines().count(), 25, "{text}");
         assert!(
             text.starts_with("\nverdict    unknown  the reason\n")
-                && text.ends_with("again      assay bench\n")
+                && text.ends_with("repeat     assay bench\n")
         );
         assert!(
             text.contains("all response") && text.contains("40; the longest outage took 1.50 s"),

@@ -107,7 +107,7 @@ fn write(out: &mut String, judged: &JudgedBench, dir: &Path, colour: bool) -> Re
     judged.objective_lines().try_for_each(|line| writeln!(out, "objective  {line}"))?;
     writeln!(out, "\nverdict    {bold}{}{plain}  {}", judged.verdict, inert_line(&judged.sentence))?;
     writeln!(out, "\nreport     {}", dir.join("report.html").display())?;
-    writeln!(out, "\nagain      {}", results.command)
+    writeln!(out, "\nrepeat     {}", results.command)
 }
 
 fn write_faults(out: &mut String, faults: &[Outage]) -> Result<(), std::fmt::Error> {
@@ -190,7 +190,7 @@ mod tests {
             "3 x put: unavailable",
             "put refused",
             "closed loop",
-            "again      assay bench",
+            "repeat     assay bench",
         ] {
             assert!(text.contains(say), "no `{say}` in {text}");
         }

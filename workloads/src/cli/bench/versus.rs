@@ -56,7 +56,7 @@ impl Session<'_> {
         match self.args.run.output.format {
             Format::Json => print_json(&compared)?,
             Format::Text => print(&format!(
-                "\n{text}\npairs      {count}, in {} s\nreport     {}\nagain      {command}\n",
+                "\n{text}\npairs      {count}, in {} s\nreport     {}\nrepeat     {command}\n",
                 begun.elapsed().as_secs(),
                 page.display()
             ))?,
