@@ -1,6 +1,18 @@
 """Measures how many random mutants of the server the searches find, and how many of the others the tests find.
 
 Takes the sources of the commit HEAD. The same command continues an interrupted measurement.
+
+1. The seed draws mutants of the crates below `server`, from the list of `cargo-mutants`.
+2. Each mutant faces 1,000 simulated clusters, the model if it is in the Raft core, and one real run.
+3. The mutants that are left face the tests of these crates and of `tests/e2e`.
+
+An anomaly counts as found. A hang, a crash, a refusal to start or a missing verdict counts only if the search then passes
+without the mutant, and fails with it again.
+
+`target/unseen/SEED/survivors.md` has the diff of each mutant that nothing has found. In that folder, `UNSEEN_MUTANT=17 ./assay
+sim` searches longer. A mutant that a client or an operator could notice only by speed is harmless, and any other survivor is a
+miss. The score is found / (found + misses). A sample that has led to changes of the checks, as that of seed 13 has, no longer
+measures them fairly, so take a new seed.
 """
 
 import argparse

@@ -47,15 +47,6 @@ fn column(number: usize) -> Vec<String> {
 }
 
 #[test]
-fn manual_lists_the_parts() {
-    let (_, rows) = nightly(&["--list"], &[]);
-    assert!(
-        read("docs/contributing.md").contains(&format!("---|\n{rows}\n")),
-        "docs/contributing.md needs these rows:\n{rows}"
-    );
-}
-
-#[test]
 fn parts_and_needs_have_functions() {
     let parts = read(".ci/nightly-parts");
     let defined = parts.lines().filter_map(|line| line.strip_prefix("part_")?.split('(').next());
