@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::abridge::abridged;
-use super::describe::{line, moment};
+use super::describe::{line, listed_briefly, moment};
 use super::visible;
 use crate::history::Fault;
 use crate::isolation::levels::Levels;
@@ -98,7 +98,8 @@ pub fn anomaly(anomaly: &Anomaly) -> String {
         let _ = writeln!(text, "{UNDER_FAULT}{}", visible(&fault_line(fault)));
     }
     if witness.faults.len() > suspects.len() {
-        let _ = writeln!(text, "{UNDER_FAULT}faults not listed here: {}", witness.faults.len() - suspects.len());
+        let others = witness.faults.iter().filter(|fault| !suspects.contains(fault));
+        let _ = writeln!(text, "{UNDER_FAULT}{} too", listed_briefly(others.map(|fault| fault.number)));
     }
     text
 }
