@@ -226,6 +226,14 @@ impl Subject {
         self.is_application
     }
 
+    /// What the user should know before the nodes get the disks that these faults need.
+    pub fn note_on_disks(&self, mut faults: impl Iterator<Item = Fault>) -> Option<String> {
+        let is_in_containers = self.compose_files().is_some()
+            || self.system_file().is_some_and(|(_, kind)| kind == Kind::Compose);
+        let needs_disks = faults.any(|fault| fault.needs_disks() || fault.family() == Family::File);
+        if is_in_containers && needs_disks { remote::compose::disk_helper_note() } else { None }
+    }
+
     pub fn stateful_set(&self) -> Option<&StatefulSet> {
         self.form.stateful_set()
     }

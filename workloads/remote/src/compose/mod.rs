@@ -27,7 +27,8 @@ mod pause;
 mod server;
 
 pub use containers::{
-    Containers, DISK_HELPER, Files, Likely, Outline, Replica, Setup, Survey, Variables, serve_disk,
+    Containers, DISK_HELPER, Files, Likely, Outline, Replica, Setup, Survey, Variables, disk_helper_note,
+    serve_disk,
 };
 pub(crate) use fleet::Fleet;
 pub use fleet::NODES_MAX;

@@ -110,7 +110,7 @@ impl Phases<'_> {
         }
         self.plan_file.plan(number, &plan);
         self.write_plan();
-        if let Some(wait) = plan.failover.as_ref().and_then(FailoverTest::wait).filter(|_| !spec.is_terse) {
+        if let Some(wait) = plan.failover.as_ref().and_then(FailoverTest::wait) {
             self.progress.note(&format!(
                 "the load has {} in {} s, and goes on while the store recovers from each. Then come the faults that a test of the \
                  failover still lacks, each for up to {} s",

@@ -15,6 +15,7 @@ use run::setup;
 use run::setup::{Resolved, check_bounds, choose_rights_of_pods, resolve, steps_of};
 use run::stores;
 use search::{Outcome, Search};
+use std::any::Any;
 use std::io::Write;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
@@ -144,6 +145,9 @@ pub(in crate::cli) fn search(args: &SearchArgs, program: &str) -> Result<u8, Fai
         let steps = steps_of(request, &tested, &Default::default(), seed)?;
         let space = setup::space(request, &*tested, &args.vary, args.without.as_deref())?;
         print_notes(&[unused, Resolved::of_search(request, &*tested, &space)?.check(&given)?].concat());
+        if let Some(subject) = (&*tested as &dyn Any).downcast_ref::<external::Subject>() {
+            print_notes(subject.note_on_disks(space.faults.iter()).as_slice());
+        }
         let width = setup::width(request, &*tested, args.jobs.map(usize::from))?;
         let stop = interrupt::catch(|_| {
             drop(writeln!(secrets::stderr(), "\nassay: interrupted; ending the rounds first"))

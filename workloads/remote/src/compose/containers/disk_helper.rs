@@ -2,6 +2,7 @@
 //!
 //! The run writes an [`Order`] and then each [`Request`] as a line of JSON, and the helper answers each line with an [`Answer`].
 
+use super::super::daemon;
 use super::super::host::{Project, helper};
 use super::super::labels::PROJECT;
 use super::volume::put_first_content;
@@ -22,6 +23,12 @@ use tokio::sync::Mutex;
 
 /// Name of the hidden subcommand.
 pub const SUBCOMMAND: &str = "compose-disk";
+
+/// Tells the user of the helpers' rights; `None` if this process needs no helpers for disks.
+pub fn note() -> Option<String> {
+    let text = "Assay has no root, so it lets docker start privileged helper containers, which mount the nodes' disks";
+    daemon::lends_root().then(|| text.to_owned())
+}
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Order {

@@ -40,7 +40,7 @@ mod volume;
 mod whole;
 
 pub use config::{Replica, Survey};
-pub use disk_helper::{SUBCOMMAND as DISK_HELPER, serve as serve_disk};
+pub use disk_helper::{SUBCOMMAND as DISK_HELPER, note as disk_helper_note, serve as serve_disk};
 pub use files::{Files, Variables};
 pub use likely::Likely;
 pub use outline::Outline;

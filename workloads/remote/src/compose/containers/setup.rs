@@ -1,6 +1,5 @@
 //! Derives the project of a run from the user's files, and lets compose create it.
 
-use super::super::daemon;
 use super::super::engine::Engine;
 use super::super::host::{docker, parent, socket, used_subnets};
 use super::super::labels::{PROJECT, SERVICE};
@@ -11,7 +10,7 @@ use super::files::Files;
 use super::mounts::{self, Mount};
 use super::networks::{self, Move};
 use super::volume::Volume;
-use super::{builds, clocks, isolation, mapping, others, reset, resolved, services};
+use super::{builds, clocks, disk_helper, isolation, mapping, others, reset, resolved, services};
 use cluster::{ClusterError, NodeIndex, starting};
 use serde_json::Value;
 use std::fs;
@@ -161,8 +160,8 @@ impl Builder<'_> {
                 clocks::mount(service, &self.setup.log(&replica.name), &derived.project.make_folder()?)?;
             }
         }
-        if daemon::lends_root() && own.disks.iter().any(Option::is_some) {
-            own.notes.push("the run has no root, so privileged containers mount the nodes' disks".to_owned());
+        if own.disks.iter().any(Option::is_some) {
+            own.notes.extend(disk_helper::note());
         }
         mounts::replace_volumes(&mut content, &config.name, &mut own.notes);
         if let Err(error) = self.up(&content, earlier, &mut own).await {

@@ -17,6 +17,19 @@ const MACHINE: &str = "/machine";
 const LINKED: [&str; 7] = ["bin", "sbin", "lib", "lib64", "usr", "etc/alternatives", "etc/ld.so.cache"];
 /// iptables has its lock in `run`.
 const FOLDERS: [&str; 2] = ["etc", "run"];
+/// What it takes to enter the mounts of another process, and to mount loop devices there. `--privileged` asks for every capability,
+/// and fails if the daemon itself lacks one. The numbers of the devices are from Linux, Documentation/admin-guide/devices.txt.
+const RIGHTS: [&str; 9] = [
+    "--cap-add=SYS_ADMIN",
+    "--cap-add=SYS_PTRACE",
+    "--device-cgroup-rule=b 7:* rwm",
+    "--device-cgroup-rule=c 10:237 rwm",
+    "--security-opt=apparmor=unconfined",
+    "--pid=host",
+    "--userns=host",
+    "--network=none",
+    "--log-driver=none",
+];
 
 /// The arguments of docker that run `command` in a helper, with these further options of `docker run`.
 pub(in super::super) async fn arguments(
@@ -37,9 +50,8 @@ pub(in super::super) async fn arguments_as_root(
     options: &[&str],
     command: &[&str],
 ) -> Result<Vec<String>, ClusterError> {
-    let rights = ["--privileged", "--pid=host", "--userns=host", "--network=none", "--log-driver=none"];
     let enter = ["nsenter", "--target", &std::process::id().to_string(), "--mount", "--"];
-    arguments(project, &[&rights, options].concat(), &[&enter, command].concat()).await
+    arguments(project, &[&RIGHTS, options].concat(), &[&enter, command].concat()).await
 }
 
 /// Returns the name of the image, which is removed with the project.

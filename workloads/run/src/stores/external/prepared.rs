@@ -102,6 +102,9 @@ impl PreparedStore for ProtocolStore {
         let subject = &self.subject;
         let folder = spec.out.join("nodes");
         let faults = spec.faults_to_prepare();
+        if let Some(note) = subject.note_on_disks(faults.iter().copied()) {
+            progress.note(&note);
+        }
         let names = subject.nodes()[..subject.members()].to_vec();
         let verb = if subject.endpoints().is_some() { "connecting to" } else { "starting" };
         let mut doing = format!("{verb} {} of {}", counted(names.len(), "node"), subject.name());
