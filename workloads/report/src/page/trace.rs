@@ -241,7 +241,8 @@ impl<'a> Trace<'a> {
             let answer = if write.operation.is_ok() { "acknowledges" } else { "refuses" };
             let holders = self.holders(write.to);
             let mut text = if holders.is_empty() {
-                format!("{node} {answer} {}, which no message has carried so far", self.call())
+                // The journal keeps only the ends of a long message.
+                format!("{node} {answer} {}; no message shows it so far", self.call())
             } else {
                 format!("{node} {answer} it; it has been at {}", listed(&holders))
             };
