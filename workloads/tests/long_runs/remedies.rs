@@ -8,8 +8,11 @@ use judge::DoubtKind;
 const NODE: &str = r#"#!/usr/bin/env python3
 import json, os, sys, threading, time
 trouble, path = os.environ.get("TROUBLE"), os.environ["ASSAY_DATA_DIR"] + "/log"
-if trouble == "locked" and os.path.exists(path):
+if trouble == "locked":
     sys.exit("the folder is locked")
+if trouble == "stuck" and os.path.exists(path):
+    print("waiting for a lock", file=sys.stderr, flush=True)
+    time.sleep(600)
 values, log = {}, open(path, "a")
 for line in sys.stdin:
     message = json.loads(line)
@@ -56,11 +59,13 @@ fn situation(kind: DoubtKind) -> Option<Situation> {
             "--env TROUBLE=no-cas --rate 60 --workload-file mix.toml",
             0,
         ),
-        DoubtKind::NoStore | DoubtKind::NotHealed | DoubtKind::NotSettled => (
-            "--env TROUBLE=locked --rate 60 --faults kill",
-            "--must-recover makes that an anomaly",
-            "--env TROUBLE=locked --rate 60 --faults kill --must-recover",
-            1,
+        // The advice for these is the end of the node's log, which names the flaw to mend.
+        DoubtKind::NoStore => ("--env TROUBLE=locked --rate 60", "the folder is locked", "--rate 60", 0),
+        DoubtKind::NotHealed | DoubtKind::NotSettled => (
+            "--env TROUBLE=stuck --rate 60 --faults kill --final-reads 3s",
+            "waiting for a lock",
+            "--rate 60",
+            0,
         ),
         DoubtKind::FaultWithoutEffect => (
             "--rate 60 --faults pause --fault-at log:never",
