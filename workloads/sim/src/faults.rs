@@ -1,4 +1,13 @@
 //! The faults of a simulation.
+//!
+//! The reasons for these faults, and for the settings in `plan.rs`:
+//!
+//! - Some faults come at critical moments, such as just after a vote. The leader is a frequent target, since most bugs concern a
+//!   leader that does not know that it was deposed.
+//! - Segments, batches, queues and windows are small, so that short runs reach their limits.
+//! - A bit flips only where a later record proves the earlier content, since a flaw in the last record looks like a torn write.
+//!   Only one member's files are damaged, and that member may refuse to start, unless it has truncated its log too early.
+//! - Runs with membership changes have no damaged disks, since Raft does not promise to survive both.
 
 use super::time::Micros;
 use std::fmt;
