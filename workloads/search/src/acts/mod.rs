@@ -5,9 +5,11 @@ mod cast;
 mod script;
 mod stage;
 mod takeover;
+mod vary;
 mod work;
 mod write;
 
 pub(super) use act::{Act, Company, Direction, Late, Messages, Mishap, Side, Stop, Takeover, Victim, Work};
 pub(super) use stage::Stage;
+pub(super) use vary::vary;
 pub(super) use write::steps;

@@ -6,10 +6,11 @@ use super::priority::Standing;
 use super::settings::Settings;
 use super::situation::{Events, Situation};
 use super::turns::{Cells, Entry, Playing, Setup, has_keys};
-use crate::acts::Stage;
+use crate::acts::{Stage, vary};
 use crate::doubt::LIGHT_RATE;
 use crate::episodes::set_episodes;
 use crate::message_profile::MessageProfile;
+use crate::point::{Event, Point};
 use crate::topics::Topic;
 use checker::sort::SharedSort;
 use generator::Rate;
@@ -27,11 +28,15 @@ use std::time::Duration;
 
 const STREAM: u64 = 0x0063_656c_6c73;
 /// Leaves room in a scenario file for the last situation, and for the settings.
-pub(super) const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
+const ROUND_BYTES: usize = BYTES_MAX * 3 / 4;
 const WATCHING_MAX: Duration = Duration::from_secs(15);
 /// The tries to watch an episode that does not arise.
 const WATCHES_MAX: u32 = 2;
-pub(super) const SITUATIONS_MAX: usize = 60;
+const SITUATIONS_MAX: usize = 60;
+/// The share of drawn variations among the situations, once the basic ones have had a try: for a server, and for a program.
+const VARIED_SHARE: [f64; 2] = [0.15, 0.5];
+/// A narrow promise rules out most variations.
+const DRAWS_MAX: usize = 16;
 const RATE: u64 = 30;
 const BACKUP_RATE: u64 = 200;
 /// Some rounds have long values, so that a catch-up takes several messages.
@@ -59,7 +64,7 @@ pub(crate) struct Order<'a> {
 struct Queued {
     situation: Situation,
     is_untried: bool,
-    /// Whether it is among the first, and still lacks a try.
+    /// Whether it must not make room for a variation.
     is_urgent: bool,
     /// Whether it gives a family its turn. Its time comes on top of the usual one.
     gives_turn: bool,
@@ -78,7 +83,7 @@ fn has_one_of(situation: &Situation, faults: &BTreeSet<String>) -> bool {
         .is_some_and(|fault| faults.contains(&fault.to_string()))
 }
 
-pub(super) fn has_fault(entry: &Entry) -> bool {
+fn has_fault(entry: &Entry) -> bool {
     entry.steps.steps().iter().any(|step| matches!(step, Step::Break(_)))
 }
 
@@ -99,11 +104,7 @@ impl Cells {
             set_load(&mut round, VALUE_BYTES, *LONG_VALUES.1.choose(rng)?);
         }
         round.load.rate = self.rate(order, &setup).and_then(|rate| user.load.rate.or(Rate::new(rate)));
-        let entries = if topic == Topic::Unlisted {
-            self.unlisted_entries(order, &setup, rng)
-        } else {
-            self.entries(order, &setup, rng)
-        }?;
+        let entries = self.entries(order, &setup, rng)?;
         self.take_turn(space, &setup, topic);
         self.begin(&mut round, seed, Playing { setup, entries });
         Some(round)
@@ -185,6 +186,9 @@ impl Cells {
         let events = self.ledger.watched.events(Some(&setup.settings));
         let stage = self.stage(order.space, order.profile, setup, &events);
         let queue = self.queue(order, setup, &stage, &events);
+        let basics: Vec<&Situation> =
+            queue.iter().map(|queued| &queued.situation).filter(|one| one.is_first()).collect();
+        let mut varied_share = VARIED_SHARE[usize::from(order.space.shows_messages)];
         let mut entries: Vec<Entry> = Vec::new();
         let mut took = Duration::ZERO;
         let mut of_turns = Duration::ZERO;
@@ -218,12 +222,18 @@ impl Cells {
                 continue;
             };
             entry.is_first_watch = *is_urgent && situation.watches().is_some();
+            if !is_urgent && order.topic == Topic::Core && rng.random_bool(varied_share) {
+                match variation(&stage, &basics, &events, &key, rng) {
+                    Some(varied) => entry = varied,
+                    None => varied_share /= 4.0,
+                }
+            }
             let entry_bytes = entry.bytes();
             if bytes + entry_bytes > BYTES_MAX * 15 / 16 {
                 continue;
             }
             bytes += entry_bytes;
-            took += takes;
+            took += if entry.situation.is_some() { takes } else { order.each };
             if *gives_turn && order.topic == Topic::Core {
                 of_turns += takes;
             }
@@ -373,4 +383,24 @@ impl Cells {
             usual_ms: usual.as_secs_f64() * 1e3,
         }
     }
+}
+
+/// A basic situation with up to three other parts, or a new chain of disturbances.
+fn variation(
+    stage: &Stage<'_>,
+    basics: &[&Situation],
+    events: &Events,
+    key: &str,
+    rng: &mut ChaCha8Rng,
+) -> Option<Entry> {
+    let of_messages = stage.message_types.iter().map(|name| Event::anywhere(Point::Send(Some(name.clone()))));
+    let watched = events.values().flatten().cloned();
+    let events: Vec<Event> = watched.chain(of_messages).collect::<BTreeSet<_>>().into_iter().collect();
+    (0..DRAWS_MAX).find_map(|_| {
+        let Situation::Protocol(base) = basics.choose(rng).filter(|base| base.watches().is_none())? else {
+            return None;
+        };
+        let acts = vary(stage, base.acts(stage)?, &events, rng);
+        Entry::of_acts(&acts, stage, key, rng).filter(has_fault)
+    })
 }

@@ -126,7 +126,6 @@ impl Cells {
                 "{}",
                 entry.name
             );
-            self.learn_unlisted(entry, run);
             let Some(situation) = &entry.situation else { continue };
             let stage = self.stage(space, profile, &setup, &Events::new());
             let takeover = takeover(&stage);

@@ -19,9 +19,7 @@ mod situation;
 #[cfg(test)]
 mod tests;
 mod turns;
-mod unlisted;
 mod watched;
-mod writes;
 
 pub(super) use fill::Order;
 pub(super) use map::{CellMap, StoredTour};

@@ -454,26 +454,3 @@ fn next_search_gives_each_family_its_turn_with_another_situation() {
         store.cells.save(folder.path(), &seed.to_string()).unwrap();
     }
 }
-
-#[test]
-fn unlisted_situations_keep_to_the_promise_and_come_from_those_that_arose() {
-    for kind in kinds().filter(|kind| kind.nodes != 2) {
-        for (promise, overlap_max) in [(EVERYTHING, 3), ("kill-one,partition-one", 3), (EVERYTHING, 1)] {
-            let mut store = Store::new(kind, promise, overlap_max).with_events();
-            assert_eq!(store.round(0, Topic::Unlisted, Vec::new()), [], "{kind:?}");
-            store.rounds(1);
-            let unlisted = store.round(1, Topic::Unlisted, Vec::new());
-            let has = |part: &str| unlisted.iter().any(|(name, _)| name.contains(part));
-            let may_lose = promise == EVERYTHING && overlap_max > 1 && kind.nodes > 1;
-            assert!(has("a variation") && has("a splice"), "{kind:?}, {promise}");
-            assert!(has("lossy") || !may_lose, "{kind:?}");
-            assert!(!has("lossy") || promise == EVERYTHING, "{kind:?}");
-            for (name, situation) in unlisted.iter().filter(|_| overlap_max == 1 && !kind.shows_messages) {
-                for steps in situation.steps().split(|step| matches!(step, Step::Recovery(_))) {
-                    let faults = steps.iter().filter(|step| matches!(step, Step::Break(_)));
-                    assert!(faults.count() <= 1, "{kind:?}, {name}: {steps:?}");
-                }
-            }
-        }
-    }
-}

@@ -5,7 +5,6 @@ use super::map::CellMap;
 use super::settings::Settings;
 use super::situation::{Events, Situation};
 use super::watched::{Watched, candidacy};
-use super::writes::Writes;
 use crate::acts::{Act, Stage};
 use crate::episodes::Episode;
 use crate::message_profile::MessageProfile;
@@ -61,14 +60,12 @@ pub(super) struct Setup {
 pub(super) struct Entry {
     pub(super) name: String,
     pub(super) place: [String; 2],
-    /// `None` if no list has it.
+    /// `None` for a variation.
     pub(super) situation: Option<Situation>,
     pub(super) steps: Episode,
     /// The words for the first actor and for the shared node.
     pub(super) cast: [String; 2],
     pub(super) is_first_watch: bool,
-    /// See [`Writes`].
-    pub(super) bursts_on_trial: Option<usize>,
 }
 
 pub(super) struct Playing {
@@ -108,7 +105,6 @@ pub(crate) struct Cells {
     has_had_large_round: bool,
     /// The rounds of crash images under each group of settings in this search.
     image_rounds: BTreeMap<Settings, u32>,
-    pub(super) writes: Writes,
 }
 
 impl Setup {
@@ -196,7 +192,7 @@ impl Cells {
             self.next_settings(space, rng)?
         };
         let rounds: usize = self.rounds.values().map(Vec::len).sum();
-        let is_large = topic.has_short_cells()
+        let is_large = topic == Topic::Core
             && space.sizes.contains(&5)
             && !(self.do_basics_wait && self.has_had_large_round)
             && (rounds + 1).is_multiple_of(LARGE_EVERY[usize::from(space.shows_messages)]);
@@ -238,7 +234,6 @@ impl Cells {
         let has = |family| space.faults.families().contains(&family);
         match topic {
             Topic::Core => true,
-            Topic::Unlisted => !self.do_basics_wait,
             Topic::Alone => self.own.iter().any(Template::runs_alone),
             Topic::Activities => space.has_state || !space.activities.is_empty(),
             Topic::Upgrades => has(Family::Upgrade),
@@ -360,7 +355,7 @@ impl Entry {
         })
     }
 
-    /// It has no name yet.
+    /// A variation.
     pub(super) fn of_acts(acts: &[Act], stage: &Stage<'_>, key: &str, rng: &mut ChaCha8Rng) -> Option<Entry> {
         let staged = crate::acts::steps(stage, acts, key, rng)?;
         Some(Entry { cast: [staged.first_actor, staged.shared], ..Entry::of_steps(staged.steps) })
@@ -373,13 +368,12 @@ impl Entry {
 
     fn of_steps(steps: Episode) -> Entry {
         Entry {
-            name: String::new(),
+            name: "a drawn variation".to_owned(),
             place: Default::default(),
             situation: None,
             steps,
             cast: Default::default(),
             is_first_watch: false,
-            bursts_on_trial: None,
         }
     }
 }

@@ -25,7 +25,7 @@ struct Watch {
 }
 
 /// Whether a step can wait for it.
-pub(super) fn is_usable(event: &Event) -> bool {
+fn is_usable(event: &Event) -> bool {
     let Point::Disk { file, .. } = &event.point else { return event.point == Point::Send(None) };
     (1..=PATTERN_BYTES_MAX).contains(&file.len()) && !file.contains(['[', ']']) && !file.contains("**")
 }

@@ -73,12 +73,12 @@ impl Schedule<'_> {
     }
 
     fn fill_round(&mut self, topic: Topic, only_for_turn: bool) -> Option<Order<Job>> {
-        let is_short = topic.has_short_cells();
+        let is_core = topic == Topic::Core;
         let is_virtual = self.setting.user.clock.virtual_time
             || topic == Topic::Clocks
             || self.planner.runs_on_virtual_time
-                && !(is_short && self.clocks.take_real_round())
-                && (self.space.shows_messages || is_short && self.clocks.choose_virtual_time());
+                && !(is_core && self.clocks.take_real_round())
+                && (self.space.shows_messages || is_core && self.clocks.choose_virtual_time());
         let each = self.clocks.each(is_virtual);
         let left = self.budget.left();
         let most = self.time_for_cells(topic, each);
@@ -89,7 +89,7 @@ impl Schedule<'_> {
             _ if is_virtual => each * TRIAL_SITUATIONS,
             Topic::Core if self.cells.lacks_workload(self.space) => LENGTH[0],
             Topic::Core => LENGTH[usize::from(self.cells.knows_events() || !self.space.shows_calls)],
-            Topic::Unlisted | Topic::Upgrades | Topic::Members => LENGTH[1],
+            Topic::Upgrades | Topic::Members => LENGTH[1],
             Topic::Backups | Topic::Activities => LENGTH[0],
             Topic::Quiet | Topic::Loaded => LONG_LENGTH + each * 2,
             _ => each,
@@ -112,15 +112,12 @@ impl Schedule<'_> {
         request.clock.virtual_time |= is_virtual;
         let is_virtual = request.clock.virtual_time;
         self.budget.lengthen(&mut request, left);
-        // Many unlisted situations do not arise, however well the election is known.
-        if topic != Topic::Unlisted {
-            self.planner.note_round_of_cells(round.seed);
-        }
+        self.planner.note_round_of_cells(round.seed);
         self.of_cells += 1;
         let mut order = self.order(Round { is_virtual, ..round }, request);
         // On real time the round is wound up then. On virtual time it would be lost.
         order.limit = if is_virtual { left + trial::OVERHEAD } else { left };
-        if is_virtual && is_short && self.may_leave_virtual_time() {
+        if is_virtual && is_core && self.may_leave_virtual_time() {
             order.limit = order.limit.min((usual * OVERRUN.0).max(OVERRUN.1));
         }
         if !self.has_served && round.number == 1 {
@@ -138,7 +135,7 @@ impl Schedule<'_> {
     /// names its folder, since the next round may not meet the same storm.
     pub(super) fn take_back_overrun(&mut self, job: Job, limit: Duration, out: &Path) -> bool {
         let Job::Round(round) = job else { return false };
-        let has_overrun = round.topic.has_short_cells() && round.is_virtual && self.may_leave_virtual_time();
+        let has_overrun = round.topic == Topic::Core && round.is_virtual && self.may_leave_virtual_time();
         if has_overrun {
             self.cells.take_back(round.seed);
             self.clocks.note_overrun(VIRTUAL_SITUATIONS, limit);

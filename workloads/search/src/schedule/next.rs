@@ -6,10 +6,6 @@ use crate::topics::Topic;
 use crate::variants::Variant;
 use run::request::Request;
 use run::trial::{self, Order};
-use std::time::Duration;
-
-/// Until then, a search plays only the situations of its lists, which find most bugs sooner.
-const LISTS_FIRST: Duration = Duration::from_secs(120);
 
 impl Schedule<'_> {
     pub(super) fn next_order(&mut self) -> Option<Order<Job>> {
@@ -57,21 +53,10 @@ impl Schedule<'_> {
     }
 
     fn next_in_turn(&mut self) -> Option<Order<Job>> {
-        let are_lists_due =
-            self.setting.start.elapsed() < LISTS_FIRST || !self.cells.may_have(Topic::Unlisted, self.space);
-        if are_lists_due {
-            self.accounts.forgo(Topic::Unlisted);
-        }
         for topic in self.accounts.in_order() {
             let order = match topic {
                 Topic::Images => self.round_of_images(),
-                Topic::Unlisted if are_lists_due => None,
-                _ if topic.has_short_cells()
-                    && self.must_cells_wait()
-                    && !has_own_pace(self.setting.user) =>
-                {
-                    return None;
-                }
+                Topic::Core if self.must_cells_wait() && !has_own_pace(self.setting.user) => return None,
                 Topic::Clocks if !self.planner.runs_on_virtual_time => None,
                 _ if topic.has_cells() => self.round_of_cells(topic, false),
                 _ => self.round(topic),

@@ -22,8 +22,6 @@ struct Account {
     running: u32,
     ended: u32,
     spent_s: f64,
-    /// Its share of the time in which it had to wait.
-    forgone_s: f64,
     earlier: Option<Balance>,
 }
 
@@ -56,19 +54,13 @@ impl Accounts {
         account.spent_s += cost_s;
     }
 
-    /// Gives up the time that a family has not had so far, so that it does not take all turns once it may begin.
-    pub(crate) fn forgo(&mut self, topic: Topic) {
-        let [own, core] = [topic, Topic::Core].map(|topic| self.claim(topic));
-        self.all[topic as usize].forgone_s += (own.share * core.had / core.share - own.had).max(0.0);
-    }
-
     fn known_cost_s(&self, topic: Topic) -> Option<f64> {
         let Account { ended, spent_s, earlier, .. } = self.all[topic as usize];
         if ended > 0 { Some(spent_s / f64::from(ended)) } else { earlier.map(|balance| balance.cost_s) }
     }
 
     fn claim(&self, topic: Topic) -> Claim {
-        let Account { running, spent_s, forgone_s, earlier, .. } = self.all[topic as usize];
+        let Account { running, spent_s, earlier, .. } = self.all[topic as usize];
         // Most of a round's cost is that of its store, so a heavy store must not take each untried family for cheap.
         let guess_s = || self.known_cost_s(Topic::Core).unwrap_or(1.0) * topic.first_cost();
         let cost = self.known_cost_s(topic).unwrap_or_else(guess_s);
@@ -77,11 +69,7 @@ impl Accounts {
             Topic::Rapid if self.needs_many_faults => Topic::Mixed.share(),
             _ => topic.share(),
         };
-        Claim {
-            had: earlier.unwrap_or_default().lead_s + spent_s + forgone_s + cost * f64::from(running),
-            cost,
-            share,
-        }
+        Claim { had: earlier.unwrap_or_default().lead_s + spent_s + cost * f64::from(running), cost, share }
     }
 
     /// The families in the order of their turns.
@@ -162,25 +150,6 @@ mod tests {
             let topics: Vec<Topic> = rounds.iter().map(|(topic, _)| *topic).collect();
             assert_eq!(topics[..4], [Topic::Core, Topic::Mixed, Topic::Core, Topic::Core], "seed {seed}");
         }
-    }
-
-    #[test]
-    fn family_that_has_waited_does_not_catch_up() {
-        let mut accounts = Accounts::open(&Balances::new());
-        let mut play = |may_begin: bool| {
-            if !may_begin {
-                accounts.forgo(Topic::Unlisted);
-            }
-            let is_possible = |topic: &Topic| *topic == Topic::Core || may_begin && *topic == Topic::Unlisted;
-            let topic = accounts.in_order().into_iter().find(is_possible).unwrap();
-            accounts.begin(topic);
-            accounts.end(topic, Some(10.0));
-            topic
-        };
-        for _ in 0..30 {
-            play(false);
-        }
-        assert_eq!((0..8).filter(|_| play(true) == Topic::Unlisted).count(), 2);
     }
 
     #[test]

@@ -5,8 +5,6 @@ use cluster::faults::{Family, Fault};
 pub(crate) enum Topic {
     /// Short cells: writes, elections, restarts and catch-ups, and the edges of the faults that cause them.
     Core,
-    /// Short situations that nobody wrote.
-    Unlisted,
     /// A situation of the user that needs a cluster to itself.
     Alone,
     /// Cells with activities. They compare the state of a quiet store, so they have no load.
@@ -35,9 +33,8 @@ pub(crate) enum Topic {
 }
 
 impl Topic {
-    pub(crate) const ALL: [Topic; 16] = [
+    pub(crate) const ALL: [Topic; 15] = [
         Topic::Core,
-        Topic::Unlisted,
         Topic::Alone,
         Topic::Activities,
         Topic::Upgrades,
@@ -58,7 +55,6 @@ impl Topic {
     fn row(self) -> (&'static str, f64, f64) {
         match self {
             Topic::Core => ("core", 60.0, 1.0),
-            Topic::Unlisted => ("unlisted", 20.0, 1.0),
             Topic::Alone => ("own", 15.0, 1.0),
             Topic::Activities => ("activities", 25.0, 0.5),
             Topic::Upgrades => ("upgrades", 6.0, 1.0),
@@ -100,10 +96,6 @@ impl Topic {
 
     pub(crate) fn is_under_load(self) -> bool {
         matches!(self, Topic::Mixed | Topic::Rapid | Topic::Long | Topic::Rude)
-    }
-
-    pub(crate) fn has_short_cells(self) -> bool {
-        matches!(self, Topic::Core | Topic::Unlisted)
     }
 
     pub(crate) fn has_cells(self) -> bool {

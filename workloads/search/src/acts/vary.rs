@@ -1,30 +1,54 @@
-//! Splices the acts of situations, and changes their parts.
+//! Draws situations that no list has: variations of cells, and chains of disturbances.
 
-use crate::acts::{Act, Company, Late, Mishap, Stage, Stop, Takeover, Victim, Work};
+use super::act::{Act, Company, Late, Mishap, Side, Stop, Takeover, Victim, Work};
+use super::stage::Stage;
 use crate::point::Event;
 use rand::RngExt;
 use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
-/// Numbers of changed parts in a variation.
-const CHANGES: [usize; 5] = [0, 1, 1, 2, 3];
-
-/// The beginning of one situation, and the end of another. The first act of each only prepares its cluster.
-pub(super) fn splice(mut head: Vec<Act>, tail: &[Act], rng: &mut ChaCha8Rng) -> Vec<Act> {
-    head.truncate(rng.random_range(head.len().min(2)..=head.len()));
-    let changes_sides = rng.random_bool(0.5);
-    let last = tail.len() - 1;
-    for act in &tail[rng.random_range(last.min(1)..=last)..] {
-        head.push(Act { side: if changes_sides { act.side.other() } else { act.side }, ..act.clone() });
-    }
-    head
-}
+/// The share of the situations that are no variation of a cell.
+const FREE_SHARE: f64 = 0.25;
+/// Numbers of changed parts in a variation. With none, only the state of the store and the ranges of the steps differ.
+const CHANGES: [usize; 6] = [0, 0, 1, 1, 2, 3];
 
 /// `events` are those that the store has shown.
-pub(super) fn vary(acts: &mut [Act], stage: &Stage<'_>, events: &[Event], rng: &mut ChaCha8Rng) {
-    for _ in 0..choose(&CHANGES, rng) {
-        change(acts.choose_mut(rng).expect("a situation has acts"), stage, events, rng);
+pub(crate) fn vary(
+    stage: &Stage<'_>,
+    mut base: Vec<Act>,
+    events: &[Event],
+    rng: &mut ChaCha8Rng,
+) -> Vec<Act> {
+    if rng.random_bool(FREE_SHARE) {
+        return chain(stage, events, rng);
     }
+    for _ in 0..choose(&CHANGES, rng) {
+        change(base.choose_mut(rng).expect("a situation has acts"), stage, events, rng);
+    }
+    base
+}
+
+/// The sides mostly act in turn, and each act is stopped somewhere.
+fn chain(stage: &Stage<'_>, events: &[Event], rng: &mut ChaCha8Rng) -> Vec<Act> {
+    let mut situation = vec![Act::new(Side::First, Company::All, Work::Write)];
+    let mut side = Side::First;
+    for _ in 0..rng.random_range(2..=4) {
+        let company = choose(&[Company::All, Company::Majority, Company::Majority], rng);
+        let mut act = Act::new(side, company, work(rng)).until(stop(stage, events, rng));
+        let before = situation.last().expect("it has an opening");
+        if before.stop.event().is_some() && rng.random_bool(0.7) {
+            act.mishap = stage.crash(Victim::Stopped);
+        }
+        if before.side != side {
+            act.takeover = choose(&[Takeover::Elected, Takeover::Elected, Takeover::Forced], rng);
+        }
+        change(&mut act, stage, events, rng);
+        situation.push(act);
+        if rng.random_bool(0.7) {
+            side = side.other();
+        }
+    }
+    situation
 }
 
 fn change(act: &mut Act, stage: &Stage<'_>, events: &[Event], rng: &mut ChaCha8Rng) {
