@@ -186,12 +186,6 @@ impl BenchArgs {
         let is_local = self.run.hosts.cluster == Cluster::Auto
             && !has_containers(&store)?
             && self.needs_own_network()?;
-        if let Some(ready) = store.ready_store()
-            && is_local
-            && running.endpoints.is_empty()
-        {
-            ready.check_loopback("--metrics or the other system needs the machine's network")?;
-        }
         let mut request = Request { store, ..self.request() };
         request.hosts.cluster = if is_local { Cluster::Local } else { self.run.hosts.cluster };
         request.hosts.nodes = self.run.hosts.nodes.clone();
@@ -201,6 +195,12 @@ impl BenchArgs {
             Some(running) => running,
             None => open_here(&request, &mut notes)?,
         };
+        if let Some(ready) = request.store.ready_store()
+            && is_local
+            && request.running.endpoints.is_empty()
+        {
+            ready.check_loopback("--metrics or the other system needs the machine's network")?;
+        }
         let variables: String =
             request.store.env.iter().map(|(name, value)| format!(" {name}={value}")).collect();
         let endpoints = request.running.endpoints.join(",");
