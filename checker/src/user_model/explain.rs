@@ -174,7 +174,9 @@ impl<'s, 'a> Reduction<'s, 'a> {
         while !range.is_empty() {
             // Most stale answers are only a little old.
             let middle = range.start + range.start.min(range.len() / 2);
-            calls[at].invoked = writes[middle].returned.unwrap_or(0);
+            // A read may have seen the oldest write before it returned, which would rule out the initial state.
+            let is_oldest = middle + 1 == writes.len();
+            calls[at].invoked = writes[middle].returned.filter(|_| !is_oldest).unwrap_or(0);
             match self.has_order(&calls, budget)? {
                 Some(true) => range.end = middle,
                 Some(false) => range.start = middle + 1,

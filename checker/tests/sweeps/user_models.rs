@@ -162,6 +162,14 @@ fn harm_tells_a_stale_answer_from_a_loss_and_needs_an_explained_end() {
     }
 }
 
+#[test]
+fn loss_of_all_writes_is_counted_if_a_read_saw_the_first_one_early() {
+    let calls =
+        [("set", 1, 0, Some(9)), ("get", 1, 2, Some(3)), ("set", 2, 10, Some(11)), ("get", 0, 20, Some(21))];
+    let result = checked(&history(&calls)).results.remove(0);
+    assert_eq!(result.counts.get(MISSED_AT_END), Some(&2));
+}
+
 /// A model whose `judge` gives these anomalies.
 struct Objector(Value);
 
