@@ -23,7 +23,8 @@ pub fn tool_path() -> OsString {
 pub async fn run(command: &mut Command, input: &str) -> Result<String, ClusterError> {
     let command = prepared(command);
     let line = line(&command);
-    let child = tokio::process::Command::from(command).kill_on_drop(true).spawn();
+    // Ctrl-C must not end a tool halfway through a change of the rules.
+    let child = tokio::process::Command::from(command).process_group(0).kill_on_drop(true).spawn();
     converse(line, child, input).await
 }
 
