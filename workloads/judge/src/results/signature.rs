@@ -234,7 +234,7 @@ fn signatures(checks: &[Check], faults: &[FaultResult]) -> Vec<Signature> {
     let anomalies =
         checks.iter().flat_map(|check| check.anomalies.iter().map(move |anomaly| (check, anomaly)));
     let mut all: Vec<Signature> =
-        anomalies.map(|(check, anomaly)| Signature::of(check, anomaly, faults)).collect();
+        anomalies.clone().map(|(check, anomaly)| Signature::of(check, anomaly, faults)).collect();
     let late = checks.iter().filter_map(|check| check.counts.get(PERHAPS_LATE)).max();
     // A wrong value answers for the late writes only if no other anomaly can.
     let is_wrong_value = |one: &Signature| one.symptom >= Some(Symptom::FalseMatch);
@@ -252,11 +252,18 @@ fn signatures(checks: &[Check], faults: &[FaultResult]) -> Vec<Signature> {
             one.symptom = Some(Symptom::LostWrite);
         }
     }
-    // A store that loses writes also gives old answers, so these are no bug of their own under the same faults.
-    let losses: Vec<Signature> =
-        all.iter().filter(|one| one.symptom == Some(Symptom::LostWrite)).cloned().collect();
-    for one in all.iter_mut().filter(|one| one.symptom == Some(Symptom::StaleRead)) {
-        if losses.iter().any(|loss| loss.faults == one.faults) {
+    // A store that loses writes also gives old answers. So these are no bug of their own under the same faults, or after the first loss.
+    let spans_s = || anomalies.clone().map(|(_, anomaly)| anomaly.span_s);
+    let losses = all.iter().zip(spans_s()).filter(|(one, _)| one.symptom == Some(Symptom::LostWrite));
+    let (faults_of_losses, shown_s): (Vec<_>, Vec<_>) =
+        losses.map(|(loss, span_s)| (loss.faults.clone(), span_s)).unzip();
+    let counted_s = checks.iter().map(Check::loss_span_s).filter(|_| !faults_of_losses.is_empty());
+    let first_loss_s =
+        counted_s.chain(shown_s).flatten().map(|[from_s, _]| from_s).fold(f64::INFINITY, f64::min);
+    for (one, span_s) in
+        all.iter_mut().zip(spans_s()).filter(|(one, _)| one.symptom == Some(Symptom::StaleRead))
+    {
+        if faults_of_losses.contains(&one.faults) || span_s.is_some_and(|[_, to_s]| to_s > first_loss_s) {
             one.symptom = Some(Symptom::MissedWrite);
         }
     }
@@ -426,9 +433,13 @@ impl Signature {
     /// The item that accepts this anomaly of a run.
     #[must_use]
     pub fn to_item(&self) -> Signature {
+        // A register that loses writes has lost the late ones too. Only the timing decides whether a read proves that.
+        let is_lossy = self.symptom == Some(Symptom::LostWrite);
+        let (lost, late) =
+            if is_lossy { (self.lost.saturating_add(self.late), 0) } else { (self.lost, self.late) };
         Signature {
-            lost: with_margin(self.lost),
-            late: with_margin(self.late),
+            lost: with_margin(lost),
+            late: with_margin(late),
             operations: with_margin(self.operations),
             is_unbounded: false,
             earlier: BTreeSet::new(),

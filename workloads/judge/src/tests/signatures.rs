@@ -83,6 +83,23 @@ fn writes_that_may_only_be_late_accept_no_loss() {
 }
 
 #[test]
+fn late_writes_beside_a_loss_count_as_lost() {
+    let item = printed(&after_kill(LostWrite, &[("lost", 1), ("lost or not yet visible", 29)]));
+    assert_eq!([100, 101].map(|lost| item.accepts(&after_kill(LostWrite, &[("lost", lost)]))), [true, false]);
+}
+
+#[test]
+fn stale_read_is_a_sign_of_a_loss_only_after_it() {
+    let anomalies = vec![
+        register(StaleRead, [1.2, 1.5]),
+        register(LostWrite, [2.5, 4.5]),
+        register(StaleRead, [5.2, 5.5]),
+    ];
+    let seen = run(anomalies, "partition-one kill-one pause-one", &[]).signatures();
+    assert_eq!(Vec::from_iter(seen.iter().flat_map(|one| one.symptom)), [StaleRead, LostWrite, MissedWrite]);
+}
+
+#[test]
 fn wrong_value_answers_for_late_writes_only_alone() {
     let late = |symptoms: &[Symptom]| -> Vec<u64> {
         let anomalies = symptoms.iter().map(|symptom| register(*symptom, [0.5, 2.5])).collect();

@@ -8,6 +8,8 @@
 //! only the further faults               -> must show no anomaly, or else they have a bug of their own
 //! ```
 //!
+//! The first question is about the steps of a run, so its answer holds for all anomalies of that run. The run may have given it itself.
+//!
 //! No fault is ever made harsher, and no setting leaves its default. That would show a bug which needs less than the entry, and hide it.
 
 mod arms;
@@ -25,6 +27,8 @@ use judge::words::counted;
 use judge::{Acceptance, Results, Signature};
 use run::setup::rounds::Choice;
 use run::trial::{self, Order, Pool};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// The most runs of each arm, and the plays of its steps in each. The accepted bug may need luck.
@@ -48,10 +52,13 @@ struct Progress {
 }
 
 /// It answers for all anomalies that its item may explain, and that have the faults of `seen`.
+#[derive(Clone)]
 struct Experiment {
     entry: Acceptance,
     item: Signature,
     seen: Signature,
+    /// The folders of the runs that its drafts come from.
+    sources: BTreeSet<PathBuf>,
     /// In the order of [`Arm`].
     arms: [Progress; 2],
 }
@@ -87,15 +94,21 @@ impl Experiment {
         progress.is_running = false;
         progress.ended += 1;
         let Some(results) = results else { return };
-        let mut anomalies =
-            results.anomalies().map(|(.., anomaly)| anomaly.accepted.as_ref()).zip(results.signatures());
-        let is_the_bug =
-            |(entry, seen): (_, Signature)| entry == Some(&self.entry) && self.item.has_harm_of(&seen);
-        progress.agrees = match arm {
-            Arm::Entry if anomalies.any(is_the_bug) => Some(true),
+        progress.agrees = progress.agrees.or(match arm {
+            Arm::Entry if shows_bug(results, &self.entry, &self.item) => Some(true),
             Arm::Entry => (progress.ended == TRIES).then_some(false),
-            Arm::Control => Some(anomalies.all(|(entry, _)| entry.is_some())),
-        };
+            Arm::Control => Some(results.anomalies().all(|(.., anomaly)| anomaly.accepted.is_some())),
+        });
+    }
+
+    /// Takes over that the accepted bug has returned in the steps of the same run.
+    fn learn_from(&mut self, other: &Experiment) {
+        if other.agreements()[Arm::Entry as usize] == Some(true)
+            && other.item == self.item
+            && !other.sources.is_disjoint(&self.sources)
+        {
+            self.arms[Arm::Entry as usize].agrees = Some(true);
+        }
     }
 
     /// Why the entry does not explain the anomaly; `None` if it does.
@@ -110,6 +123,12 @@ impl Experiment {
             _ => Some(format!("no run has decided whether it is {name}, or needs more; raise --shrink-time")),
         }
     }
+}
+
+/// Whether the entry has accepted an anomaly of the run that has the harm of this item.
+fn shows_bug(results: &Results, entry: &Acceptance, item: &Signature) -> bool {
+    let mut anomalies = results.anomalies().zip(results.signatures());
+    anomalies.any(|((.., anomaly), seen)| anomaly.accepted.as_ref() == Some(entry) && item.has_harm_of(&seen))
 }
 
 impl Search {
@@ -149,6 +168,7 @@ impl Search {
                 for (entry, item) in items.iter().filter(|(_, item)| !is_repeat && item.may_explain(seen)) {
                     let [of_entry, of_control] = arms::drafts(&run, seen, item, &allowed);
                     let known = planned.iter().position(|other| other.item == *item && other.is_about(seen));
+                    let has_shown = shows_bug(&run.results, entry, item);
                     if known.is_none() && of_entry.is_empty() {
                         continue;
                     }
@@ -158,12 +178,16 @@ impl Search {
                             entry: entry.clone(),
                             item: item.clone(),
                             seen: seen.clone(),
+                            sources: BTreeSet::new(),
                             arms,
                         });
                         planned.len() - 1
                     });
-                    planned[at].arms[Arm::Entry as usize].drafts.extend(of_entry);
-                    planned[at].arms[Arm::Control as usize].drafts.extend(of_control);
+                    let Experiment { sources, arms: [entry_arm, control], .. } = &mut planned[at];
+                    sources.insert(finding.first.clone());
+                    entry_arm.drafts.extend(of_entry);
+                    entry_arm.agrees = entry_arm.agrees.or(has_shown.then_some(true));
+                    control.drafts.extend(of_control);
                 }
             }
         }
@@ -184,6 +208,8 @@ impl Search {
                     && !(may_crash && only_crashed(results))
             });
             experiments[at].add(arm, results.as_ref());
+            let ended = experiments[at].clone();
+            experiments.iter_mut().for_each(|other| other.learn_from(&ended));
             if !results
                 .is_some_and(|results| outcome.add_finding_at(&results, &out, Some(outcome.duration_s)))
             {

@@ -20,7 +20,13 @@ fn run(accepted: Option<Acceptance>) -> Results {
 fn played(faults: &str, of_entry: &str, of_control: &str) -> Experiment {
     let drafts = vec![Draft::new(&Default::default(), Vec::new(), &Results::default())];
     let arms = [0; 2].map(|_| Progress { drafts: drafts.clone(), ..Progress::default() });
-    let mut experiment = Experiment { entry: entry(), item: case("kill"), seen: case(faults), arms };
+    let mut experiment = Experiment {
+        entry: entry(),
+        item: case("kill"),
+        seen: case(faults),
+        sources: ["round-1".into()].into(),
+        arms,
+    };
     for (arm, letters) in [(Arm::Entry, of_entry), (Arm::Control, of_control)] {
         for letter in letters.chars() {
             let results = match letter {
@@ -63,6 +69,18 @@ fn entry_must_suffice_and_the_further_faults_must_pass_alone() {
             "{of_entry}: {found}"
         );
         assert_eq!(experiment.due_arm().is_some(), of_entry == "vv", "{of_entry}");
+    }
+}
+
+#[test]
+fn return_of_the_bug_counts_for_the_other_anomalies_of_its_run() {
+    let returned = played("kill pause", "a", "");
+    for (source, control, is_explained) in
+        [("round-1", "v", true), ("round-2", "v", false), ("round-1", "f", false)]
+    {
+        let mut other = Experiment { sources: [source.into()].into(), ..played("kill cpu", "v", control) };
+        other.learn_from(&returned);
+        assert_eq!(other.explains(&case("kill cpu")), is_explained, "{source}, {control}");
     }
 }
 
