@@ -80,7 +80,7 @@ fn total(read: &Call<Read>) -> i128 {
 }
 
 fn has_one_total(bank: &Bank) -> bool {
-    bank.reads.windows(2).all(|pair| total(&pair[0]) == total(&pair[1]))
+    bank.reads.array_windows().all(|[one, next]| total(one) == total(next))
 }
 
 fn wrong_totals(context: Context<'_>, banks: &[Bank]) -> Vec<Anomaly> {
@@ -219,7 +219,7 @@ fn evidence(
             "whether transfers were kept: no read follows most of them; read the balances at the end",
         ));
     }
-    let is_constant = bank.reads.windows(2).all(|pair| pair[0].op.balances == pair[1].op.balances);
+    let is_constant = bank.reads.array_windows().all(|[one, next]| one.op.balances == next.op.balances);
     Ok(if is_constant && ledger.changes_a_balance() {
         not_observed(
             "whether transfers were kept: all reads show the same balances; read them before and after the transfers",

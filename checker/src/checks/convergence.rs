@@ -91,8 +91,7 @@ fn hashes(observations: &[Observation], since: u64) -> ByNode<'_, Hash> {
 fn went_back(context: Context<'_>, statuses: &ByNode<'_, Vec<Status>>) -> Verdict {
     let mut anomalies = Vec::new();
     for (node, all) in statuses {
-        for pair in all.windows(2) {
-            let (before, after) = (pair[0], pair[1]);
+        for &[before, after] in all.array_windows() {
             if after.revision >= before.revision
                 || may_have_ended(context, Some(node), before.at.t, after.at.t)
             {

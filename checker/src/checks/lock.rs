@@ -130,8 +130,7 @@ impl LockReport<'_> {
         let mut by_fence: Vec<(i64, i64, OpId)> =
             held.iter().map(|(id, _, held)| (held.fence, held.wrote, *id)).collect();
         by_fence.shared_sort();
-        for pair in by_fence.windows(2) {
-            let ((fence, wrote, one), (next, _, other)) = (pair[0], pair[1]);
+        for &[(fence, wrote, one), (next, _, other)] in by_fence.array_windows() {
             if fence == next {
                 let sentence = format!(
                     "two holders of a lock: {lock} became that of {} and of {} at revision {fence}",
@@ -212,8 +211,7 @@ impl LockReport<'_> {
         let mut reads: Vec<_> =
             reads.iter().map(|(id, found)| (context.operation(*id).rev(), found.len(), *id, found)).collect();
         reads.shared_sort();
-        for pair in reads.windows(2) {
-            let ((rev, _, one, before), (next, _, other, after)) = (pair[0], pair[1]);
+        for &[(rev, _, one, before), (next, _, other, after)] in reads.array_windows() {
             if !after.starts_with(before) || rev.is_some() && rev == next && before != after {
                 let sentence = format!(
                     "two reads of {lock}'s list disagree: {one} found {before:?}, and {} found {after:?}",

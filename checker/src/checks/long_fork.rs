@@ -79,7 +79,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     for reads in groups.values_mut() {
         // In a chain, a read that saw more keys saw all keys of the others, so comparing neighbours is enough.
         reads.shared_sort_by_key(|(id, seen)| (seen.values().filter(|written| **written).count(), *id));
-        forks.extend(reads.windows(2).filter_map(|pair| fork(&pair[0], &pair[1])));
+        forks.extend(reads.array_windows().filter_map(|[one, next]| fork(one, next)));
     }
     let verdict = conclude(&forks, |(one, other, only_one, only_other)| {
         let operation = context.operation(*other);

@@ -120,7 +120,7 @@ fn one_set(
     }
     // Reads of equal size need no ordering by real time: either they are equal or they are forked.
     reads.shared_sort_by_key(|read| (read.found.len(), read.call.invoked));
-    wrong.extend(reads.windows(2).filter_map(|pair| forked(&pair[0], &pair[1])));
+    wrong.extend(reads.array_windows().filter_map(|[one, next]| forked(one, next)));
     wrong.extend(out_of_order(calls, &reads, &adds));
 }
 

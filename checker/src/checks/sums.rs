@@ -44,7 +44,7 @@ impl Sums {
 
     /// Returns the nearest sums below and above a value that lies in a gap.
     pub(super) fn gap_around(&self, value: i128) -> Option<Range> {
-        let mut gaps = self.0.windows(2).map(|pair| (pair[0].1, pair[1].0));
+        let mut gaps = self.0.array_windows().map(|[one, next]| (one.1, next.0));
         gaps.find(|(below, above)| *below < value && value < *above)
     }
 }

@@ -65,7 +65,7 @@ pub(crate) fn of(
         let list = versions.list(lists, key);
         pace.steps(1 + list.writers.len())?;
         let writers: Vec<Txn> = list.writers.iter().filter_map(index).collect();
-        sessions.known.extend(writers.windows(2).map(|pair| (pair[0], pair[1])));
+        sessions.known.extend(writers.array_windows().map(|&[one, next]| (one, next)));
         if let Some(last) = writers.last() {
             sessions.known.extend(list.unseen.iter().filter_map(index).map(|unseen| (*last, unseen)));
         }

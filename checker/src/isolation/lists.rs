@@ -82,7 +82,8 @@ impl Versions {
 
     /// Returns the transactions whose order on some list is unknown, because no read contains their appends.
     pub(crate) fn unordered(&self) -> impl Iterator<Item = Txn> + '_ {
-        let lists = self.unseen_of.windows(2).map(|pair| &self.unseen[pair[0] as usize..pair[1] as usize]);
+        let lists =
+            self.unseen_of.array_windows().map(|&[from, to]| &self.unseen[from as usize..to as usize]);
         lists.filter(|unseen| unseen.len() > 1).flatten().copied()
     }
 
@@ -147,7 +148,7 @@ impl Versions {
             self.reads[*at as usize] = read;
             *at += 1;
         }
-        self.reads_of = starts.windows(2).map(|pair| (pair[0], pair[1])).collect();
+        self.reads_of = starts.array_windows().map(|&[from, to]| (from, to)).collect();
         Ok(())
     }
 

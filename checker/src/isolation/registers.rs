@@ -528,8 +528,7 @@ impl<'a> VersionCollector<'a> {
             })
             .collect();
         known.sort_unstable();
-        for pair in known.windows(2) {
-            let ((key, rev, before), (other, later, after)) = (pair[0], pair[1]);
+        for &[(key, rev, before), (other, later, after)] in known.array_windows() {
             // Equal revisions of one register give no order.
             if key == other && rev < later {
                 versions.versions[before as usize].next.push(after);

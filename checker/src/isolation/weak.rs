@@ -237,7 +237,7 @@ impl Sessions {
         let mut builder = Builder::new(self.txns.len() + 1);
         for session in &self.sessions {
             session.first().iter().for_each(|first| builder.edge(self.initial(), **first, PR));
-            session.windows(2).for_each(|pair| builder.edge(pair[0], pair[1], PR));
+            session.array_windows().for_each(|&[one, next]| builder.edge(one, next, PR));
         }
         for txn in 0..self.initial() {
             let mut last = None;

@@ -5,8 +5,7 @@ use crate::anomaly_kind::AnomalyKind;
 
 pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> {
     let events: Vec<_> = watch.events().collect();
-    events.windows(2).find_map(|pair| {
-        let [first, second] = pair else { return None };
+    events.array_windows().find_map(|[first, second]| {
         if first.mod_revision != second.mod_revision {
             return None;
         }

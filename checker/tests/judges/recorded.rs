@@ -1,5 +1,6 @@
 //! Histories of our own runs that were difficult to judge, reduced to the difficult part.
 
+use std::assert_matches;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,5 +16,5 @@ fn in_flight_writes_during_a_full_pause_are_ordered() {
     let options = Options { time_limit: Duration::from_secs(60), ..Options::default() };
     let results = check(&history, &options).results;
     let linearizable = results.iter().find(|result| result.check == "linearizable").expect("the check");
-    assert!(matches!(linearizable.verdict, Verdict::Valid), "{:?}", linearizable.verdict);
+    assert_matches!(linearizable.verdict, Verdict::Valid);
 }

@@ -5,6 +5,7 @@ use checker::budget::Budget;
 use checker::linearizability::{Call, OnlineResult, OnlineSearch};
 use checker::spec::SequentialSpec;
 use checker::spec::register::{Action, Found as Value, Register, RegisterOp};
+use std::assert_matches;
 
 use crate::brute_force;
 use crate::engines::{answer_register, ask_register};
@@ -81,5 +82,5 @@ fn part_without_quiet_moment_is_reported_as_given_up() {
         online.invoked("k", checker::history::OpId(id), u64::from(2 * id));
         found.extend(online.returned("k", checker::history::OpId(id), read(None), u64::from(2 * id + 1)));
     }
-    assert!(matches!(found[..], [OnlineResult::Undecided { .. }]), "{found:?}");
+    assert_matches!(found[..], [OnlineResult::Undecided { .. }]);
 }

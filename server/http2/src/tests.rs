@@ -8,6 +8,7 @@ use super::hpack::{Decoder, Encoder};
 use super::{Connection, Event, code};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
+use std::assert_matches;
 
 /// A client that writes its frames by hand.
 struct Client {
@@ -66,7 +67,7 @@ impl Client {
     fn call(&mut self, stream: u32) {
         self.begin(stream);
         let events = self.frame(kind::DATA, flag::END_STREAM, stream, b"abc").expect("its body");
-        assert!(matches!(&events[..], [Event::Data { data, end: true, .. }] if data == "abc"));
+        assert_matches!(&events[..], [Event::Data { data, end: true, .. }] if data == "abc");
         self.server.consumed(stream, 3);
     }
 
@@ -268,7 +269,7 @@ fn windows_reopen_for_consumed_and_abandoned_data() {
             }
         }
         let events = client.frame(kind::RST_STREAM, 0, stream, &[0, 0, 0, 8]).unwrap();
-        assert!(matches!(&events[..], [Event::Reset { .. }]));
+        assert_matches!(&events[..], [Event::Reset { .. }]);
         client.read_frames();
         stream += 2;
     }
@@ -493,11 +494,11 @@ fn protocol_error_within_a_stream_resets_it() {
     let mut client = Client::new();
     client.call(1);
     let events = client.frame(kind::DATA, 0, 1, b"after the end").unwrap();
-    assert!(matches!(&events[..], [Event::Reset { stream: 1 }]));
+    assert_matches!(&events[..], [Event::Reset { stream: 1 }]);
     assert_eq!(client.read_frames()[0].1, code::STREAM_CLOSED.to_be_bytes());
     client.begin(3);
     let events = client.frame(kind::WINDOW_UPDATE, 0, 3, &[0; 4]).unwrap();
-    assert!(matches!(&events[..], [Event::Reset { stream: 3 }]));
+    assert_matches!(&events[..], [Event::Reset { stream: 3 }]);
     client.begin(5);
     let events = client.frame(kind::HEADERS, flag::END_HEADERS, 5, &[]).unwrap();
     assert!(matches!(&events[..], [Event::Reset { stream: 5 }]), "trailers that do not end it");

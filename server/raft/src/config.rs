@@ -174,9 +174,9 @@ impl Durable {
         {
             return Err(DurableError::Disorder { index: first.index });
         }
-        for pair in self.entries.windows(2) {
-            if pair[0].index.0.checked_add(1) != Some(pair[1].index.0) || pair[0].term > pair[1].term {
-                return Err(DurableError::Disorder { index: pair[1].index });
+        for [entry, next] in self.entries.array_windows() {
+            if entry.index.0.checked_add(1) != Some(next.index.0) || entry.term > next.term {
+                return Err(DurableError::Disorder { index: next.index });
             }
         }
         Ok(())

@@ -5,6 +5,7 @@ use raft::{
     Body, Config, ConfigError, Durable, DurableError, Entry, HardState, Input, LogIndex, Membership, Message,
     NodeId, Payload, Raft, SnapshotMeta, StartError, StepError, Term,
 };
+use std::assert_matches;
 
 const ME: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);
@@ -112,7 +113,7 @@ fn acknowledgement_beyond_the_log_is_refused() {
     raft.step(Input::Receive(from_peer(1, Body::VoteReply { granted: true }))).expect("it is well-formed");
     assert_eq!(raft.role(), raft::Role::Leader);
     let result = raft.step(Input::Receive(from_peer(1, Body::Appended { matched: LogIndex(5) })));
-    assert!(matches!(result, Err(StepError::Malformed { from: PEER, .. })), "{result:?}");
+    assert_matches!(result, Err(StepError::Malformed { from: PEER, .. }));
     assert_eq!(raft.commit(), LogIndex::ZERO);
 }
 

@@ -238,6 +238,7 @@ mod tests {
     use super::*;
     use checker::History;
     use checker::history::event::Header;
+    use std::assert_matches;
 
     fn traced(dir: &std::path::Path) -> (Arc<Trace>, std::path::PathBuf) {
         let path = dir.join("history.jsonl");
@@ -292,6 +293,6 @@ mod tests {
         drop(tracer);
         let options = checker::Options { shared_store: true, ..checker::Options::default() };
         let report = checker::check(&History::load(&path).unwrap(), &options);
-        assert!(matches!(report.verdict, checker::Verdict::Anomaly(_)), "{:?}", report.verdict);
+        assert_matches!(report.verdict, checker::Verdict::Anomaly(_));
     }
 }

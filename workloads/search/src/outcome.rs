@@ -156,7 +156,7 @@ impl Outcome {
             let leaders: Vec<&str> =
                 results.faults.iter().filter_map(|fault| fault.value["leader"].as_str()).collect();
             self.coverage.leader_changes +=
-                leaders.windows(2).filter(|pair| pair[0] != pair[1]).count() as u64;
+                leaders.array_windows().filter(|[one, next]| one != next).count() as u64;
         }
         add(&mut self.coverage.kinds, [(kind.to_owned(), 1)]);
         let found_s = Some(self.duration_s);

@@ -6,6 +6,7 @@ use cluster::faults::{self, FaultRecord, FaultSet, Options, Pace, Plan, Sink, Su
 use cluster::testbed::Port;
 use cluster::{Block, ClusterError, Kind, Link, NodeIndex, Probe, ProcessState, System};
 use etcd_cluster::Cluster;
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -301,7 +302,7 @@ pub(crate) fn unproved() {
             panic!("a kill of what does not run is no kill: {summary:?}")
         };
         assert!(error.contains("n2 did not run"), "{error}");
-        assert!(matches!(&events[..], [What::NemesisError { fault: 0, .. }]), "{events:?}");
+        assert_matches!(&events[..], [What::NemesisError { fault: 0, .. }]);
         assert!(summary.doubts().iter().any(|doubt| doubt.contains("kill-all")), "{summary:?}");
         assert_healed(&cluster).await;
     });

@@ -6,6 +6,7 @@ use proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
     RangeRequest, RangeResponse, ResponseHeader, TxnRequest, TxnResponse,
 };
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -51,7 +52,7 @@ async fn a_refused_connection_proves_that_nothing_was_sent() {
     let (listener, address) = listen().await;
     drop(listener);
     let error = put(&mut client(address, PATIENT)).await.unwrap_err();
-    assert!(matches!(error, DriverError::Refused { .. }), "{error}");
+    assert_matches!(error, DriverError::Refused { .. });
     assert_eq!(error.certainty(), Certainty::Definite);
 }
 
@@ -61,7 +62,7 @@ async fn silence_after_the_request_proves_nothing() {
     let held = tokio::spawn(async move { listener.accept().await.unwrap() });
     let mut client = client(address, SHORT);
     let error = put(&mut client).await.unwrap_err();
-    assert!(matches!(error, DriverError::Deadline { .. }), "{error}");
+    assert_matches!(error, DriverError::Deadline { .. });
     assert_eq!(error.certainty(), Certainty::Indeterminate);
     assert!(!client.is_connected(), "a silent connection is given up");
     drop(held.await.unwrap());
@@ -231,5 +232,5 @@ async fn every_second_range_is_a_stream_of_chunks() {
 async fn member_without_range_stream_gets_a_plain_range() {
     let (address, _, _stop, _server) = serve(Vec::new()).await;
     let error = client(address, PATIENT).range_or_stream(RangeRequest::default()).await.unwrap_err();
-    assert!(matches!(error, DriverError::Status { code: Code::FailedPrecondition, .. }), "{error}");
+    assert_matches!(error, DriverError::Status { code: Code::FailedPrecondition, .. });
 }

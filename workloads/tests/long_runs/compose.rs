@@ -2,6 +2,7 @@
 //! these are missing.
 
 use crate::support::verdict::assert_no_alarm;
+use std::assert_matches;
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
@@ -215,7 +216,7 @@ fn system_file_with_an_image_runs_in_containers() {
     let mut run =
         assay("run --system-file store.toml -w lock --faults kill --rate 30 --time-limit 6s --out out");
     // A busy machine may serve too little for a verdict.
-    assert!(matches!(run.wait().unwrap().code(), Some(0 | 3)));
+    assert_matches!(run.wait().unwrap().code(), Some(0 | 3));
     let history = checker::History::load(&dir.path().join("out/lock/history.jsonl")).unwrap();
     assert!(history.operations().iter().any(|operation| operation.is_ok()));
     let (planned, added) = history.faults().split_first().expect("a kill");

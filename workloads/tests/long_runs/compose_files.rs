@@ -1,6 +1,7 @@
 //! Tests runs of a user's compose files. They are skipped with a message if this machine lacks root or docker.
 
 use crate::compose::{PATIENCE, Run, docker, wait_for};
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
@@ -122,7 +123,7 @@ fn partition_of_a_users_file_cuts_ipv6_between_replicas() {
     let Some(project) = UsersProject::new(1) else { return };
     let mut run = project.run("--targets peer --faults partition-one --fault-time 2s --time-limit 5s");
     // A busy machine may serve too little for a verdict.
-    assert!(matches!(run.0.wait().unwrap().code(), Some(0 | 3)));
+    assert_matches!(run.0.wait().unwrap().code(), Some(0 | 3));
     let history = checker::History::load(&project.folder.path().join("out/lin-kv/history.jsonl")).unwrap();
     assert!(history.operations().iter().any(|operation| operation.is_ok()));
     assert!(history.faults().first().is_some_and(|fault| fault.end.is_some()), "{:?}", history.faults());
@@ -143,7 +144,7 @@ fn pauses_of_a_container_survive_its_health_checks() {
     fs::write(project.folder.path().join("b.yml"), format!("services: {{db: {db}, peer: {{scale: 0}}}}"))
         .unwrap();
     let mut run = project.run("--faults cpu --fault-time 3s --time-limit 5s");
-    assert!(matches!(run.0.wait().unwrap().code(), Some(0 | 3)));
+    assert_matches!(run.0.wait().unwrap().code(), Some(0 | 3));
     let history = checker::History::load(&project.folder.path().join("out/lin-kv/history.jsonl")).unwrap();
     let faults = history.faults();
     assert!(!faults.is_empty() && faults.iter().all(|fault| fault.end.is_some()), "{faults:?}");
@@ -249,7 +250,7 @@ fn image_that_exists_is_built_again_and_named() {
     write("Dockerfile", &format!("FROM {}\nENV SOURCES=new DB_PASSWORD=sesame\n", project.image));
     write("b.yml", "services: {db: {build: ., volumes: [/data]}}");
     let old = docker(&["images", "--quiet", &project.image]).stdout;
-    assert!(matches!(project.run("--faults none --time-limit 1s").0.wait().unwrap().code(), Some(0 | 3)));
+    assert_matches!(project.run("--faults none --time-limit 1s").0.wait().unwrap().code(), Some(0 | 3));
     let results = project.read("results.json");
     assert!(results.contains("SOURCES=new") && results.contains("-image-1 (sha256:"), "{results}");
     assert!(!results.contains("sesame"), "{results}");
@@ -339,7 +340,7 @@ fn anonymous_volume_is_removed_after_an_upgrade() {
     project.write("store.toml", &format!("{keys}\n{versions}"));
     project.write("steps.toml", "steps = [{ request = 'write' }, { upgrade = 'db' }]");
     let status = project.assay("run --system-file store.toml --scenario steps.toml --out out").status();
-    assert!(matches!(status.unwrap().code(), Some(0 | 3)));
+    assert_matches!(status.unwrap().code(), Some(0 | 3));
     let log = project.read("nodes/db.log");
     let volumes: Vec<&str> =
         log.lines().filter_map(|line| line.split_once("/_data")?.0.rsplit('/').next()).collect();
@@ -358,7 +359,7 @@ fn system_file_with_compose_runs_on_a_copy_of_the_data() {
     fs::write(path("store.toml"), keys).unwrap();
     let mut run =
         project.assay("run --system-file store.toml -w lin-kv --faults none --time-limit 1s --out out");
-    assert!(matches!(run.status().unwrap().code(), Some(0 | 3)));
+    assert_matches!(run.status().unwrap().code(), Some(0 | 3));
     assert!(project.read("lin-kv/history.jsonl").contains("\"ok\""));
     let results = project.read("results.json");
     assert!(results.contains("a copy in place of") && results.contains("--env IMAGE="), "{results}");

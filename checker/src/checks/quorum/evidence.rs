@@ -38,7 +38,8 @@ impl<'a> Evidence<'a> {
     }
 
     pub(super) fn verdict(&self, context: Context<'_>, level: &QuorumLevel) -> Verdict {
-        let has_several = context.history.operations().windows(2).any(|pair| are_apart(&pair[0], &pair[1]));
+        let has_several =
+            context.history.operations().array_windows().any(|[one, next]| are_apart(one, next));
         if !self.has_late_read {
             not_observed("a read that began after a write of its key had been acknowledged")
         } else if let Some(read) = self.empty_read {

@@ -120,8 +120,7 @@ impl Search<'_> {
         let mut reads: Vec<usize> = window.reads.iter().map(|read| read.call).collect();
         let mut batches = vec![vec![problem.class(guide.order[rank].0)]];
         let mut steps = 0;
-        for pair in guide.order[rank..].windows(2).take(length - 1) {
-            let [(previous, _), (write, deadline)] = [pair[0], pair[1]];
+        for &[(previous, _), (write, deadline)] in guide.order[rank..].array_windows().take(length - 1) {
             while let Some(call) = later.next_if(|call| problem.invoked(*call) <= deadline) {
                 reads.extend(problem.is_read_only(problem.class(call)).then_some(call));
             }

@@ -44,7 +44,7 @@ impl Strings {
             }
         }
         let pieces: Vec<String> = pieces.into_iter().collect();
-        let ambiguous = pieces.windows(2).any(|pair| pair[1].starts_with(&pair[0]));
+        let ambiguous = pieces.array_windows().any(|[one, next]| next.starts_with(one));
         if ambiguous {
             return Strings::default();
         }

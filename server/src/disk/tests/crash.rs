@@ -2,6 +2,7 @@
 
 use super::super::{Birth, DataDir, Images, OpenError};
 use super::*;
+use std::assert_matches;
 
 fn birth() -> Birth {
     Birth { membership: meta(0, 0).membership, roster: Bytes::from_static(b"who is who") }
@@ -127,7 +128,7 @@ fn an_installed_image_that_is_gone_is_refused() {
     let images = Images::new(files.clone(), Path::new("/data/images"), OWNER);
     files.remove(&images.list().unwrap()[0].1).unwrap();
     let error = dir.open(OWNER, birth()).unwrap_err();
-    assert!(matches!(error, OpenError::Missing { .. }), "{error}");
+    assert_matches!(error, OpenError::Missing { .. });
     assert!(error.to_string().contains("entry 9 or later"), "{error}");
 }
 

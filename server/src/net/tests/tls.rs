@@ -5,6 +5,7 @@ use crate::metrics::Metrics;
 use crate::net::handshake::HandshakeError;
 use crate::net::stream::PeerStream;
 use crate::tls::{Accept, Own, PeerTls};
+use std::assert_matches;
 
 /// The TLS settings of a member with a self-signed certificate.
 fn certificate(dir: &tempfile::TempDir) -> Arc<PeerTls> {
@@ -140,5 +141,5 @@ fn caller_that_hangs_up_during_the_handshake_gets_no_stream() {
     let (listener, address) = bind();
     drop(TcpStream::connect(address).unwrap());
     let stream = PeerStream::encrypted(listener.accept().unwrap().0, certificate(&dir).accept());
-    assert!(matches!(stream, Err(HandshakeError::Io(_))), "{stream:?}");
+    assert_matches!(stream, Err(HandshakeError::Io(_)));
 }

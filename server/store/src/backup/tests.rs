@@ -20,6 +20,7 @@ use bytes::Bytes;
 use raft::types::{LogIndex, NodeId, Term};
 use rand::{Rng as _, RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
+use std::assert_matches;
 use std::io::Cursor;
 
 /// Applies requests that must succeed.
@@ -262,7 +263,7 @@ fn a_restore_can_leave_old_revisions_behind() {
     assert_eq!(state.kv().range(&get).expect("an answer").kvs[0].value, vec![47; 100]);
     for bump in [u64::MAX, 1 << 62] {
         let error = read(Revisions { bump, compact: true }).expect_err("no room is left");
-        assert!(matches!(error, BackupError::State(RestoreError::Damage(_))), "{error}");
+        assert_matches!(error, BackupError::State(RestoreError::Damage(_)));
     }
 }
 
@@ -385,8 +386,8 @@ fn member_directory_keeps_members_and_position() {
     assert_eq!(member.state.kv().hash(), state.kv().hash());
     write_log(&log, node.0, 5, (3, 101));
     let error = read_member(dir.path(), Revisions::default()).expect_err("the database lacks an entry");
-    assert!(matches!(error, MoveError::Behind { entries: 1, .. }), "{error}");
+    assert_matches!(error, MoveError::Behind { entries: 1, .. });
     write_log(&log, 8, 5, (3, 98));
     let error = read_member(dir.path(), Revisions::default()).expect_err("no member");
-    assert!(matches!(error, MoveError::NotAMember { node: 8, .. }), "{error}");
+    assert_matches!(error, MoveError::NotAMember { node: 8, .. });
 }

@@ -6,6 +6,7 @@ use checker::history::event::Header;
 use checker::history::recorder::Recorder;
 use checker::{History, Verdict};
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -195,8 +196,8 @@ fn recorded_history_shows_lost_writes() {
         drop(plan);
         let verdict = checker::check(&History::load(&path).unwrap(), &checker::Options::default()).verdict;
         match writes {
-            20 => assert!(matches!(verdict, Verdict::Anomaly(_)), "{verdict:?}"),
-            _ => assert!(matches!(verdict, Verdict::Valid), "{verdict:?}"),
+            20 => assert_matches!(verdict, Verdict::Anomaly(_)),
+            _ => assert_matches!(verdict, Verdict::Valid),
         }
     }
 }

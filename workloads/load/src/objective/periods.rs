@@ -203,7 +203,7 @@ fn only_successes_from_s(rows: &[Row], from_s: f64, to_s: f64) -> Option<f64> {
     let failed_s = rows.clone().rfind(|row| row.failed > 0).map_or(0.0, |row| row.t_s + row.length_s);
     let served = rows.filter(|row| row.ok > 0 && row.t_s + row.length_s > failed_s);
     let served_s: Vec<f64> = served.map(|row| row.t_s + row.length_s).collect();
-    let pause_s = served_s.windows(2).map(|pair| pair[1] - pair[0]).fold(1.0, f64::max);
+    let pause_s = served_s.array_windows().map(|[one, next]| next - one).fold(1.0, f64::max);
     let goes_on = to_s - failed_s >= 1.0 && to_s - served_s.last()? <= pause_s;
     goes_on.then(|| to_s.min(served_s[0] + 1.0))
 }

@@ -109,7 +109,7 @@ fn changes_of(figure: Figure, points: &[&[Run]], rules: &Rules) -> Vec<Change> {
     let mut values: Vec<f64> = points.iter().map(|runs| figure.value(runs)).collect();
     let logs: Vec<f64> = values.iter().map(|value| figure.log(*value)).collect();
     // The few real steps hardly move the median of all steps. It is worth half as many degrees of freedom as their mean square.
-    let between = median(logs.windows(2).map(|pair| (pair[1] - pair[0]).abs())) / MEDIAN_DISTANCE;
+    let between = median(logs.array_windows().map(|[one, next]| (next - one).abs())) / MEDIAN_DISTANCE;
     let assumed = median(points.iter().copied().flatten().map(|run| figure.error(run))).max(NOISE_ASSUMED);
     let observed_degrees = points.len() / 2;
     let degrees = ASSUMED_DEGREES + observed_degrees;

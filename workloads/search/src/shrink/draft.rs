@@ -215,6 +215,7 @@ mod tests {
     use super::*;
     use run::failure::Failure;
     use run::setup::resolve;
+    use std::assert_matches;
 
     #[test]
     fn file_names_the_settings_that_it_cannot_hold() {
@@ -231,7 +232,7 @@ mod tests {
             [("--disk-model posix", "--env READ_KEYS"), ("--env READ_KEYS=x", "--disk-model")]
         {
             let failure = resolve(flags).unwrap_err();
-            assert!(matches!(&failure, Failure::Unknown(why) if why.contains(missing)), "{failure}");
+            assert_matches!(&failure, Failure::Unknown(why) if why.contains(missing));
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::proto::internal::command::Request;
 use crate::state_machine::{Restore, RestoreError, StateMachine};
 use proptest::collection::vec;
 use proptest::prelude::*;
+use std::assert_matches;
 
 fn restore(chunks: &[Vec<u8>]) -> Result<StateMachine, RestoreError> {
     chunks.iter().try_fold(Restore::new(), |restore, chunk| restore.push(chunk))?.finish()
@@ -132,7 +133,7 @@ fn malformed_image_chunk_is_refused() {
         assert!(!error.to_string().is_empty());
     }
     let empty = Restore::new().push(&[]).map(|_| ());
-    assert!(matches!(empty, Err(RestoreError::Malformed(_))), "{empty:?}");
+    assert_matches!(empty, Err(RestoreError::Malformed(_)));
 }
 
 /// A version in the records of an image.

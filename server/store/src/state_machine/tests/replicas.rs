@@ -13,6 +13,7 @@ use crate::state_machine::{Response, StateMachine};
 use proptest::prelude::*;
 use prost::Message as _;
 use raft::types::{LogIndex, NodeId};
+use std::assert_matches;
 
 #[test]
 fn every_command_has_its_answer() {
@@ -46,7 +47,7 @@ fn every_command_has_its_answer() {
         assert_eq!(answer, want, "{request:?}");
     }
     let compacted = apply(&mut state, &compaction(3)).expect("a readable revision");
-    assert!(matches!(compacted, Response::Compaction(_)), "{compacted:?}");
+    assert_matches!(compacted, Response::Compaction(_));
     assert_eq!(apply(&mut state, &compaction(3)), Err(ApiError::Compacted));
     assert_eq!(apply(&mut state, &compaction(9)), Err(ApiError::FutureRevision));
     let add = MemberAdd { member_id: 5, peer_urls: vec!["http://n5:1".into()], is_learner: false };
