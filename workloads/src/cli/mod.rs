@@ -81,7 +81,7 @@ enum Command {
     Init(init::InitArgs),
     /// Print the commands that install what a store needs.
     Requirements(requirements::RequirementsArgs),
-    /// Measure latency and throughput of a cluster or a running store.
+    /// Measure latency and throughput of a store or an HTTP service, or compare two.
     Bench(Box<BenchArgs>),
     /// Compare two benchmarks, or follow more of them over time.
     Compare(compare::CompareArgs),

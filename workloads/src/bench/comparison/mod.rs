@@ -85,26 +85,30 @@ impl Figures {
             || self.errors.iter().any(ErrorComparison::has_risen)
     }
 
-    /// The name and the size of each figure that is chosen by its result, and by whether it must be decided.
-    fn named(&self, gate: &Gate, is_chosen: impl Fn(Verdict, bool) -> bool) -> Vec<(String, f64)> {
+    /// Each figure that is chosen by its result, and by whether it must be decided.
+    fn named(&self, is_chosen: impl Fn(Verdict, bool) -> bool) -> Vec<Named> {
         let timings = self.timings().filter(|one| is_chosen(one.verdict, one.is_required));
         let errors = self.errors.iter().filter(|one| is_chosen(one.verdict, true));
-        let errors = errors.map(|one| (format!("errors of {}", one.operation), gate.rules.sizes.usual()));
-        timings.map(|one| (one.to_string(), one.size)).chain(errors).collect()
+        let errors = errors.map(|one| (format!("errors of {}", one.operation), None));
+        timings.map(|one| (one.to_string(), Some(one.size))).chain(errors).collect()
     }
 
-    fn regressions(&self, gate: &Gate) -> Vec<(String, f64)> {
-        self.named(gate, |verdict, _| verdict == Verdict::Worse)
+    fn regressions(&self) -> Vec<Named> {
+        self.named(|verdict, _| verdict == Verdict::Worse)
     }
 }
 
-/// Such as `5 % in p50, p97 and of 25 % in p99`.
-fn sizes_in(figures: &[(String, f64)]) -> String {
-    let group = |same: &[(String, f64)]| {
+/// The name of a figure and its size. Errors have no size, since they change by percentage points.
+type Named = (String, Option<f64>);
+
+/// Such as `of 5 % in p50, p97 and of 25 % in p99 and in errors of get`. `of` comes before each size.
+fn sizes_in(of: &str, figures: &[Named]) -> String {
+    let group = |same: &[Named]| {
         let names: Vec<&str> = same.iter().map(|(name, _)| name.as_str()).collect();
-        format!("{} % in {}", (same[0].1 * 1e4).round() / 100.0, inert_line(&names.join(", ")))
+        let size = same[0].1.map(|size| format!("{of} {} % ", (size * 1e4).round() / 100.0));
+        format!("{}in {}", size.unwrap_or_default(), inert_line(&names.join(", ")))
     };
-    figures.chunk_by(|one, other| one.1 == other.1).map(group).collect::<Vec<_>>().join(" and of ")
+    figures.chunk_by(|one, other| one.1 == other.1).map(group).collect::<Vec<_>>().join(" and ")
 }
 
 /// Why a figure is undecided, and what would decide it. `elapsed` is the time of its measurement, if more of it can follow.
@@ -201,7 +205,7 @@ impl Compared {
         }
         let sound = sides.map(|side| side.runs_where(|at| side.entries[at].can_show_regression()));
         let regressions = confirmed(&figures, sides, &sound, design, gate);
-        Compared::new(sides, figures, &regressions, gate, obstacle, None)
+        Compared::new(sides, figures, &regressions, obstacle, None)
     }
 
     /// For runs of which those with the same index form a pair.
@@ -243,7 +247,7 @@ impl Compared {
         let calm = Calm::of([&runs[0], &runs[1]]);
         let [others, disturbed] =
             [calm.others_share, calm.disturbed_share()].map(|share| (share * 100.0).round());
-        let mut compared = Compared::new(sides, figures, &regressions, gate, None, Some(look.elapsed));
+        let mut compared = Compared::new(sides, figures, &regressions, None, Some(look.elapsed));
         if calm.is_crowded() {
             let note = format!(
                 "other programs never took less than {others} % of the machine, and their delays may hide a small regression"
@@ -268,15 +272,13 @@ impl Compared {
     fn new(
         [before, after]: [&System; 2],
         figures: Figures,
-        regressions: &[(String, f64)],
-        gate: &Gate,
+        regressions: &[Named],
         obstacle: Option<String>,
         elapsed: Option<Duration>,
     ) -> Compared {
         let entries = before.entries.iter().chain(&after.entries);
         let flaws: Vec<String> = entries.flat_map(Entry::problems).cloned().collect();
-        let in_doubt =
-            figures.named(gate, |verdict, is_required| is_required && verdict == Verdict::Undecided);
+        let in_doubt = figures.named(|verdict, is_required| is_required && verdict == Verdict::Undecided);
         let doubts =
             || figures.timings().filter(|one| one.is_required).filter_map(|one| Some((one, one.doubt?)));
         // After a run that is not valid, or without one of the figures, only a regression can change the verdict.
@@ -285,7 +287,7 @@ impl Compared {
             regressions.is_empty() && !in_doubt.is_empty() && (can_pass || figures.suggests_regression());
         let mut undecided = Vec::new();
         let (verdict, sentence) = if !regressions.is_empty() {
-            (Conclusion::Anomaly, format!("a regression of more than {}", sizes_in(regressions)))
+            (Conclusion::Anomaly, format!("a regression {}", sizes_in("of more than", regressions)))
         } else if !flaws.is_empty() {
             (Conclusion::Unknown, "not all runs are valid".to_owned())
         } else if !in_doubt.is_empty() {
@@ -302,13 +304,13 @@ impl Compared {
             let obstacle = obstacle.map(|why| format!("; {why}")).unwrap_or_default();
             (
                 Conclusion::Unknown,
-                format!("a regression of {} is not ruled out{obstacle}", sizes_in(&in_doubt)),
+                format!("a regression {} is not ruled out{obstacle}", sizes_in("of", &in_doubt)),
             )
         } else {
             let cleared = figures.timings().filter(|one| one.verdict != Verdict::Undecided);
             let cleared = cleared.filter(|one| one.is_required || one.operation.is_none());
-            let cleared: Vec<_> = cleared.map(|one| (one.to_string(), one.size)).collect();
-            (Conclusion::Valid, format!("no regression of {}, and none in errors", sizes_in(&cleared)))
+            let cleared: Vec<_> = cleared.map(|one| (one.to_string(), Some(one.size))).collect();
+            (Conclusion::Valid, format!("no regression {}, and none in errors", sizes_in("of", &cleared)))
         };
         let [before, after] = [before, after].map(|side| side.name.clone());
         Compared {
@@ -334,10 +336,10 @@ fn confirmed(
     sound: &[Vec<Run>; 2],
     design: Design,
     gate: &Gate,
-) -> Vec<(String, f64)> {
-    let mut regressions = figures.regressions(gate);
+) -> Vec<Named> {
+    let mut regressions = figures.regressions();
     if sides.iter().zip(sound).any(|(side, sound)| sound.len() < side.entries.len()) {
-        let of_sound = Figures::new(sound, design, gate).regressions(gate);
+        let of_sound = Figures::new(sound, design, gate).regressions();
         regressions.retain(|figure| of_sound.contains(figure));
     }
     regressions

@@ -45,7 +45,9 @@ impl Entry {
             .iter()
             .filter(|one| one.outcome != Outcome::Met)
             .min_by_key(|one| one.outcome != Outcome::Missed);
-        let miss = unmet.map(|one| format!("{}: {}", one.objective, one.sentence));
+        let commonest = figures.all.errors.iter().max_by_key(|(_, count)| **count);
+        let error = commonest.map(|(error, _)| format!("most errors are {error}; ")).unwrap_or_default();
+        let miss = unmet.map(|one| format!("{error}{}: {}", one.objective, one.sentence));
         let mut entry = Entry::new(dir, figures, miss.as_deref());
         let lag = lag.map(|why| describe_flaw(dir, why));
         entry.flaws.retain(|flaw| Some(flaw) != lag.as_ref());

@@ -116,6 +116,12 @@ fn system_that_fails_every_request_is_a_regression() {
 }
 
 #[test]
+fn regression_in_errors_names_no_size() {
+    let [before, after] = [0, 3].map(|failed| system(&[(&bench(10_000, 1, failed), 5)]));
+    assert_eq!(in_turns([&before, &after], &Gate::default()).sentence, "a regression in errors of put");
+}
+
+#[test]
 fn system_with_more_errors_is_never_better() {
     let before = system(&[(&bench(10_000, 1, 0), 5)]);
     for (failed, is_better) in [(0, true), (3, false)] {
