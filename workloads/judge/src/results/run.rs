@@ -234,6 +234,9 @@ pub struct Anomaly {
     /// For a user's model, the rules that the history breaks.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub rules: BTreeSet<String>,
+    /// For a broken assertion or agreement of the store, its name.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub assertion: String,
     /// The guarantee and the observation that violates it, in one sentence.
     pub sentence: String,
     /// The witness (the operations that prove the anomaly) as text.

@@ -290,15 +290,15 @@ fn lost_per_fault(check: &Check, faults: &[FaultResult], causes: &BTreeSet<Strin
 
 impl Signature {
     fn of(check: &Check, anomaly: &Anomaly, faults: &[FaultResult]) -> Signature {
-        let Anomaly { kind, symptom, rules, sentence, text, span_s, activities, .. } = anomaly;
+        let Anomaly { kind, symptom, rules, assertion, text, span_s, activities, .. } = anomaly;
         let lost = is_loss(kind, *symptom).into();
         let mut own = Signature { anomaly: kind.clone(), symptom: *symptom, lost, ..Signature::default() };
         own.activities = activities.iter().cloned().collect();
         if own.is_crash() {
             own.logged = without_numbers(&evidence::stack::last_words(text));
             own.place = place_of_crash(text).unwrap_or_default();
-        } else if ["assertion", "disagreement"].contains(&&**kind) {
-            own.logged = without_numbers(sentence.split('`').nth(1).unwrap_or_default());
+        } else if !assertion.is_empty() {
+            own.logged = without_numbers(assertion);
         } else if METHODS.contains(&&*check.decided_by) {
             let affected = check.counts.get(AFFECTED).copied();
             own.rules = rules.iter().map(|rule| without_numbers(rule)).collect();

@@ -54,6 +54,7 @@ impl<'a> RunFolder<'a> {
             results.facts = results.notes.iter().filter_map(|note| upgrade::fact_of_note(note)).collect();
         }
         upgrade::add_facts_of_gaps(&mut results);
+        upgrade::name_assertions(&mut results.checks);
         Ok(results)
     }
 
@@ -65,12 +66,13 @@ impl<'a> RunFolder<'a> {
         }
         let invalid =
             |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", path.display()));
-        let observed: Observations =
+        let mut observed: Observations =
             serde_json::from_str(&text_file::read(&path)?).map_err(|error| invalid(error.to_string()))?;
         if observed.v != judge::VERSION {
             let known = judge::VERSION;
             return Err(invalid(format!("version {} of the format, this program knows {known}", observed.v)));
         }
+        upgrade::name_assertions(&mut observed.checks);
         Ok(Some(observed))
     }
 

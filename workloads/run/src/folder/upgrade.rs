@@ -2,7 +2,7 @@
 
 use crate::request::stores::WITH_ETCD_API;
 use checker::isolation::levels;
-use judge::{Fact, Results};
+use judge::{Check, Fact, Results};
 use report::shell::unquote;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -77,6 +77,15 @@ pub(super) fn add_facts_of_gaps(results: &mut Results) {
     }
 }
 
+/// Runs up to 0.2.0 have the name of an assertion only at the start of its sentence.
+pub(super) fn name_assertions(checks: &mut [Check]) {
+    for anomaly in checks.iter_mut().flat_map(|check| &mut check.anomalies) {
+        if anomaly.assertion.is_empty() && ["assertion", "disagreement"].contains(&&*anomaly.kind) {
+            anomaly.assertion = anomaly.sentence.split('`').nth(1).unwrap_or_default().to_owned();
+        }
+    }
+}
+
 fn gap_of_note(note: &str) -> Option<Fact> {
     if let Some(what) = note.strip_prefix("not tested: ") {
         return Some(Fact::Untested { what: what.into() });
@@ -123,6 +132,21 @@ pub(super) fn fact_of_note(note: &str) -> Option<Fact> {
 mod tests {
     use super::*;
     use serde_json::{Value, json};
+
+    #[test]
+    fn old_assertion_gets_its_name_from_its_sentence() {
+        let anomalies = json!([
+            {"kind": "assertion", "sentence": "`one leader` is false on n1: `x`"},
+            {"kind": "disagreement", "sentence": "`log` has two values for key 7"},
+            {"kind": "assertion", "assertion": "a `b`", "sentence": "`a `b`` is false on n1"},
+            {"kind": "crash", "sentence": "`n1` ended"},
+        ]);
+        let mut checks =
+            [Check { anomalies: serde_json::from_value(anomalies).unwrap(), ..Check::default() }];
+        name_assertions(&mut checks);
+        let names: Vec<&str> = checks[0].anomalies.iter().map(|anomaly| &*anomaly.assertion).collect();
+        assert_eq!(names, ["one leader", "log", "a `b`", ""]);
+    }
 
     #[test]
     fn notes_keep_their_meaning() {

@@ -212,11 +212,9 @@ fn evidence(anomaly: &checker::Anomaly) -> Anomaly {
         rules: anomaly.witness.rules.clone(),
         sentence: anomaly.sentence.clone(),
         text,
-        drawing: None,
-        accepted: None,
-        activities: Vec::new(),
         operations: operations.iter().map(|operation| operation.id.0).collect(),
         span_s: span.map(|(from, to)| [seconds(from), seconds(to)]),
+        ..Anomaly::default()
     }
 }
 

@@ -194,7 +194,7 @@ fn broken(Assertion { message, location, details, .. }: &Assertion, verb: &str, 
         sentence += &format!(": {}", quote(&details));
         text += &format!(": {}", cut(&visible(&details), WITNESS_CHARS));
     }
-    Anomaly { kind: "assertion".into(), sentence, text, ..Anomaly::default() }
+    Anomaly { kind: "assertion".into(), assertion: quote(message), sentence, text, ..Anomaly::default() }
 }
 
 fn disagreement(name: &str, key: &str, first: &FirstValue<'_>, value: &str, place: Place<'_>) -> Anomaly {
@@ -206,6 +206,7 @@ fn disagreement(name: &str, key: &str, first: &FirstValue<'_>, value: &str, plac
             first.place.writer, place.writer
         ),
         text: format!("{}: {one}\n{place}: {other}", first.place),
+        assertion: name,
         ..Anomaly::default()
     }
 }
