@@ -4,9 +4,11 @@ use checker::sort::SharedSort;
 use sim::{Plan, run};
 use std::fmt;
 use std::str::FromStr;
+use strum::{EnumIter, IntoEnumIterator, IntoStaticStr};
 
 /// An option of a plan.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, EnumIter, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 enum Key {
     Seconds,
     Clients,
@@ -17,17 +19,8 @@ enum Key {
 }
 
 impl Key {
-    const ALL: [Key; 6] = [Key::Seconds, Key::Clients, Key::Rate, Key::Loss, Key::Twice, Key::Late];
-
     fn name(self) -> &'static str {
-        match self {
-            Key::Seconds => "seconds",
-            Key::Clients => "clients",
-            Key::Rate => "rate",
-            Key::Loss => "loss",
-            Key::Twice => "twice",
-            Key::Late => "late",
-        }
+        self.into()
     }
 
     /// The smallest useful value.
@@ -89,8 +82,11 @@ impl FromStr for Change {
 
     fn from_str(text: &str) -> Result<Change, Self::Err> {
         let (name, value) = text.split_once('=').ok_or_else(|| format!("`{text}`: write NAME=NUMBER"))?;
-        let key = Key::ALL.into_iter().find(|key| key.name() == name).ok_or_else(|| {
-            format!("a plan has no option `{name}`; there are {}", Key::ALL.map(Key::name).join(", "))
+        let key = Key::iter().find(|key| key.name() == name).ok_or_else(|| {
+            format!(
+                "a plan has no option `{name}`; there are {}",
+                Key::iter().map(Key::name).collect::<Vec<_>>().join(", ")
+            )
         })?;
         let value: u32 = value.parse().map_err(|_| format!("`{value}` is no number"))?;
         if !(key.least()..=key.most()).contains(&value) {
@@ -132,7 +128,7 @@ pub(crate) fn shrink(full: &Plan, less: Less, finder: &str) -> Less {
         |less: &Less| run(&less.of(full), false).failure.is_some_and(|failure| failure.finder() == finder);
     let mut best = less;
     let shorten = |best: &mut Less| {
-        for key in Key::ALL {
+        for key in Key::iter() {
             // The smallest value is tried first. Then the reduction is halved repeatedly.
             let mut value = key.least();
             while value < key.of(&best.of(full)) {

@@ -15,7 +15,8 @@ use super::{History, Observation};
 const APART_FROM: u64 = 100_000;
 
 /// An edge of a backup or a restore. Each restore follows a backup of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Mark {
     /// Recorded before the backup starts.
     BackupBegins,
@@ -28,25 +29,13 @@ pub enum Mark {
 }
 
 impl Mark {
-    const ALL: [Mark; 4] = [Mark::BackupBegins, Mark::BackupEnds, Mark::RestoreBegins, Mark::RestoreEnds];
-
-    /// The `f` of its observation.
-    fn name(self) -> &'static str {
-        match self {
-            Mark::BackupBegins => "backup-begins",
-            Mark::BackupEnds => "backup-ends",
-            Mark::RestoreBegins => "restore-begins",
-            Mark::RestoreEnds => "restore-ends",
-        }
-    }
-
     /// Returns the event for the history. `node` takes the backup.
     pub fn event(self, node: &str) -> What {
-        What::Observe { node: node.to_owned(), f: self.name().to_owned(), value: Value::Null }
+        What::Observe { node: node.to_owned(), f: self.to_string(), value: Value::Null }
     }
 
     fn of(seen: &Observation) -> Option<Mark> {
-        Mark::ALL.into_iter().find(|mark| mark.name() == seen.f)
+        seen.f.parse().ok()
     }
 }
 

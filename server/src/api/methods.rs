@@ -8,7 +8,7 @@ use std::time::Instant;
 use tonic::Code;
 
 /// The gRPC services.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
 pub(crate) enum Service {
     /// Keys and values.
     Kv,
@@ -31,19 +31,6 @@ pub(crate) enum Service {
 }
 
 impl Service {
-    /// All services.
-    pub(crate) const ALL: [Service; 9] = [
-        Service::Kv,
-        Service::Watch,
-        Service::Lease,
-        Service::Lock,
-        Service::Election,
-        Service::Cluster,
-        Service::Maintenance,
-        Service::Auth,
-        Service::Health,
-    ];
-
     /// The full name, including the package.
     pub(crate) fn name(self) -> &'static str {
         match self {

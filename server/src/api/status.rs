@@ -3,6 +3,7 @@
 use super::methods::Service;
 use crate::error::ApiError;
 use http::{HeaderValue, StatusCode};
+use strum::VariantArray;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
 
@@ -51,7 +52,7 @@ pub(super) fn compressed(encoding: &HeaderValue) -> Status {
 /// The error for an unknown service or method.
 pub(super) fn unknown(path: &str) -> Status {
     match path.strip_prefix('/').and_then(|path| path.rsplit_once('/')) {
-        Some((service, method)) if Service::ALL.iter().any(|known| known.name() == service) => {
+        Some((service, method)) if Service::VARIANTS.iter().any(|known| known.name() == service) => {
             Status::unimplemented(format!("unknown method {method} for service {service}"))
         }
         Some((service, _)) => Status::unimplemented(format!("unknown service {service}")),

@@ -1,6 +1,7 @@
 //! Finds cycles of imports between the source files of a crate.
 //!
 //! A name is used from the file that defines it, even if a re-export was imported. Code for tests does not count.
+//! It reads tokens and no syntax tree, since `syn` leaves the arguments of macros unparsed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

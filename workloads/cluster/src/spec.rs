@@ -7,6 +7,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
+use strum::VariantArray;
 
 /// Index of a node in its cluster, from 0. The node's name counts from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -25,8 +26,9 @@ impl fmt::Display for NodeIndex {
     }
 }
 
-/// How the nodes run, and how their traffic is carried.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// How the nodes run, and how their traffic is carried. The order is that of preference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Kind {
     /// A network namespace for every node, with iptables between them.
     Netns,
@@ -36,27 +38,13 @@ pub enum Kind {
     Compose,
 }
 
-impl Kind {
-    /// Every kind, in order of preference.
-    pub const ALL: [Kind; 3] = [Kind::Netns, Kind::Local, Kind::Compose];
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Kind::Netns => "netns",
-            Kind::Local => "local",
-            Kind::Compose => "compose",
-        })
-    }
-}
-
 impl FromStr for Kind {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Kind, String> {
-        Kind::ALL
-            .into_iter()
+        Kind::VARIANTS
+            .iter()
+            .copied()
             .find(|kind| kind.to_string() == name)
             .ok_or_else(|| format!("unknown cluster {name:?}; known are netns, local and compose"))
     }
@@ -115,7 +103,7 @@ impl Default for Tuning {
 /// The configuration of a cluster.
 #[derive(Clone, Debug)]
 pub struct Spec {
-    /// How the nodes run, and how their traffic is carried.
+    /// How the nodes run, and how their traffic is carried. The order is that of preference.
     pub kind: Kind,
     /// The system under test.
     pub system: System,

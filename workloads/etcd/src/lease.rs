@@ -27,6 +27,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
+use strum::VariantArray;
 use tokio::sync::watch as watch_channel;
 
 const TTL_S: std::ops::RangeInclusive<i64> = 2..=4;
@@ -131,7 +132,7 @@ impl LeaseGenerator {
         let mut rewrites: Vec<Rewrite> = (0..count)
             .map(|_| {
                 if self.rng.random_ratio(1, 2) {
-                    *Rewrite::ALL.choose(&mut self.rng).expect("there are some")
+                    *Rewrite::VARIANTS.choose(&mut self.rng).expect("there are some")
                 } else {
                     Rewrite::Untouched
                 }

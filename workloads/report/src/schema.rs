@@ -43,7 +43,9 @@ mod tests {
         let fault = FaultResult { value, end_s: Some(1.0), impact: Some(impact), ..FaultResult::default() };
         Results {
             v: VERSION,
-            doubts: DoubtKind::ALL.map(|kind| Doubt::new(kind, "why")).into(),
+            doubts: <DoubtKind as strum::IntoEnumIterator>::iter()
+                .map(|kind| Doubt::new(kind, "why"))
+                .collect(),
             workloads: vec![workload],
             checks: vec![check],
             availability: Availability { due: 2, served: 1 },

@@ -8,8 +8,9 @@ pub(crate) const TRIES: u32 = 3;
 /// A finding is forgotten once it has passed its replays in this number of searches in a row.
 pub(crate) const SEARCHES: u32 = 5;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub(crate) enum State {
     /// No earlier search of this store has found it.
     #[default]
@@ -45,14 +46,7 @@ pub(crate) struct Earlier {
 
 impl State {
     pub(crate) fn word(self) -> &'static str {
-        match self {
-            State::New => "new",
-            State::Ongoing => "ongoing",
-            State::Gone => "gone",
-            State::Dormant => "dormant",
-            State::Unchecked => "unchecked",
-            State::Closed => "closed",
-        }
+        self.into()
     }
 }
 

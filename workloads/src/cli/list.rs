@@ -12,6 +12,7 @@ use run::setup::StoreKind;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use strum::VariantArray;
 
 const FAMILIES: &str = "
   In --faults, the name of a family stands for its faults. But except for etcd and Assay's server,
@@ -238,7 +239,7 @@ fn profiles() -> Vec<Item> {
 }
 
 fn clusters() -> Vec<Item> {
-    Kind::ALL
+    Kind::VARIANTS
         .iter()
         .map(|kind| {
             let about: String = match kind {

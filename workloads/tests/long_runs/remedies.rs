@@ -3,6 +3,7 @@
 use crate::support::folder::Folder;
 use crate::support::program::without_python;
 use judge::DoubtKind;
+use strum::IntoEnumIterator;
 
 /// A register on one node. `$TROUBLE` names its flaw.
 const NODE: &str = r#"#!/usr/bin/env python3
@@ -104,8 +105,7 @@ fn advice_of_each_kind_of_unknown_leads_to_a_verdict() {
     };
     // The runs mostly wait.
     std::thread::scope(|scope| {
-        for (kind, situation) in DoubtKind::ALL.into_iter().filter_map(|kind| Some((kind, situation(kind)?)))
-        {
+        for (kind, situation) in DoubtKind::iter().filter_map(|kind| Some((kind, situation(kind)?))) {
             scope.spawn(move || follow(kind, situation));
         }
     });

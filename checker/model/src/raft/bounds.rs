@@ -3,6 +3,7 @@
 use raft::{Membership, NodeId};
 use std::fmt;
 use std::str::FromStr;
+use strum::{IntoStaticStr, VariantArray};
 
 /// The bounds of a model. All counts apply to the whole run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +53,8 @@ pub struct Bounds {
 }
 
 /// Named configurations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Named {
     /// Exhausted in well under a minute on two cores; intended for every change.
     Smoke,
@@ -75,30 +77,9 @@ pub enum Named {
 }
 
 impl Named {
-    /// All named configurations.
-    pub const ALL: [Named; 8] = [
-        Named::Smoke,
-        Named::Standard,
-        Named::Deep,
-        Named::Churn,
-        Named::Members,
-        Named::Growing,
-        Named::Five,
-        Named::Exchange,
-    ];
-
     /// Returns the name.
     pub fn name(self) -> &'static str {
-        match self {
-            Named::Smoke => "smoke",
-            Named::Standard => "standard",
-            Named::Deep => "deep",
-            Named::Churn => "churn",
-            Named::Members => "members",
-            Named::Growing => "growing",
-            Named::Five => "five",
-            Named::Exchange => "exchange",
-        }
+        self.into()
     }
 
     /// Returns the bounds of this configuration.
@@ -172,8 +153,8 @@ impl FromStr for Named {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Named, String> {
-        let found = Named::ALL.into_iter().find(|named| named.name() == text);
-        let names = Named::ALL.map(Named::name).join(", ");
+        let found = Named::VARIANTS.iter().copied().find(|named| named.name() == text);
+        let names = Named::VARIANTS.iter().map(|named| named.name()).collect::<Vec<_>>().join(", ");
         found.ok_or_else(|| format!("there is no configuration `{text}`; there are {names}"))
     }
 }

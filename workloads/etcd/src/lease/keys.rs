@@ -21,7 +21,8 @@ const ATTACHED_EVERY: Duration = Duration::from_millis(200);
 const RENEWAL_TRIES: u32 = 20;
 
 /// How a key is written again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr, strum::VariantArray)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Rewrite {
     /// Not at all.
     Untouched,
@@ -40,27 +41,9 @@ pub enum Rewrite {
 }
 
 impl Rewrite {
-    pub(super) const ALL: [Rewrite; 7] = [
-        Rewrite::Untouched,
-        Rewrite::SameLease,
-        Rewrite::IgnoreLease,
-        Rewrite::IgnoreValue,
-        Rewrite::Recreated,
-        Rewrite::Detached,
-        Rewrite::Moved,
-    ];
-
     /// The name in the history.
     pub(super) fn name(self) -> &'static str {
-        match self {
-            Rewrite::Untouched => "untouched",
-            Rewrite::SameLease => "same-lease",
-            Rewrite::IgnoreLease => "ignore-lease",
-            Rewrite::IgnoreValue => "ignore-value",
-            Rewrite::Recreated => "recreated",
-            Rewrite::Detached => "detached",
-            Rewrite::Moved => "moved",
-        }
+        self.into()
     }
 
     /// The key's value after both writes.
@@ -215,10 +198,11 @@ fn put(key: String, value: &str, lease: i64) -> PutRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use strum::VariantArray;
 
     #[test]
     fn names_tell_which_keys_end_with_the_lease() {
-        let keys = Keys::new("lease/7/".into(), &Rewrite::ALL);
+        let keys = Keys::new("lease/7/".into(), Rewrite::VARIANTS);
         assert_eq!(keys.kept(), ["lease/7/kept5", "lease/7/kept6"]);
         assert!(!keys.kept().iter().any(|key| ends_with_lease(key)));
         assert!(keys.attached().len() == 5 && keys.attached().iter().all(|key| ends_with_lease(key)));

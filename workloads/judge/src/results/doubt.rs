@@ -2,7 +2,6 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 /// A reason that makes the verdict of a run at best `unknown`, even if all checks passed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -22,8 +21,24 @@ impl Doubt {
 
 /// The kinds of doubt. None of them is evidence against the store. They are reported apart from anomalies and from
 /// checks that could not decide.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::Display,
+    strum::IntoStaticStr,
+    strum::EnumIter,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum DoubtKind {
     /// The store was unavailable: the cluster did not start, or no member answered.
     NoStore,
@@ -50,52 +65,20 @@ pub enum DoubtKind {
 }
 
 impl DoubtKind {
-    /// Every kind.
-    pub const ALL: [DoubtKind; 11] = [
-        DoubtKind::NoStore,
-        DoubtKind::FaultWithoutEffect,
-        DoubtKind::FaultUnavailable,
-        DoubtKind::NotHealed,
-        DoubtKind::NotSettled,
-        DoubtKind::HardlyAnyWrite,
-        DoubtKind::HardlyServed,
-        DoubtKind::MalformedAnswers,
-        DoubtKind::Interrupted,
-        DoubtKind::StoreFull,
-        DoubtKind::HarnessError,
-    ];
-
     /// The name used in `results.json` and `junit.xml`.
     pub fn name(self) -> &'static str {
-        match self {
-            DoubtKind::NoStore => "no-store",
-            DoubtKind::FaultWithoutEffect => "fault-without-effect",
-            DoubtKind::FaultUnavailable => "fault-unavailable",
-            DoubtKind::NotHealed => "not-healed",
-            DoubtKind::NotSettled => "not-settled",
-            DoubtKind::HardlyAnyWrite => "hardly-any-write",
-            DoubtKind::HardlyServed => "hardly-served",
-            DoubtKind::MalformedAnswers => "malformed-answers",
-            DoubtKind::Interrupted => "interrupted",
-            DoubtKind::StoreFull => "store-full",
-            DoubtKind::HarnessError => "harness-error",
-        }
-    }
-}
-
-impl fmt::Display for DoubtKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
+        self.into()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use strum::IntoEnumIterator;
 
     #[test]
     fn a_kind_has_one_name_everywhere() {
-        for kind in DoubtKind::ALL {
+        for kind in DoubtKind::iter() {
             assert_eq!(serde_json::to_value(kind).unwrap(), kind.name());
         }
     }

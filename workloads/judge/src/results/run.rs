@@ -10,7 +10,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 /// Version of the format of `results.json`.
@@ -19,8 +18,22 @@ pub const VERSION: u32 = 1;
 const VIRTUAL: &str = "virtual time";
 
 /// The verdict of a run, a workload or a check. Several verdicts combine to the worst of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::Display,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Conclusion {
     /// Every guarantee that was checked held.
     #[default]
@@ -39,16 +52,6 @@ impl Conclusion {
             Conclusion::Anomaly => 1,
             Conclusion::Unknown => 3,
         }
-    }
-}
-
-impl fmt::Display for Conclusion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Conclusion::Valid => "valid",
-            Conclusion::Unknown => "unknown",
-            Conclusion::Anomaly => "anomaly",
-        })
     }
 }
 

@@ -8,7 +8,7 @@ use crate::point::{Event, Role};
 use cluster::faults::Fault;
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::EnumIter)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Episode {
     Write,
@@ -42,26 +42,6 @@ pub(super) fn opening() -> Act {
 }
 
 impl Episode {
-    pub(super) const ALL: [Episode; 17] = [
-        Episode::Write,
-        Episode::Read,
-        Episode::RelayedWrite,
-        Episode::ConditionalWrite,
-        Episode::ManyWrites,
-        Episode::Requests,
-        Episode::Race,
-        Episode::StrandedRequests,
-        Episode::Election,
-        Episode::Rivals,
-        Episode::Challenge,
-        Episode::Restart,
-        Episode::CatchUpByLog,
-        Episode::CatchUpBySnapshot,
-        Episode::Return,
-        Episode::EarlyReturn,
-        Episode::SecondReign,
-    ];
-
     pub(super) fn name(self) -> &'static str {
         match self {
             Episode::Write => "a write",

@@ -5,7 +5,7 @@ use super::episode::Episode;
 use crate::acts::Company::{All, Majority, Minority, OtherMajority, OtherMinority};
 use crate::acts::{Act, Late, Mishap, Side, Stage, Takeover, Victim, Work};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumIter)]
 pub(super) enum Exposure {
     /// Reads, with all links whole.
     Reads,
@@ -38,23 +38,6 @@ pub(super) enum Exposure {
 }
 
 impl Exposure {
-    pub(super) const ALL: [Exposure; 14] = [
-        Exposure::Reads,
-        Exposure::Witness,
-        Exposure::LeadsNext,
-        Exposure::RestartsAgain,
-        Exposure::Deposed,
-        Exposure::Woken,
-        Exposure::Overtaken,
-        Exposure::Overwritten,
-        Exposure::Compacted,
-        Exposure::Stranded,
-        Exposure::Reelected,
-        Exposure::Retried,
-        Exposure::StaleCandidate,
-        Exposure::CaughtUpCandidate,
-    ];
-
     pub(super) fn name(self) -> &'static str {
         match self {
             Exposure::Reads => "reads",

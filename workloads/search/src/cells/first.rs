@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use strum::IntoEnumIterator;
 
 #[derive(Deserialize)]
 struct Row {
@@ -45,9 +46,8 @@ impl Protocol {
         let names = rows
             .filter(|row| scope.holds(&row.only_if).expect("a test tries each"))
             .flat_map(|row| &row.then);
-        let named = |name: &String| {
-            Exposure::ALL.into_iter().find(|one| one.name() == name).expect("a test tries each")
-        };
+        let named =
+            |name: &String| Exposure::iter().find(|one| one.name() == name).expect("a test tries each");
         names.map(|name| self.next_best(named(name), stage)).collect()
     }
 
@@ -111,9 +111,9 @@ mod tests {
     #[test]
     fn rows_name_episodes_and_exposures_that_exist() {
         for (episode, rows) in &*ROWS {
-            assert!(Episode::ALL.iter().any(|one| one.name() == episode), "{episode}");
+            assert!(Episode::iter().any(|one| one.name() == episode), "{episode}");
             for exposure in rows.iter().flat_map(|row| &row.then) {
-                assert!(Exposure::ALL.iter().any(|one| one.name() == exposure), "{exposure}");
+                assert!(Exposure::iter().any(|one| one.name() == exposure), "{exposure}");
             }
         }
     }

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
+use strum::IntoEnumIterator;
 
 /// The events that a store has shown in each episode, in their order.
 pub(super) type Events = BTreeMap<Episode, Vec<Event>>;
@@ -63,7 +64,7 @@ impl Situation {
         let mut all = Vec::new();
         let of_write = events.get(&Episode::Write).map_or(&[][..], Vec::as_slice);
         let scope = Scope::of(stage);
-        for episode in Episode::ALL {
+        for episode in Episode::iter() {
             let mut add = |moment: &Moment, disturbance, exposures: Vec<Exposure>| {
                 let is_usual = |event: &Event| of_write.iter().any(|usual| usual.point == event.point);
                 let plain = Protocol {
@@ -90,7 +91,7 @@ impl Situation {
                     add(
                         &moment,
                         disturbance,
-                        Exposure::ALL.into_iter().filter(|one| one.fits(disturbance, stage)).collect(),
+                        Exposure::iter().filter(|one| one.fits(disturbance, stage)).collect(),
                     );
                 }
             }

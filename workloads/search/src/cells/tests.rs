@@ -17,6 +17,7 @@ use run::setup::rounds::{Choice, Space, Workload};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use strum::IntoEnumIterator;
 
 const TYPES: [&str; 9] = [
     "campaign\"",
@@ -83,7 +84,7 @@ impl Store {
     }
 
     fn with_events(mut self) -> Store {
-        for episode in Of::ALL.into_iter().filter(|episode| episode.watched_as() == Some(*episode)) {
+        for episode in Of::iter().filter(|episode| episode.watched_as() == Some(*episode)) {
             let calls = DiskCall::ALL.map(|call| Point::Disk { call, file: format!("{episode:?}.*") });
             let points = calls.into_iter().chain((!self.kind.shows_messages).then_some(Point::Send(None)));
             let is_electoral = episode == Of::Election;
