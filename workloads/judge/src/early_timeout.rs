@@ -4,7 +4,7 @@
 use checker::History;
 use checker::history::Outcome;
 
-pub(super) const LATE_EFFECTS: &str = "late effects of requests: the adapter gives up long before the faults end; raise the timeout of its client above their length";
+pub(super) const LATE_EFFECTS: &str = "late effects of requests: the client gives up long before the faults end; if you have an adapter, raise its timeout above their length";
 /// A faster error is a refusal or a broken connection, and no timeout.
 const TIMEOUT_MIN_NS: u64 = 100_000_000;
 /// The client of the harness ends a request with these errors, and the adapter may still wait.
