@@ -181,6 +181,8 @@ impl Machine {
             threads = threads.saturating_sub(processes.runnable_elsewhere(&self.cores));
         }
         self.add_runnable(threads, elapsed);
+        let Usage { taken, idle, wait, .. } = self.usage;
+        tracing::debug!(runs, taken, idle, wait, self.crowd, demand = self.demand(), budget = self.budget());
     }
 
     /// A container does not inherit the cores of this process.
