@@ -175,7 +175,7 @@ impl Machine {
         };
         self.measured += elapsed;
         self.add_usage(latest, elapsed);
-        let mut threads = runnable_threads().unwrap_or(0);
+        let mut threads = if self.are_full(idle) { runnable_threads().unwrap_or(0) } else { 0 };
         let own = self.cores_of_runs();
         if own < self.all_cores && threads as f64 > own as f64 * CROWD_NOTICED {
             threads = threads.saturating_sub(processes.runnable_elsewhere(&self.cores));
@@ -183,6 +183,11 @@ impl Machine {
         self.add_runnable(threads, elapsed);
         let Usage { taken, idle, wait, .. } = self.usage;
         tracing::debug!(runs, taken, idle, wait, self.crowd, demand = self.demand(), budget = self.budget());
+    }
+
+    /// Cores with more idle time have no lasting queue, however many threads are runnable at one moment.
+    fn are_full(&self, idle: f64) -> bool {
+        idle < self.cores.worth * (1.0 - SERVERS_SHARE)
     }
 
     /// A container does not inherit the cores of this process.
@@ -253,6 +258,9 @@ impl Machine {
     /// so the time that the runs are seen to take falls as the machine gets busier.
     fn demand(&self) -> f64 {
         let Usage { taken, idle, .. } = self.usage;
+        if !self.are_full(idle) {
+            return taken;
+        }
         let of_others = 1.0 - (taken + idle) / self.cores.worth;
         let per_core = self.crowd * self.all_cores as f64 / self.cores_of_runs() as f64;
         taken * (1.0 + (per_core - 1.0).max(0.0) * (of_others / BUSY_SHARE).clamp(0.0, 1.0))
@@ -360,6 +368,14 @@ mod tests {
             machine.usage = Usage { runs: 5.0, taken, idle: 1.0 - taken, ..Usage::default() };
             assert_eq!(machine.has_cpu_time(5, GROWN_UP), has_time, "{taken}");
         }
+    }
+
+    #[test]
+    fn bursts_and_kernel_threads_starve_no_run_on_a_core_with_idle_time() {
+        let mut machine = Machine { all_cores: 1, crowd: CROWD_MAX, ..one_core() };
+        machine.add_start(LIGHT_START);
+        machine.usage = Usage { runs: 2.0, taken: 0.55, idle: 0.33, wait: 0.0 };
+        assert!(machine.has_cpu_time(2, GROWN_UP));
     }
 
     #[test]
