@@ -80,3 +80,12 @@ fn another_example_is_replaced_only_if_nothing_needs_it() {
     assert!(folder.read("store.toml").contains("model.py") && !folder.join("second.toml").exists());
     folder.run("init new/store.toml").exits(0);
 }
+
+#[test]
+fn skill_is_the_page_of_the_loop() {
+    let folder = Folder::new();
+    folder.run("init --skill skills").exits(0);
+    let skill = folder.read("skills/assay/SKILL.md");
+    assert!(skill.starts_with("---\nname: assay\n") && skill.contains("\n# Go deeper\n"), "{skill}");
+    assert!(!folder.join("store.toml").exists());
+}

@@ -1,6 +1,7 @@
 //! Short tests of the program and of the harness; `long_runs` has the others. They are one program, since each would be linked
 //! with the whole harness.
 
+mod activities;
 mod adapter_load;
 mod agent;
 mod backups;

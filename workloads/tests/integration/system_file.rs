@@ -12,7 +12,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-const ADAPTER: &str = r#"
+pub(crate) const ADAPTER: &str = r#"
 import json, os, sys
 for line in sys.stdin:
     message = json.loads(line)
