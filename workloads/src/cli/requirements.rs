@@ -59,5 +59,10 @@ fn install_commands(
     if missing.is_empty() {
         file.check_programs().map_err(|error| Failure::Usage(format!("{}: {error}", name.display())))?;
     }
-    Ok(missing.into_iter().map(|(_, command)| command).collect())
+    let mut commands: Vec<String> = missing.into_iter().map(|(_, command)| command).collect();
+    if let Some(upgraded) = file.upgraded() {
+        let further = upgraded.missing().into_iter().map(|(_, command)| command);
+        commands.extend(further.filter(|command| !commands.contains(command)).collect::<Vec<_>>());
+    }
+    Ok(commands)
 }

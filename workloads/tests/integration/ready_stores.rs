@@ -36,6 +36,10 @@ fn requirements_of_a_system_file_are_the_missing_ones() {
     fs::write(dir.path().join("store.toml"), file).unwrap();
     let printed = assay(dir.path(), "requirements --system-file store.toml --env RELEASE=2");
     assert_eq!(printed, (Some(0), "( get absent-2 ) </dev/null\n".to_owned()));
+    fs::write(dir.path().join("store.toml"), format!("{file}[upgrade.environment]\nRELEASE = '3'\n"))
+        .unwrap();
+    let (_, printed) = assay(dir.path(), "requirements --system-file store.toml");
+    assert_eq!(printed, "( get absent-1 ) </dev/null\n( get absent-3 ) </dev/null\n");
 }
 
 #[test]

@@ -20,7 +20,7 @@ impl SystemFile {
     }
 
     /// The same file in the new version; `None` if it has none.
-    pub(super) fn upgraded(&self) -> Option<SystemFile> {
+    pub fn upgraded(&self) -> Option<SystemFile> {
         let mut file = self.lack_of_upgrade().is_none().then(|| self.clone())?;
         file.environment.extend(self.upgraded_variables());
         file.upgrade = None;
