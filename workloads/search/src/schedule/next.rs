@@ -24,8 +24,11 @@ impl Schedule<'_> {
 
     /// The runs that come before the shares: breadth first, on as few starts as possible.
     fn opening(&mut self) -> Option<Order<Job>> {
-        let opens_with_cells = !self.space.shows_messages && self.setting.time_limit >= CELLS_FIRST_MIN;
-        if opens_with_cells
+        let is_long = self.setting.time_limit >= CELLS_FIRST_MIN;
+        let opens_with_cells = is_long && !self.space.shows_messages;
+        // The cells of a program wait only for the probe that chooses their clock.
+        let has_clock = self.unprobed.front() != Some(&Variant::VirtualTime) && !self.must_cells_wait();
+        if (opens_with_cells || is_long && has_clock)
             && self.cells.lacks_workload(self.space)
             && let Some(order) = self.round_of_cells(Topic::Core, false)
         {
