@@ -56,7 +56,11 @@ pub(super) fn give(command: &mut Command, words: &str, results: &Path) {
 fn apply(command: &mut Command, overlays: Vec<Overlay>) {
     let enter = move || {
         enter_namespaces()?;
-        overlays.iter().try_for_each(Overlay::mount)
+        let working = env::current_dir();
+        overlays.iter().try_for_each(Overlay::mount)?;
+        // Else relative paths would stay on the covered mount, and miss the disks that the run mounts. The user may lack the right.
+        let _ = working.and_then(env::set_current_dir);
+        Ok(())
     };
     // SAFETY: it makes system calls and allocates, which glibc and musl allow in a forked child.
     unsafe { command.pre_exec(enter) };
@@ -118,6 +122,18 @@ impl Overlay {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn relative_and_absolute_paths_lead_to_the_same_mount() {
+        let project = tempfile::tempdir_in("/tmp").unwrap();
+        let script = r#"exec 3< . 4< "$0"; grep -h mnt_id /proc/self/fdinfo/3 /proc/self/fdinfo/4"#;
+        let mut run = Command::new("sh");
+        run.args(["-c", script]).arg(project.path()).current_dir(&project);
+        give(&mut run, "", project.path());
+        let output = String::from_utf8(run.output().unwrap().stdout).unwrap();
+        let (relative, absolute) = output.trim_end().split_once('\n').unwrap();
+        assert_eq!(relative, absolute);
+    }
 
     #[test]
     fn only_named_folders_get_the_changes_of_a_run() {
