@@ -92,16 +92,21 @@ impl<'a> Director<'a> {
         };
         let before = played.images.len();
         let shots = async {
-            while let Some(call) = answered.run_until_cancelled(camera.next_call()).await {
-                let shot = camera.take(&call, album, |image| copy_history(recorder, image)).await?;
-                played.images.extend(shot.map(|shot| Image {
-                    folder: shot.folder,
-                    call: Some(shot.call),
-                    label: format!("{label}: {}", shot.label),
-                    roles: roles.clone(),
-                }));
+            let taken = async {
+                while let Some(call) = answered.run_until_cancelled(camera.next_call()).await {
+                    let shot = camera.take(&call, album, |image| copy_history(recorder, image)).await?;
+                    played.images.extend(shot.map(|shot| Image {
+                        folder: shot.folder,
+                        call: Some(shot.call),
+                        label: format!("{label}: {}", shot.label),
+                        roles: roles.clone(),
+                    }));
+                }
+                Ok(())
             }
-            camera.detach().await
+            .await;
+            // After a failure too, since the tracer would hold the server at its next call.
+            taken.and(camera.detach().await)
         };
         let (answers, shots) = tokio::join!(requests, shots);
         played.skipped.extend(album.left_out.clone());
