@@ -8,15 +8,13 @@ use std::time::Duration;
 use std::{fs, thread};
 
 /// `USER_HZ` is 100 on x86-64 and arm64.
-const TICK_MS: u64 = 10;
+pub(super) const TICK_MS: u64 = 10;
 
 struct Process {
     pid: u32,
     parent: u32,
     /// With the children for which it has waited.
     ticks: u64,
-    /// The core on which its first thread ran last.
-    core: Option<usize>,
 }
 
 /// All processes at one moment.
@@ -27,8 +25,7 @@ impl Processes {
         let read = |pid: u32| {
             let stat = proc::stat(pid)?;
             let ticks = (stat.utime + stat.stime).saturating_add_signed(stat.cutime + stat.cstime);
-            let core = stat.processor.and_then(|core| core.try_into().ok());
-            Some(Process { pid, parent: stat.ppid.cast_unsigned(), ticks, core })
+            Some(Process { pid, parent: stat.ppid.cast_unsigned(), ticks })
         };
         Processes(proc::pids().into_iter().filter_map(read).collect())
     }
@@ -42,20 +39,6 @@ impl Processes {
             family.extend(self.0.iter().filter(|process| process.parent == member.pid));
         }
         Duration::from_millis(ticks * TICK_MS)
-    }
-
-    /// The number of runnable threads on the cores that this process may not use. It reads a file for each thread that may be one.
-    pub(super) fn runnable_elsewhere(&self, own: &Cores) -> usize {
-        let is_elsewhere = |core: Option<usize>| core.is_some_and(|core| !own.numbers.contains(&core));
-        let busy = self.0.iter().filter(|process| process.ticks > 0 && is_elsewhere(process.core));
-        let threads = busy.flat_map(|Process { pid, .. }| {
-            proc::threads(pid)
-                .into_iter()
-                .filter_map(move |thread| proc::stat(format!("{pid}/task/{thread}")))
-        });
-        threads
-            .filter(|stat| stat.state == 'R' && is_elsewhere(stat.processor.map(|core| core as usize)))
-            .count()
     }
 }
 
@@ -133,19 +116,9 @@ mod tests {
     #[test]
     fn family_has_all_descendants_and_no_others() {
         let all = [(1, 0, 1000), (5, 1, 1), (6, 5, 20), (7, 6, 300), (8, 1, 4000)];
-        let processes =
-            Processes(all.map(|(pid, parent, ticks)| Process { pid, parent, ticks, core: None }).into());
+        let processes = Processes(all.map(|(pid, parent, ticks)| Process { pid, parent, ticks }).into());
         assert_eq!(processes.time_of_family(5), Duration::from_millis(3210));
         assert_eq!(processes.time_of_family(9), Duration::ZERO);
-    }
-
-    #[test]
-    fn running_thread_counts_only_on_the_core_of_others() {
-        let processes =
-            Processes(vec![Process { pid: std::process::id(), parent: 0, ticks: 1, core: Some(0) }]);
-        let with_cores = |numbers| processes.runnable_elsewhere(&Cores { numbers, worth: 1.0 });
-        assert!(with_cores(Vec::new()) > 0);
-        assert_eq!(with_cores((0..CpuSet::count()).collect()), 0);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Decides whether the machine has room for another run. Runs mostly wait, so a core carries several of them.
 
-use super::cpu::{Cores, Processes, Waits};
+use super::cpu::{Cores, Waits};
 use crate::machine_load::{self, runnable_threads};
 use harness::memory;
 use std::thread;
@@ -28,8 +28,6 @@ const CONTAINER_RUNS_MIN: f64 = 4.0;
 const CROWD_BESIDE_CONTAINERS: f64 = 2.0;
 /// The time of that measurement. The kernel counts in steps of 10 ms.
 const FIRST_LOOK: Duration = Duration::from_millis(200);
-/// Beyond this number of runnable threads for each own core, it is worth the time to find out on which cores they are.
-const CROWD_NOTICED: f64 = 1.0;
 /// Runnable threads for each core from which deadlines mean nothing, and the time constant of their average.
 const RUNNABLE_OVERLOAD: f64 = 10.0;
 const RUNNABLE_OVER: Duration = Duration::from_secs(10);
@@ -157,7 +155,7 @@ impl Machine {
     }
 
     /// Takes the CPU time that the runs have used since the last call, and their number.
-    pub(super) fn measure(&mut self, spent: Duration, runs: usize, processes: &Processes) {
+    pub(super) fn measure(&mut self, spent: Duration, runs: usize) {
         self.spent += spent;
         if !self.is_reading_due() {
             return;
@@ -175,17 +173,13 @@ impl Machine {
         };
         self.measured += elapsed;
         self.add_usage(latest, elapsed);
-        let mut threads = if self.are_full(idle) { runnable_threads().unwrap_or(0) } else { 0 };
-        let own = self.cores_of_runs();
-        if own < self.all_cores && threads as f64 > own as f64 * CROWD_NOTICED {
-            threads = threads.saturating_sub(processes.runnable_elsewhere(&self.cores));
-        }
+        let threads = if self.are_full(idle) { runnable_threads().unwrap_or(0) } else { 0 };
         self.add_runnable(threads, elapsed);
         let Usage { taken, idle, wait, .. } = self.usage;
         tracing::debug!(runs, taken, idle, wait, self.crowd, demand = self.demand(), budget = self.budget());
     }
 
-    /// Cores with more idle time have no lasting queue, however many threads are runnable at one moment.
+    /// Cores with more idle time have no lasting queue, however many threads are runnable at one moment, or on other cores.
     fn are_full(&self, idle: f64) -> bool {
         idle < self.cores.worth * (1.0 - SERVERS_SHARE)
     }
@@ -249,7 +243,7 @@ impl Machine {
             && self.crowd <= CROWD_BESIDE_CONTAINERS
             && (runs as f64) < self.cores.worth * CONTAINER_RUNS_MIN;
         (fits || are_few)
-            && (self.crowd <= CROWD_MAX || only_wait)
+            && (self.crowd <= CROWD_MAX || only_wait || !self.are_full(self.usage.idle))
             && youngest >= start_cost.div_f64(budget)
             && self.usage.wait <= WAIT_MAX.as_secs_f64()
     }
@@ -361,18 +355,18 @@ mod tests {
 
     #[test]
     fn crowded_machine_gets_a_further_run_only_beside_those_that_wait() {
-        for (taken, has_time) in [(0.1, true), (0.5, false)] {
+        for (taken, has_time) in [(0.03, true), (0.1, false)] {
             let mut machine = Machine { all_cores: 1, ..one_core() };
             machine.add_start(LIGHT_START);
             machine.add_runnable(6, RUNNABLE_OVER);
-            machine.usage = Usage { runs: 5.0, taken, idle: 1.0 - taken, ..Usage::default() };
+            machine.usage = Usage { runs: 5.0, taken, ..Usage::default() };
             assert_eq!(machine.has_cpu_time(5, GROWN_UP), has_time, "{taken}");
         }
     }
 
     #[test]
-    fn bursts_and_kernel_threads_starve_no_run_on_a_core_with_idle_time() {
-        let mut machine = Machine { all_cores: 1, crowd: CROWD_MAX, ..one_core() };
+    fn core_with_idle_time_has_room_whatever_runs_elsewhere() {
+        let mut machine = Machine { all_cores: 1, crowd: CROWD_MAX * 4.0, ..one_core() };
         machine.add_start(LIGHT_START);
         machine.usage = Usage { runs: 2.0, taken: 0.55, idle: 0.33, wait: 0.0 };
         assert!(machine.has_cpu_time(2, GROWN_UP));

@@ -210,8 +210,9 @@ impl<T> Pool<T> {
             return Err(cannot_begin("it was stopped while it waited for the other runs".to_owned()));
         }
         self.is_reserved = order.is_alone;
-        if self.machine.may_share_files() && self.project_files.is_none() {
-            self.project_files = ProjectFiles::of(&order.request, &order.out);
+        if self.project_files.is_none() {
+            self.project_files =
+                ProjectFiles::of(&order.request, &order.out).filter(|_| self.machine.may_share_files());
         }
         Child::start(
             Path::new(THIS_PROGRAM),
@@ -246,7 +247,7 @@ impl<T> Pool<T> {
         }
         let processes = Processes::read();
         let spent = self.running.iter_mut().map(|(child, _)| child.measure(&processes)).sum();
-        self.machine.measure(spent, self.running.len(), &processes);
+        self.machine.measure(spent, self.running.len());
         for at in risen {
             self.machine.add_start(self.running[at].0.cpu());
         }

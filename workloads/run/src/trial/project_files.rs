@@ -4,19 +4,26 @@
 //! The files that change until the first run ends are *suspects*. One that changes again later is shared. So a cache that is filled once,
 //! or a source that the user saves meanwhile, is not.
 
+use super::cpu::TICK_MS;
 use crate::out::RESULTS;
 use crate::request::Request;
 use cluster::linux::proc;
 use cluster::linux::process::open_files;
+use nix::time::ClockId;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process;
+use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// A walk ends after so many entries, which take some ms. It begins with the upper folders, where files with fixed names usually are.
 const ENTRIES_MAX: usize = 5000;
+
+/// The files that have changed between the start of this process and its first run, such as the one to which `tee` copies its output.
+/// In a pid namespace, this process cannot see the programs that have them open.
+static OF_OTHERS: OnceLock<BTreeMap<PathBuf, SystemTime>> = OnceLock::new();
 
 pub(super) struct ProjectFiles {
     folder: PathBuf,
@@ -36,7 +43,9 @@ impl ProjectFiles {
         let folder = system_file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
         let results =
             Path::new(".").join(out).ancestors().skip(1).find_map(|part| part.canonicalize().ok())?;
-        Some(ProjectFiles::new(folder.canonicalize().ok()?, results))
+        let files = ProjectFiles::new(folder.canonicalize().ok()?, results);
+        OF_OTHERS.get_or_init(|| files.changed_since(start_of_process().unwrap_or(files.begun)));
+        Some(files)
     }
 
     fn new(folder: PathBuf, results: PathBuf) -> ProjectFiles {
@@ -62,7 +71,8 @@ impl ProjectFiles {
         self.suspects.iter().find(|(_, last)| **last >= start).map(|(path, _)| path.as_path())
     }
 
-    fn find_suspects(&mut self) {
+    fn changed_since(&self, start: SystemTime) -> BTreeMap<PathBuf, SystemTime> {
+        let mut files = BTreeMap::new();
         let mut folders = VecDeque::from([self.folder.clone()]);
         let mut room = ENTRIES_MAX;
         while let Some(folder) = folders.pop_front() {
@@ -76,11 +86,18 @@ impl ProjectFiles {
                     if !is_hidden && entry.file_name() != RESULTS && !self.results.starts_with(&path) {
                         folders.push_back(path);
                     }
-                } else if changed(&file) >= self.begun && self.results != self.folder {
-                    self.suspects.insert(path, changed(&file));
+                } else if changed(&file) >= start && self.results != self.folder {
+                    files.insert(path, changed(&file));
                 }
             }
         }
+        files
+    }
+
+    fn find_suspects(&mut self) {
+        let mut changed = self.changed_since(self.begun);
+        changed.retain(|path, _| OF_OTHERS.get().is_none_or(|others| !others.contains_key(path)));
+        self.suspects.extend(changed);
         if !self.suspects.is_empty() {
             // Such as the file that takes the output of this command.
             let runs = proc::family(process::id(), |_| {});
@@ -92,6 +109,12 @@ impl ProjectFiles {
     }
 }
 
+fn start_of_process() -> Option<SystemTime> {
+    let after_boot = Duration::from_millis(proc::stat(process::id())?.starttime * TICK_MS);
+    let uptime = Duration::from(ClockId::CLOCK_BOOTTIME.now().ok()?);
+    SystemTime::now().checked_sub(uptime.checked_sub(after_boot)?)
+}
+
 /// Unlike the time of the last write, no program can set it, and a rename changes it too.
 fn changed(file: &Metadata) -> SystemTime {
     UNIX_EPOCH + Duration::new(file.ctime().max(0).cast_unsigned(), file.ctime_nsec() as u32)
@@ -101,6 +124,20 @@ fn changed(file: &Metadata) -> SystemTime {
 mod tests {
     use super::*;
     use std::os::unix::net::UnixListener;
+
+    #[test]
+    fn new_file_has_changed_since_the_start_of_this_process() {
+        let project = tempfile::tempdir().unwrap();
+        let files = ProjectFiles::new(project.path().to_owned(), project.path().join("out"));
+        let start = start_of_process().unwrap();
+        assert!(start <= SystemTime::now());
+        // The times of files are coarse.
+        let log = project.path().join("log");
+        while !files.changed_since(start).contains_key(&log) {
+            fs::write(&log, "line").unwrap();
+        }
+        assert_eq!(files.changed_since(SystemTime::now() + Duration::from_secs(1)), BTreeMap::new());
+    }
 
     #[test]
     fn file_is_shared_if_it_changes_in_the_first_run_and_later() {
