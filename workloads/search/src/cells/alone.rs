@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// `None` if the search has no rounds with the workload and the nodes of the file.
 fn setup_of(template: &Template, space: &Space) -> Option<Setup> {
     let (workload, members) = template.setup(space)?;
-    let turn = format!("the settings of {}", template.path().rsplit('/').next()?);
+    let turn = format!("the settings of {}", template.file_name());
     Some(Setup { settings: Settings::default(), turn, workload, members })
 }
 

@@ -33,6 +33,8 @@ pub(crate) struct CellMap {
     pub(super) has_seen_failover: Option<bool>,
     /// An estimate of the time limit for each workload and each family of faults once; `None` unless the time was too short for that.
     pub(crate) breadth_needs_s: Option<u64>,
+    /// The rows of the user's files.
+    pub(super) own_rows: BTreeSet<String>,
     /// By the row, and then by the column.
     areas: BTreeMap<String, BTreeMap<String, Area>>,
 }
@@ -105,6 +107,7 @@ impl CellMap {
             self.breadth_needs_s.min(other.breadth_needs_s)
         };
         self.searches = self.searches.max(other.searches);
+        self.own_rows.extend(other.own_rows);
         self.repeated = self.repeated.max(other.repeated);
         self.has_seen_failover = self.has_seen_failover.max(other.has_seen_failover);
         for (row, columns) in other.areas {
@@ -181,6 +184,14 @@ impl CellMap {
                 let arisen = area.played.iter().filter(|(_, tally)| tally.arose > 0);
                 arisen.map(move |(name, _)| [row, column, name].map(String::as_str))
             })
+        })
+    }
+
+    /// Each of the user's files, with the number of its situations that this search has reached, and the number of all.
+    pub(crate) fn of_own_files(&self) -> impl Iterator<Item = (&str, [usize; 2])> {
+        self.own_rows.iter().map(|row| {
+            let areas = self.areas.get(row).into_iter().flat_map(BTreeMap::values);
+            (row.as_str(), [areas.clone().map(Area::arisen).sum(), areas.map(|area| area.known).sum()])
         })
     }
 

@@ -325,6 +325,7 @@ impl Cells {
             }
             self.map.searches = self.ledger.searches;
         }
+        self.map.own_rows = self.own.iter().map(|template| template.file_name().to_owned()).collect();
         self.map.settle();
         std::mem::take(&mut self.map)
     }

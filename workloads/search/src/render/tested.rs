@@ -1,9 +1,10 @@
 //! What a search has done to the store, what is left, and how to go on.
 
-use super::{Row, list};
+use super::{Row, first_of, list};
 use crate::coverage::add;
 use crate::outcome::Outcome;
 use crate::required::Counts;
+use checker::render::visible;
 use judge::words::counted;
 use std::collections::BTreeSet;
 
@@ -33,12 +34,20 @@ impl Outcome {
         let mut rows = vec![
             ("workloads", workloads.collect::<Vec<_>>().join(", ")),
             ("faults", list(&families)),
-            ("during", during.into_iter().collect::<Vec<_>>().join(", ")),
+            ("during", first_of(&Vec::from_iter(during))),
             ("crashes", self.crashes()),
         ];
         let failovers = covered.leader_changes.max(self.cells.has_seen_failover().into());
         rows.extend((failovers > 0).then(|| ("failovers", format!("at least {failovers}"))));
         rows.extend(covered.versions.iter().map(|[old, new]| ("versions", format!("from {old} to {new}"))));
+        rows.extend(self.cells.of_own_files().map(|(file, [reached, all])| {
+            let share = if reached == 0 {
+                "no situation".to_owned()
+            } else {
+                format!("{reached} of {}", counted(all, "situation"))
+            };
+            ("your file", format!("{}: {share} reached", visible(file)))
+        }));
         rows.retain(|(_, text)| !text.is_empty());
         rows
     }
@@ -87,7 +96,8 @@ mod tests {
         outcome.coverage.rounds = 2;
         outcome.coverage.workloads.insert("lin-kv".into(), 2);
         let reached = json!({"tries": 1, "arose": 1});
-        let map = json!({"has_seen_failover": true, "areas": {
+        let map = json!({"has_seen_failover": true, "own_rows": ["mine.toml", "other.toml"], "areas": {
+            "mine.toml": {"fault": {"known": 2, "ever": 2, "played": {"mine": reached}}},
             "a write": {"crash": {"known": 10, "ever": 3, "played": {
                 "a write, a crash before `sync wal` of the leader, then reads": reached,
                 "a write, a crash after `sync wal` of the witness, then reads": reached,
@@ -105,7 +115,9 @@ mod tests {
             "during      a write\n",
             "crashes     at 2 kinds of call\n",
             "failovers   at least 1\n",
-            "remaining   7 of 11 situations",
+            "your file   mine.toml: 1 of 2 situations reached\n",
+            "your file   other.toml: no situation reached\n",
+            "remaining   7 of 13 situations",
             "retried     1 run without a verdict",
             "next        search again",
         ] {

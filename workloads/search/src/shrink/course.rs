@@ -213,8 +213,8 @@ impl<'a> Course<'a, '_> {
 
     fn with_luck(&mut self) -> Result<Reduced, Failure> {
         if self.left() < self.start_up() + TRY_MIN {
-            let start_up = duration::format(Duration::from_secs(self.start_up().as_secs()));
-            return Err(self.lack_of_time(&format!("no try fits beside a start of {start_up}")));
+            let needed = duration::format(Duration::from_secs((self.start_up() + TRY_MIN).as_secs()));
+            return Err(self.lack_of_time(&format!("a try needs at least {needed}, and less is left")));
         }
         // A real server mostly needs its load for the failure.
         let [without_load, with_load] = starts::of(self.run);

@@ -44,7 +44,7 @@ pub(crate) fn read(folder: &Path) -> Result<Vec<Template>, Failure> {
     };
     paths
         .iter()
-        .filter(|path| path.extension().is_some_and(|ending| ending == "toml"))
+        .filter(|path| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("toml")))
         .map(read_file)
         .collect()
 }
@@ -52,6 +52,10 @@ pub(crate) fn read(folder: &Path) -> Result<Vec<Template>, Failure> {
 impl Template {
     pub(crate) fn path(&self) -> &str {
         &self.path
+    }
+
+    pub(crate) fn file_name(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
     }
 
     pub(crate) fn repeat(&self) -> usize {
