@@ -44,7 +44,10 @@ pub(crate) async fn converge(clients: &Clients<Requests>, limit: Duration) -> io
     loop {
         let mut silent = Vec::new();
         let mut has_changed = false;
-        let all = join_all((0..settings.nodes.len()).map(|node| read(clients, node, &reads))).await;
+        let rehearsal = join_all((0..settings.nodes.len()).map(|node| read(clients, node, &reads)));
+        let Some(all) = settings.stop.run_until_cancelled(rehearsal).await else {
+            return note_if_cut_short(clients, &wait).map(|_| None);
+        };
         for (node, result) in all.into_iter().enumerate() {
             match result {
                 Ok(answers) if latest.get(&node) == Some(&answers) => {}
