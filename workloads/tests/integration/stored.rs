@@ -101,7 +101,7 @@ fn search_replays_the_finding_in_the_ledger_of_a_release() {
     fs::rename(dir.join("0.2.0/store"), dir.join("store")).unwrap();
     let search =
         "search --program ./lin_kv_stale.py --workload lin-kv --time-limit 20s --shrink-time 0s --seed 1";
-    dir.run(search).exits(1).prints("ongoing");
+    dir.run(search).exits(1).prints("an earlier finding is still there");
 }
 
 #[test]

@@ -34,7 +34,7 @@ impl Outcome {
         let mut rows = vec![
             ("workloads", workloads.collect::<Vec<_>>().join(", ")),
             ("faults", list(&families)),
-            ("during", first_of(&Vec::from_iter(during))),
+            ("during", first_of(&during.into_iter().collect::<Vec<_>>())),
             ("crashes", self.crashes()),
         ];
         let failovers = covered.leader_changes.max(self.cells.has_seen_failover().into());
