@@ -64,7 +64,6 @@ pub mod quorum_levels;
 pub mod render;
 pub mod revision;
 pub mod session;
-pub mod sort;
 pub mod spec;
 mod symptom;
 mod terminal;

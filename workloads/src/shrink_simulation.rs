@@ -1,6 +1,5 @@
 //! Reduces a failing plan, because a smaller one is easier to understand.
 
-use checker::sort::SharedSort;
 use sim::{Plan, run};
 use std::fmt;
 use std::str::FromStr;
@@ -148,7 +147,7 @@ pub(crate) fn shrink(full: &Plan, less: Less, finder: &str) -> Less {
         }
         let mut tried = best.clone();
         tried.without.push(number);
-        tried.without.shared_sort();
+        tried.without.sort();
         if fails(&tried) {
             best = tried;
         }

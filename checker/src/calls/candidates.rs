@@ -5,7 +5,6 @@ use super::pattern::fits;
 use super::record::{BEHIND_COMPACTION, Call, Caller, Turn};
 use super::reference::{Input, Prediction, State, alarm_after, withdrawal};
 use super::refusal::Refusal;
-use crate::sort::SharedSort;
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::VecDeque;
@@ -166,7 +165,7 @@ impl Candidates {
         }
         if after.is_empty() {
             let mut right: Vec<String> = right.iter().map(|prediction| describe(prediction, call)).collect();
-            right.shared_sort();
+            right.sort();
             right.dedup();
             let more = if right.len() > SHOWN_MAX { ", or ..." } else { "" };
             right.truncate(SHOWN_MAX);
@@ -194,7 +193,7 @@ impl Candidates {
             one.left.iter().zip(&other.left).all(|(one, other)| one >= other) && one.state == other.state
         };
         // Those with the most doubts left come first, because they cover the others.
-        open.shared_sort_by_key(|candidate| Reverse(candidate.left.iter().sum::<u32>()));
+        open.sort_by_key(|candidate| Reverse(candidate.left.iter().sum::<u32>()));
         let (mut open, mut all) = (VecDeque::from(open), Vec::<Candidate>::new());
         while let Some(candidate) = open.pop_front() {
             if all.iter().any(|known| covers(known, &candidate)) {

@@ -11,7 +11,6 @@ use crate::budget::Stop;
 use crate::decode::bank::{Bank, Read, Transfer};
 use crate::history::OpId;
 use crate::linearizability::Call;
-use crate::sort::SharedSort;
 
 /// Maximum number of open transfers whose selections are tried. With more, each balance is compared with its bounds, and
 /// only the final state gets a search.
@@ -101,7 +100,7 @@ impl<'a> Ledger<'a> {
                 .flatten()
                 .filter_map(|call| Some((position(call)?, &call.op)))
                 .collect();
-            transfers.shared_sort_by_key(|(at, _)| *at);
+            transfers.sort_by_key(|(at, _)| *at);
             let mut sums = vec![PrefixSums::default(); bank.accounts.len()];
             for (at, transfer) in transfers {
                 changes(transfer).for_each(|(account, amount)| sums[account].add(at, amount));
@@ -109,7 +108,7 @@ impl<'a> Ledger<'a> {
             sums
         };
         let mut ends: Vec<u64> = acknowledged.iter().filter_map(|transfer| transfer.returned).collect();
-        ends.shared_sort();
+        ends.sort();
         let begun = sums(|call| Some(call.invoked));
         let finished = sums(|call| call.returned);
         Ledger { bank, acknowledged, unanswered, ends, begun, finished }
@@ -285,7 +284,7 @@ impl<'a> Ledger<'a> {
             starts.push(less(change));
             false
         });
-        starts.shared_sort();
+        starts.sort();
         starts.dedup();
         starts
     }

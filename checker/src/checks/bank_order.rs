@@ -11,7 +11,6 @@ use super::linearizable;
 use super::sums::Range;
 use crate::decode::bank::Bank;
 use crate::linearizability::{Call, Decision, decide_part};
-use crate::sort::SharedSort;
 use crate::spec::bank::{Accounts, BankOp};
 use crate::verdict::Verdict;
 
@@ -67,6 +66,6 @@ fn calls(context: Context<'_>, bank: &Bank, allows_debt: bool) -> Vec<Call<BankO
             Some(Call { returned: Some(context.operation(call.id).ended()?.i), ..with(call, refusal) })
         }));
     }
-    calls.shared_sort_by_key(|call| call.invoked);
+    calls.sort_by_key(|call| call.invoked);
     calls
 }

@@ -4,7 +4,6 @@ use super::context::{Context, ResultBuilder, not_observed, wrong_value};
 use crate::calls::{Call, Candidates, Objection, Turn};
 use crate::history::Operation;
 use crate::history::lint::Problem;
-use crate::sort::SharedSort;
 use crate::verdict::{AnomalyKind, CheckResult, Progress, Verdict, Why};
 use std::collections::BTreeSet;
 
@@ -22,7 +21,7 @@ pub(super) fn check(context: Context<'_>) -> Result<Option<CheckResult>, Vec<Pro
         let own: Vec<Turn> = answer.parse().map_err(|error| wrong_value(operation, error))?;
         turns.extend(own.into_iter().map(|turn| (turn, operation)));
     }
-    turns.shared_sort_by_key(|(turn, _)| turn.number);
+    turns.sort_by_key(|(turn, _)| turn.number);
     let calls = || turns.iter().flat_map(|(turn, _)| &turn.calls);
     let answered = || calls().filter(|call| call.is_answered());
     builder.count("answers", answered().count());

@@ -18,7 +18,6 @@ use crate::history::codes::whole;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::linearizability::Call;
 use crate::render::who;
-use crate::sort::SharedSort;
 use crate::spec::counter::Addition;
 use crate::verdict::{AnomalyKind, CheckResult, Progress, Verdict};
 use crate::witness::aside;
@@ -206,7 +205,7 @@ fn reads(calls: &[Call<Addition>]) -> Vec<Read<'_>> {
         events.push((call.invoked, false, call));
         events.extend(call.returned.map(|returned| (returned, true, call)));
     }
-    events.shared_sort_by_key(|(at, returns, _)| (*at, *returns));
+    events.sort_by_key(|(at, returns, _)| (*at, *returns));
     let mut counters: BTreeMap<&Arc<str>, Counter<'_>> = BTreeMap::new();
     let mut reads = Vec::new();
     for (_, returns, call) in events {

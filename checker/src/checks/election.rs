@@ -11,7 +11,6 @@ use super::context::{Context, ResultBuilder, not_observed, unknown_function, wro
 use crate::answers::Leader;
 use crate::history::OpId;
 use crate::history::lint::Problem;
-use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 
 pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
@@ -137,7 +136,7 @@ fn judge(
     // After each return, the newest term that had been seen.
     let mut newest: Vec<(u64, (i64, OpId))> =
         seen.iter().map(|(id, seen)| (returned(*id), (seen.term, *id))).collect();
-    newest.shared_sort();
+    newest.sort();
     (1..newest.len()).for_each(|at| newest[at].1 = newest[at].1.max(newest[at - 1].1));
     let newest_before =
         |at: u64| newest[..newest.partition_point(|(returned, _)| *returned < at)].last().map(|last| last.1);

@@ -5,7 +5,6 @@ use super::linearizable::AnomalyNames;
 use super::queue::{asked, describe_takes};
 use crate::history::OpId;
 use crate::linearizability::{Call, Part};
-use crate::sort::SharedSort;
 use crate::spec::log::{Log, LogAction, LogOp};
 use crate::spec::members::{Members, MembersAction, MembersOp};
 use crate::verdict::{Anomaly, AnomalyKind as Kind};
@@ -80,7 +79,7 @@ fn wrong_offset(context: Context<'_>, part: &Part<LogOp>) -> Option<Anomaly> {
             LogAction::Read { .. } => None,
         })
         .collect();
-    appends.shared_sort_by_key(|(offset, call)| (*offset, call.invoked));
+    appends.sort_by_key(|(offset, call)| (*offset, call.invoked));
     let tells = |call: &Call<LogOp>| describe_takes(context, call.id);
     if let Some([(_, one), (_, other)]) = appends.windows(2).find(|pair| pair[0].0 == pair[1].0) {
         let sentence = format!("two elements at one offset: {} and {}", tells(one), tells(other));

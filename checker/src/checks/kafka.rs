@@ -12,7 +12,6 @@ use crate::gap::Gap;
 use crate::history::lint::Problem;
 use crate::history::{OpId, Operation};
 use crate::render::invocation;
-use crate::sort::SharedSort;
 use crate::verdict::{AnomalyKind, CheckResult, Verdict};
 use crate::witness::aside;
 
@@ -254,7 +253,7 @@ impl Log {
     /// Messages in polls that no operation had sent, or only failed ones.
     fn phantoms(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
         let mut polled: Vec<_> = self.polled().collect();
-        polled.shared_sort_by_key(|(poll, ..)| context.operation(poll.id).returned());
+        polled.sort_by_key(|(poll, ..)| context.operation(poll.id).returned());
         // Among equal messages, an acknowledgement tells which `send` an offset belongs to.
         let has_repeats = self.sent.values().any(|sends| sends.len() > 1);
         let told = self.acknowledged.iter().filter(|_| has_repeats);
@@ -358,7 +357,7 @@ impl Log {
     fn never_committed(&self, context: Context<'_>) -> Vec<NamedAnomaly> {
         let mut committed: Vec<_> =
             self.committed.iter().filter_map(|(id, offset)| Some((*id, (*offset)?))).collect();
-        committed.shared_sort_by_key(|(id, _)| context.operation(*id).returned());
+        committed.sort_by_key(|(id, _)| context.operation(*id).returned());
         let mut commits = self.commits.iter().peekable();
         let mut begun = BTreeMap::new();
         let mut found = Vec::new();

@@ -10,7 +10,6 @@ use crate::linearizability::{
 };
 use crate::options::Engine;
 use crate::render::answer;
-use crate::sort::SharedSort;
 use crate::spec::SequentialSpec;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Progress, Verdict, Why, Witness};
 use crate::witness::{Shrunk, earliest, shrink, visible_at, when, witness};
@@ -124,7 +123,7 @@ fn verdict<S: SequentialSpec>(
 /// Keeps the earliest anomalies.
 fn few(context: Context<'_>, mut verdict: Verdict) -> Verdict {
     if let Verdict::Anomaly(anomalies) = &mut verdict {
-        anomalies.shared_sort_by_key(visible_at);
+        anomalies.sort_by_key(visible_at);
         anomalies.truncate(if context.options.reports_each_key { usize::MAX } else { REPORTED_MAX });
     }
     verdict
@@ -190,7 +189,7 @@ fn explain<S: SequentialSpec>(
         return named;
     }
     let mut ids: Vec<OpId> = shrunk.calls.iter().map(|call| call.id).collect();
-    ids.shared_sort();
+    ids.sort();
     ids.dedup();
     let mut longest =
         longest_order(spec, if shrunk.calls.len() <= ORDER_CALLS { &shrunk.calls } else { &[] }, ORDER_STEPS);

@@ -9,7 +9,6 @@ use super::context::{Context, ResultBuilder};
 use crate::decode::served_by_one;
 use crate::history::{Operation, Outcome};
 use crate::render::moment;
-use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use std::collections::BTreeSet;
 
@@ -32,7 +31,7 @@ pub(super) fn check(context: Context<'_>) -> Option<CheckResult> {
     if healed.is_empty() {
         return None;
     }
-    healed.shared_sort();
+    healed.sort();
     let mut builder = ResultBuilder::new("liveness");
     builder.count("recoveries", healed.len());
     let operations: Vec<&Operation> =
@@ -42,7 +41,7 @@ pub(super) fn check(context: Context<'_>) -> Option<CheckResult> {
         .filter(|operation| is_answered(operation))
         .filter_map(|operation| Some(operation.ended()?.t))
         .collect();
-    answers.shared_sort();
+    answers.sort();
     // The history may end before the bound is over, for example if the run was interrupted. That proves nothing.
     let last = operations.iter().filter_map(|operation| Some(operation.ended()?.t)).max().unwrap_or(0);
     let mut slowest_ms = 0;

@@ -12,7 +12,6 @@ use crate::answers::LockHold;
 use crate::gap::Gap;
 use crate::history::lint::Problem;
 use crate::history::{OpId, Operation, Outcome};
-use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 
 struct Holds {
@@ -95,7 +94,7 @@ fn read(context: Context<'_>) -> Result<Holds, Vec<Problem>> {
 /// Returns pairs of operations that held a lock at the same time, with the overlap in ns.
 fn overlapping(held: &[(OpId, i64, LockHold)]) -> Vec<(OpId, OpId, u64)> {
     let mut by_time: Vec<&(OpId, i64, LockHold)> = held.iter().collect();
-    by_time.shared_sort_by_key(|(id, _, held)| (held.from_ns, *id));
+    by_time.sort_by_key(|(id, _, held)| (held.from_ns, *id));
     let mut overlaps = Vec::new();
     let mut latest: Option<(OpId, u64)> = None;
     for (id, _, held) in by_time {
@@ -129,7 +128,7 @@ impl LockReport<'_> {
     fn fences(&mut self, lock: &str, held: &[(OpId, i64, LockHold)]) {
         let mut by_fence: Vec<(i64, i64, OpId)> =
             held.iter().map(|(id, _, held)| (held.fence, held.wrote, *id)).collect();
-        by_fence.shared_sort();
+        by_fence.sort();
         for &[(fence, wrote, one), (next, _, other)] in by_fence.array_windows() {
             if fence == next {
                 let sentence = format!(
@@ -157,7 +156,7 @@ impl LockReport<'_> {
         let mut known: Vec<(u64, (i64, OpId))> = operations
             .filter_map(|operation| Some((operation.returned()?.i, (operation.rev()?, operation.id))))
             .collect();
-        known.shared_sort();
+        known.sort();
         (1..known.len()).for_each(|at| known[at].1 = known[at].1.max(known[at - 1].1));
         for (id, _, LockHold { fence, wrote, .. }) in holds.held.values().flatten() {
             let operation = self.context.operation(*id);
@@ -210,7 +209,7 @@ impl LockReport<'_> {
         let context = self.context;
         let mut reads: Vec<_> =
             reads.iter().map(|(id, found)| (context.operation(*id).rev(), found.len(), *id, found)).collect();
-        reads.shared_sort();
+        reads.sort();
         for &[(rev, _, one, before), (next, _, other, after)] in reads.array_windows() {
             if !after.starts_with(before) || rev.is_some() && rev == next && before != after {
                 let sentence = format!(

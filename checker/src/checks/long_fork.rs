@@ -11,7 +11,6 @@ use crate::decode::{repeats_steps, steps_of};
 use crate::history::lint::Problem;
 use crate::history::{OpId, Operation};
 use crate::render::who;
-use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::aside;
 
@@ -78,7 +77,7 @@ pub(super) fn check(context: Context<'_>) -> Result<CheckResult, Vec<Problem>> {
     let mut forks = Vec::new();
     for reads in groups.values_mut() {
         // In a chain, a read that saw more keys saw all keys of the others, so comparing neighbours is enough.
-        reads.shared_sort_by_key(|(id, seen)| (seen.values().filter(|written| **written).count(), *id));
+        reads.sort_by_key(|(id, seen)| (seen.values().filter(|written| **written).count(), *id));
         forks.extend(reads.array_windows().filter_map(|[one, next]| fork(one, next)));
     }
     let verdict = conclude(&forks, |(one, other, only_one, only_other)| {

@@ -15,7 +15,6 @@ use crate::decode::{self, Decoded};
 use crate::history::lint::Problem;
 use crate::history::{Fault, OpId, Outcome};
 use crate::linearizability::{Call, Part};
-use crate::sort::SharedSort;
 use crate::spec::queue::drains::{DrainOp, Drains};
 use crate::spec::queue::{Discipline, Queue, QueueAction, QueueOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict, Why};
@@ -242,8 +241,8 @@ impl ElementCalls {
     fn duplicate(&self, context: Context<'_>, value: i64) -> Option<NamedAnomaly> {
         let mut puts: Vec<_> = self.put.iter().map(|put| Some(put.invoked)).collect();
         let mut takes: Vec<_> = self.taken.iter().collect();
-        puts.shared_sort();
-        takes.shared_sort_by_key(|take| take.returned);
+        puts.sort();
+        takes.sort_by_key(|take| take.returned);
         let sources = (0..takes.len()).find(|&n| puts.get(n).is_none_or(|put| *put > takes[n].returned))?;
         let ids: Vec<OpId> = takes[..=sources].iter().map(|take| take.id).collect();
         let times = if sources == 1 { "once".to_owned() } else { format!("{sources} times") };
@@ -328,7 +327,7 @@ impl Elements {
         let last = shrunk.iter().find(|call| call.id == stuck)?;
         let QueueAction::Take(Some(_)) = last.op.action else { return None };
         let mut ids: Vec<OpId> = shrunk.iter().map(|call| call.id).collect();
-        ids.shared_sort();
+        ids.sort();
         ids.dedup();
         let puts = shrunk.iter().filter(|call| matches!(call.op.action, QueueAction::Put(_)));
         let puts: Vec<String> = puts.map(|put| asked(context, put.id)).collect();

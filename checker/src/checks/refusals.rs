@@ -4,7 +4,6 @@
 use super::context::{Context, REPORTED_MAX, ResultBuilder, call_of};
 use crate::decode::is_serializable;
 use crate::history::{OpId, Operation, Outcome};
-use crate::sort::SharedSort;
 use crate::spec::kv_types::Request;
 use crate::verdict::{AnomalyKind, CheckResult, Verdict};
 use crate::witness::circumstances;
@@ -27,7 +26,7 @@ struct Highest(Vec<(u64, i64)>);
 impl Highest {
     fn new(revisions: impl Iterator<Item = (u64, i64)>) -> Highest {
         let mut revisions: Vec<(u64, i64)> = revisions.collect();
-        revisions.shared_sort();
+        revisions.sort();
         let mut highest = 0;
         for (_, revision) in &mut revisions {
             highest = highest.max(*revision);

@@ -14,7 +14,6 @@ use crate::history::{OpId, Operation};
 use crate::linearizability::{Call, split};
 use crate::render::{invocation, moment, who};
 use crate::revision::{OrderViolation, Stamp, backwards};
-use crate::sort::SharedSort;
 use crate::spec::set::{Set, SetAction, SetOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{end, when};
@@ -119,7 +118,7 @@ fn one_set(
         wrong.extend(phantoms(read, &adds, &failed));
     }
     // Reads of equal size need no ordering by real time: either they are equal or they are forked.
-    reads.shared_sort_by_key(|read| (read.found.len(), read.call.invoked));
+    reads.sort_by_key(|read| (read.found.len(), read.call.invoked));
     wrong.extend(reads.array_windows().filter_map(|[one, next]| forked(one, next)));
     wrong.extend(out_of_order(calls, &reads, &adds));
 }
@@ -260,7 +259,7 @@ fn first_of_each<'a>(context: Context<'_>, wrong: &'a [SetAnomaly]) -> Vec<&'a S
         _ => false,
     };
     first.retain(|fork| !wrong.iter().any(|missing| explains(missing, fork)));
-    first.shared_sort_by_key(|wrong| visible_at(wrong));
+    first.sort_by_key(|wrong| visible_at(wrong));
     first
 }
 

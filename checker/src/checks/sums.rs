@@ -1,7 +1,5 @@
 //! The sums that a selection of some amounts can have.
 
-use crate::sort::SharedSort;
-
 /// The least and the greatest value.
 pub(super) type Range = (i128, i128);
 
@@ -20,7 +18,7 @@ impl Sums {
         let shifted: Vec<Range> =
             ranges.iter().map(|(least, most)| (least + amount, most + amount)).collect();
         ranges.extend(shifted);
-        ranges.shared_sort();
+        ranges.sort();
         ranges.dedup_by(|next, range| {
             let joins = next.0 - range.1 <= 1;
             if joins {

@@ -4,7 +4,6 @@ use super::context::Context;
 use super::linearizable::AnomalyNames;
 use super::queue::describe_takes;
 use crate::linearizability::{Call, Part};
-use crate::sort::SharedSort;
 use crate::spec::lock::{Lock, LockAction, LockOp};
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::Shrunk;
@@ -19,7 +18,7 @@ impl AnomalyNames<Lock> for Tokens {
         };
         let mut granted: Vec<&Call<LockOp>> =
             part.calls.iter().filter(|call| token(call).is_some()).collect();
-        granted.shared_sort_by_key(|call| (token(call), std::cmp::Reverse(call.invoked)));
+        granted.sort_by_key(|call| (token(call), std::cmp::Reverse(call.invoked)));
         let is_wrong = |pair: &&[&Call<LockOp>]| {
             token(pair[0]) == token(pair[1]) || pair[1].returned < Some(pair[0].invoked)
         };

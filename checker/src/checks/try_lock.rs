@@ -15,7 +15,6 @@ use crate::decode;
 use crate::decode::lock::is_refused;
 use crate::history::lint::Problem;
 use crate::history::{OpId, Operation};
-use crate::sort::SharedSort;
 use crate::spec::lock::Lock;
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult};
 use crate::witness::{aside, witness};
@@ -107,7 +106,7 @@ impl Holder<'_> {
 
 /// Finds two holders of which each had the lock before the other began to release it.
 fn two_holders(holders: &mut [Holder<'_>]) -> Option<Violation> {
-    holders.shared_sort_by_key(|holder| ended(holder.acquire));
+    holders.sort_by_key(|holder| ended(holder.acquire));
     let granted = || {
         holders
             .iter()
@@ -127,7 +126,7 @@ fn two_holders(holders: &mut [Holder<'_>]) -> Option<Violation> {
 
 fn refused_while_free(holders: &mut [Holder<'_>]) -> Option<Violation> {
     // Each refusal follows all holders that began before its end.
-    holders.shared_sort_by_key(|holder| {
+    holders.sort_by_key(|holder| {
         if holder.acquire.is_fail() { (ended(holder.acquire), 1) } else { (holder.acquire.invoked.i, 0) }
     });
     let mut longest: Option<&Holder<'_>> = None;

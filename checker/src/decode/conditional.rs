@@ -6,7 +6,6 @@ use super::objects::{key, op};
 use super::{Answered, Decoded, Refusal, decode, unknown, wrong};
 use crate::history::History;
 use crate::history::codes::whole;
-use crate::sort::SharedSort;
 use crate::spec::conditional::{Action, ConditionalOp, Expected};
 use crate::workloads::Spec;
 
@@ -76,6 +75,6 @@ pub(crate) fn conditional(history: &History) -> Decoded<ConditionalOp> {
     decoded
         .calls
         .extend(decoded.failed.extract_if(.., |call| Refusal::of(history.operation(call.id)).is_some()));
-    decoded.calls.shared_sort_by_key(|call| call.id);
+    decoded.calls.sort_by_key(|call| call.id);
     decoded
 }

@@ -41,7 +41,6 @@ use crate::history::event::OpError;
 use crate::history::lint::{Problem, ProblemKind};
 use crate::history::{History, Operation, Outcome};
 use crate::linearizability::Call;
-use crate::sort::SharedSort;
 
 /// The valid revisions of a store. Arithmetic on them cannot overflow.
 const REVISIONS: std::ops::Range<i64> = 1..1 << 60;
@@ -65,7 +64,7 @@ impl<Op> Decoded<Op> {
         let answered = self.calls.len();
         self.calls.extend(self.failed.extract_if(.., |call| history.operation(call.id).is_answered_read()));
         if self.calls.len() > answered {
-            self.calls.shared_sort_by_key(|call| call.id);
+            self.calls.sort_by_key(|call| call.id);
         }
     }
 }

@@ -11,7 +11,6 @@ use crate::history::codes::whole;
 use crate::history::lint::ProblemKind;
 use crate::history::{History, OpId, Operation, Outcome};
 use crate::linearizability::Call;
-use crate::sort::SharedSort;
 use crate::spec::log::{LogAction, LogOp};
 use crate::spec::members::{MembersAction, MembersOp};
 use crate::spec::multi_register::{MultiRegisterOp, MultiRegisterStep};
@@ -59,7 +58,7 @@ pub fn queue(history: &History) -> Decoded<QueueOp> {
     decoded.failed = failed;
     if !emptied.is_empty() {
         decoded.calls.extend(emptied);
-        decoded.calls.shared_sort_by_key(|call| call.invoked);
+        decoded.calls.sort_by_key(|call| call.invoked);
     }
     if !drained.is_empty() {
         decoded.calls = expand(decoded.calls, &drained);

@@ -9,7 +9,6 @@ use super::{Answered, Decoded, Refusal, Start, Typed, decode, read, unknown, wro
 use crate::history::lint::ProblemKind;
 use crate::history::{History, Operation};
 use crate::linearizability::Call;
-use crate::sort::SharedSort;
 use crate::spec::register::{Action, Found, RegisterOp};
 
 /// Decodes a history of the `register` workload.
@@ -36,7 +35,7 @@ pub(crate) fn register_from(history: &History) -> (Decoded<RegisterOp>, Option<i
         let refusals: Vec<Call<RegisterOp>> = decoded.failed.iter().filter_map(refusal).collect();
         if !refusals.is_empty() {
             decoded.calls.extend(refusals);
-            decoded.calls.shared_sort_by_key(|call| call.id);
+            decoded.calls.sort_by_key(|call| call.id);
         }
         decoded
     })

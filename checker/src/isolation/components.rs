@@ -2,7 +2,6 @@
 
 use super::graph::{Graph, LINK, Mask, Node, RW};
 use crate::budget::{Pace, Stop};
-use crate::sort::SharedSort;
 
 const UNSEEN: u32 = u32::MAX;
 
@@ -107,7 +106,7 @@ impl<'a> Components<'a> {
             let last = if self.walks == WalkRule::All { place } else { place + 1 };
             self.index[place..=last].fill(UNSEEN);
         }
-        found.shared_sort_by_key(|component: &Vec<u32>| (component.len(), component[0]));
+        found.sort_by_key(|component: &Vec<u32>| (component.len(), component[0]));
         Ok(found)
     }
 

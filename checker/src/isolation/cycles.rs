@@ -14,7 +14,6 @@ use std::collections::VecDeque;
 use super::components::{Components, WalkRule};
 use super::graph::{Graph, LINK, Mask, Node, PR, RT, RW, WR, WW};
 use crate::budget::{Budget, Pace, Stop};
-use crate::sort::SharedSort;
 
 /// Number of edges that all searches for short cycles may visit together, for each edge of the graph, and the minimum.
 const STEPS_PER_EDGE: usize = 2;
@@ -138,7 +137,7 @@ pub fn cycles(graph: &Graph, budget: &Budget) -> Result<FoundCycles, Stop> {
         let mut below = weakest[..cycle.order as usize].iter().flatten();
         below.all(|shape| *shape > cycle.shape)
     });
-    found.cycles.shared_sort_by_key(|cycle| (cycle.order, cycle.shape, cycle.edges.len(), cycle.edges[0].0));
+    found.cycles.sort_by_key(|cycle| (cycle.order, cycle.shape, cycle.edges.len(), cycle.edges[0].0));
     let mut same = (None, 0);
     found.cycles.retain(|cycle| {
         let kind = Some((cycle.order, cycle.shape));

@@ -10,7 +10,6 @@ use super::lists::{self, NOBODY};
 use super::registers::{self, Registers};
 use super::txns::{Lists, Txn, Txns, number};
 use crate::budget::{Budget, Stop};
-use crate::sort::SharedSort;
 
 /// A transaction that wrote or read a version of a key.
 #[derive(Clone, Copy)]
@@ -56,7 +55,7 @@ impl KeyOrder {
     }
 
     fn sorted(mut keys: Vec<Vec<Use>>) -> KeyOrder {
-        keys.iter_mut().for_each(|uses| uses.shared_sort_by_key(|used| (used.invoked, used.txn)));
+        keys.iter_mut().for_each(|uses| uses.sort_by_key(|used| (used.invoked, used.txn)));
         KeyOrder(keys)
     }
 
@@ -114,7 +113,7 @@ impl KeyOrder {
                 pairs.extend(latest.iter().map(|(_, writer)| (*writer, used.txn)));
             }
         }
-        pairs.shared_sort_by_key(|(before, after)| (std::cmp::Reverse(*before), *after));
+        pairs.sort_by_key(|(before, after)| (std::cmp::Reverse(*before), *after));
         Ok(pairs)
     }
 }
@@ -123,8 +122,8 @@ impl KeyOrder {
 fn settled(uses: &[Use]) -> Vec<(u64, Txn)> {
     let written = uses.iter().filter(|used| used.writer != NOBODY);
     let mut ends: Vec<(u64, Txn)> = written.map(|used| (used.returned, used.writer)).collect();
-    ends.shared_sort_by_key(|(at, writer)| (*writer, *at));
+    ends.sort_by_key(|(at, writer)| (*writer, *at));
     ends.dedup_by_key(|(_, writer)| *writer);
-    ends.shared_sort();
+    ends.sort();
     ends
 }

@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use super::registers::{Registers, Versions};
 use super::txns::{Key, Txn};
 use crate::budget::{Budget, Stop};
-use crate::sort::SharedSort;
 
 /// Maximum number of transactions; larger histories are not checked.
 pub const TXNS_MAX: usize = 4_000;
@@ -217,7 +216,7 @@ impl Precedence {
         let place = |txn: Txn| (Reverse(followed[txn as usize]), txn);
         keys.values().all(|finals| {
             let mut finals: Vec<&FinalVersion> = finals.iter().collect();
-            finals.shared_sort_by_key(|written| place(written.writer));
+            finals.sort_by_key(|written| place(written.writer));
             finals.windows(2).all(|pair| {
                 let next = pair[1].writer;
                 pair[0].readers.iter().all(|reader| *reader == next || place(*reader) < place(next))

@@ -12,7 +12,6 @@ use rustc_hash::FxHashSet;
 use super::registers::{Registers, Versions};
 use super::txns::{Key, Txn, number};
 use crate::budget::{Budget, Stop};
-use crate::sort::SharedSort;
 
 /// By how many positions of the history [`has_order_near_real_time`] lets a transaction be late, in each of its tries.
 const SLACKS: [u64; 4] = [8, 32, 128, 512];
@@ -128,7 +127,7 @@ impl<'a> OrderSearch<'a> {
                 None => readers[version.key as usize] = number(version.readers.len()),
             }
         }
-        uses.shared_sort_by_key(|(txn, key, used)| (*txn, *key, matches!(used, Use::Write(_))));
+        uses.sort_by_key(|(txn, key, used)| (*txn, *key, matches!(used, Use::Write(_))));
         let start = |txn| number(uses.partition_point(|(user, ..)| *user < txn));
         let starts = (0..=number(registers.txns.len())).map(start).collect();
         // A transaction without a response can be left out if no read shows it.
@@ -149,7 +148,7 @@ impl<'a> OrderSearch<'a> {
         let until = self.returns.first().map_or(0, |(returned, _)| returned.saturating_add(self.slack));
         let mut txns: Vec<Txn> =
             self.left.iter().copied().take_while(|txn| span(txn).invoked <= until).collect();
-        txns.shared_sort_by_key(|txn| span(txn).returned);
+        txns.sort_by_key(|txn| span(txn).returned);
         txns
     }
 

@@ -10,7 +10,6 @@ use super::call::Call;
 use super::search::{DeadEnd, Decision, search};
 use super::{SequentialSpec, unique};
 use crate::budget::Budget;
-use crate::sort::SharedSort;
 
 /// The calls on one part of the state.
 #[derive(Clone, Debug)]
@@ -139,7 +138,7 @@ impl<'a> Groups<'a> {
 /// Renumbers the groups in the order of their names.
 fn by_name(names: Vec<String>, of: Vec<usize>) -> (Vec<String>, Vec<usize>) {
     let mut order: Vec<usize> = (0..names.len()).collect();
-    order.shared_sort_by(|a, b| names[*a].cmp(&names[*b]));
+    order.sort_by(|a, b| names[*a].cmp(&names[*b]));
     let mut place = vec![0; names.len()];
     order.iter().enumerate().for_each(|(at, group)| place[*group] = at);
     (
@@ -150,7 +149,7 @@ fn by_name(names: Vec<String>, of: Vec<usize>) -> (Vec<String>, Vec<usize>) {
 
 fn named(mut parts: Vec<&str>) -> String {
     const TOLD: usize = 3;
-    parts.shared_sort();
+    parts.sort();
     let more = if parts.len() > TOLD { format!(" and {} more", parts.len() - TOLD) } else { String::new() };
     parts.truncate(TOLD);
     format!("{}{more}", parts.join(", "))

@@ -13,7 +13,6 @@ use rustc_hash::FxHashMap;
 use super::SequentialSpec;
 use super::call::Call;
 use crate::budget::{Budget, Stop};
-use crate::sort::SharedSort;
 
 /// Stack size: the tester's recursion is as deep as the history is long.
 const STACK_BYTES_PER_CALL: usize = 8 << 10;
@@ -71,7 +70,7 @@ type Step<'a> = &'a dyn Fn(usize, usize) -> Option<usize>;
 fn ask(mut events: Vec<Event>, calls: usize, budget: &Budget, step: Step<'_>) -> Result<bool, Stop> {
     let watch = Rc::new(BudgetGuard { budget, stop: Cell::new(None), steps: Cell::new(0) });
     let mut tester = LinearizabilityTester::new(Adapter { step, state: 0, watch: watch.clone() });
-    events.shared_sort();
+    events.sort();
     // A thread of the tester runs one call at a time, so each call takes the lowest idle thread.
     let mut busy: Vec<bool> = Vec::new();
     let mut thread_of = vec![0; calls];

@@ -7,7 +7,6 @@ use super::abridge::abridged;
 use super::canvas::{CHAR, Canvas, clipped, width};
 use super::describe::{answer, invocation, who};
 use crate::history::{Moment, Operation, Outcome};
-use crate::sort::SharedSort;
 use crate::verdict::Witness;
 use crate::witness::suspects;
 
@@ -140,7 +139,7 @@ impl Scale {
     fn new(operations: &[Operation]) -> Scale {
         let mut moments: Vec<Moment> =
             operations.iter().flat_map(|one| [Some(one.invoked), one.ended()]).flatten().collect();
-        moments.shared_sort();
+        moments.sort();
         moments.dedup_by_key(|at| at.i);
         Scale { moments }
     }

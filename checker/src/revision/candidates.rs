@@ -17,7 +17,6 @@ use super::plan::WindowPlan;
 use super::snapshots::StateSnapshots;
 use super::step::Step;
 use crate::budget::{Pace, Stop};
-use crate::sort::SharedSort;
 use crate::spec::kv::covers;
 use crate::spec::kv_types::{CompareTarget, KeyRange, Request};
 
@@ -92,7 +91,7 @@ impl<'a> Candidates<'a> {
         }
         let mut unknown: Vec<usize> =
             (0..steps.len()).filter(|index| steps[*index].may_have_written()).collect();
-        unknown.shared_sort_by_key(|index| steps[*index].invoked);
+        unknown.sort_by_key(|index| steps[*index].invoked);
         let written = |index: &usize| {
             let mut keys = Vec::new();
             may_write(&steps[*index].request, &mut keys);

@@ -5,7 +5,6 @@
 
 use super::step::{Expectation, Step};
 use crate::history::OpId;
-use crate::sort::SharedSort;
 use crate::spec::kv_types::Request;
 
 /// A compaction that fits nowhere in the order.
@@ -46,7 +45,7 @@ pub fn compactions(steps: &[Step<'_>]) -> Vec<MisplacedCompaction> {
     if compactions.is_empty() {
         return Vec::new();
     }
-    compactions.shared_sort_by_key(|(step, revision)| (*revision, step.invoked));
+    compactions.sort_by_key(|(step, revision)| (*revision, step.invoked));
     let bounds = Bounds::new(steps);
     let mut found = Vec::new();
     let mut last: Option<(&Step<'_>, i64, i64)> = None;
@@ -103,7 +102,7 @@ impl<'a> Bounds<'a> {
         let others = || steps.iter().filter(|step| step.rev > 0 && !step.is_compaction());
         let mut returned: Vec<(u64, Bound)> =
             others().map(|step| (step.returned, Bound { rev: step.rev, by: Some(step.id) })).collect();
-        returned.shared_sort_by_key(|(at, _)| *at);
+        returned.sort_by_key(|(at, _)| *at);
         for at in 1..returned.len() {
             if returned[at - 1].1.rev > returned[at].1.rev {
                 returned[at].1 = returned[at - 1].1;
@@ -114,7 +113,7 @@ impl<'a> Bounds<'a> {
             .filter(|step| !step.stale_allowed)
             .map(|step| (step.invoked, Bound { rev: place(step), by: Some(step.id) }))
             .collect();
-        invoked.shared_sort_by_key(|(at, _)| *at);
+        invoked.sort_by_key(|(at, _)| *at);
         for at in (1..invoked.len()).rev() {
             if invoked[at].1.rev < invoked[at - 1].1.rev {
                 invoked[at - 1].1 = invoked[at].1;
@@ -153,7 +152,7 @@ impl<'a> Reads<'a> {
             Some(Reads { oldest: oldest_read(step)?, last, newest: step })
         };
         let mut reads: Vec<Reads<'_>> = steps.filter_map(one).collect();
-        reads.shared_sort_by_key(|reads| reads.oldest);
+        reads.sort_by_key(|reads| reads.oldest);
         for at in 1..reads.len() {
             let Reads { last, newest, .. } = reads[at - 1];
             let here = &mut reads[at];

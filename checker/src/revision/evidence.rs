@@ -7,7 +7,6 @@ use rustc_hash::FxHashMap;
 
 use super::step::{Expectation, Step};
 use crate::budget::{Pace, Stop};
-use crate::sort::SharedSort;
 use crate::spec::kv::{Pair, Store};
 use crate::spec::kv_types::{KeyRange, KeyValue, RangeRequest, Request, Response};
 
@@ -83,7 +82,7 @@ impl Spans {
     }
 
     fn put_in_order(&mut self) {
-        self.0.shared_sort_by_key(|(_, to)| *to);
+        self.0.sort_by_key(|(_, to)| *to);
         let mut least = i64::MAX;
         for (from, _) in self.0.iter_mut().rev() {
             least = least.min(*from);

@@ -12,7 +12,6 @@ use super::evidence::{Evidence, VersionedWrite};
 use super::keys::is_one_key;
 use super::step::{Expectation, Step};
 use crate::budget::{Pace, Stop};
-use crate::sort::SharedSort;
 use crate::spec::kv::{Pair, covers, may_mutate};
 use crate::spec::kv_types::{Compare, CompareOp, CompareTarget, KeyRange, KeyValue, Request, Response};
 
@@ -239,14 +238,14 @@ impl<'a> ImpliedWrites<'a> {
             pace.steps(facts.puts.len())?;
             facts.shown.sort_unstable();
             facts.shown.dedup();
-            facts.links.shared_sort_by_key(|(revision, _)| *revision);
+            facts.links.sort_by_key(|(revision, _)| *revision);
             for revisions in [&mut facts.puts, &mut facts.deletes, &mut facts.absent, &mut facts.present] {
                 revisions.sort_unstable();
                 revisions.dedup();
             }
             facts.required = if any_range { vec![(0, i64::MAX)] } else { facts.find_required() };
         }
-        self.range_deletes.shared_sort_by_key(|(revision, _)| *revision);
+        self.range_deletes.sort_by_key(|(revision, _)| *revision);
         self.made.sort_unstable();
         self.made.dedup();
         self.unreported = between(&self.made);

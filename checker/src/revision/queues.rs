@@ -10,7 +10,6 @@ use super::candidates::{Candidates, STEPS_OF_A_TRY, UsedSteps};
 use super::conflicts::Creation;
 use super::cursor::Creator;
 use crate::budget::{Pace, Stop};
-use crate::sort::SharedSort;
 use crate::spec::kv::Store;
 
 /// Number of revisions examined before and after the current one to find each member's position.
@@ -78,7 +77,7 @@ impl Candidates<'_> {
         pace.steps(STEPS_OF_A_TRY * tries)?;
         self.find_urgent(&mut queues, &queue_positions, store);
         // Urgent lines come first, then the line that made the previous revision, then lines without a due revision.
-        queues.shared_sort_by_key(|MemberQueue { queue_position, urgent, .. }| {
+        queues.sort_by_key(|MemberQueue { queue_position, urgent, .. }| {
             let goes_on = queue_position.last.is_some_and(|(last, _)| last == revision - 1);
             (!urgent, !goes_on, queue_position.due.is_some())
         });
@@ -127,7 +126,7 @@ impl Candidates<'_> {
 
     /// Marks the lines that leave no room for others before their due revision.
     fn find_urgent(&self, queues: &mut [MemberQueue], queue_positions: &QueuePositions, store: &mut Store) {
-        queues.shared_sort_by_key(|queue| queue.queue_position.due.unwrap_or(i64::MAX));
+        queues.sort_by_key(|queue| queue.queue_position.due.unwrap_or(i64::MAX));
         let mut needed = 0;
         for at in 0..queues.len() {
             let Some(due) = queues[at].queue_position.due else { return };

@@ -16,7 +16,6 @@ use super::keys::mentioned;
 use super::step::{Expectation, Step};
 use crate::budget::{Budget, Pace, Stop};
 use crate::history::OpId;
-use crate::sort::SharedSort;
 use crate::spec::kv::{Mark, Refused, Reply, Store, may_put_deleted};
 use crate::spec::kv_types::Request;
 
@@ -385,7 +384,7 @@ impl<'a> Replayer<'a> {
         }
         // The remaining candidates may also have failed because of the state before them.
         keys.extend(self.candidates.snapshots.after(revision).map(|snapshot| snapshot.keys().clone()));
-        keys.shared_sort_by(|a, b| (&a.key, &a.end).cmp(&(&b.key, &b.end)));
+        keys.sort_by(|a, b| (&a.key, &a.end).cmp(&(&b.key, &b.end)));
         keys.dedup();
         conflicts.extend(self.conflicts_of(&Difference::now(keys), position));
         conflicts

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::record::{Answer, Event, Pair, Put, Range, Refusal, Request, Txn, ValueOrder};
-use crate::sort::SharedSort;
 use crate::spec::kv::covers;
 use crate::spec::kv_types::{Compare, CompareOp, CompareTarget, KeyRange};
 
@@ -77,8 +76,8 @@ impl Reference {
         let mut pairs: Vec<Pair> = self.within(&range.keys).cloned().collect();
         match range.by_value {
             None => {}
-            Some(ValueOrder::None | ValueOrder::Ascend) => pairs.shared_sort_by(|a, b| a.value.cmp(&b.value)),
-            Some(ValueOrder::Descend) => pairs.shared_sort_by(|a, b| b.value.cmp(&a.value)),
+            Some(ValueOrder::None | ValueOrder::Ascend) => pairs.sort_by(|a, b| a.value.cmp(&b.value)),
+            Some(ValueOrder::Descend) => pairs.sort_by(|a, b| b.value.cmp(&a.value)),
         }
         let count = pairs.len() as i64;
         let more = range.limit > 0 && pairs.len() > range.limit;

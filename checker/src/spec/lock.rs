@@ -6,7 +6,6 @@ use rustc_hash::FxHashMap;
 
 use super::SequentialSpec;
 use crate::linearizability::Call;
-use crate::sort::SharedSort;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lock;
@@ -114,7 +113,7 @@ impl SequentialSpec for Lock {
             _ => Some(call.clone()),
         };
         let mut calls: Vec<Call<LockOp>> = calls.iter().filter_map(limit).collect();
-        calls.shared_sort_by_key(|call| call.invoked);
+        calls.sort_by_key(|call| call.invoked);
         Some(calls)
     }
 

@@ -11,7 +11,6 @@ use super::SequentialSpec;
 use crate::budget::{Budget, Stop};
 use crate::linearizability::Call;
 use crate::linearizability::unique::{self, Access, RegisterEffect};
-use crate::sort::SharedSort;
 
 /// A separate register for each key.
 #[derive(Clone, Copy, Debug, Default)]
@@ -268,7 +267,7 @@ impl SequentialSpec for Register {
             seen.extend(more.iter().filter_map(compared));
             kept.extend(more);
         }
-        kept.shared_sort_by_key(|call| call.invoked);
+        kept.sort_by_key(|call| call.invoked);
         alike(kept, &seen)
     }
 

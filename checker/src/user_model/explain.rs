@@ -14,7 +14,6 @@ use crate::checks::Context;
 use crate::history::{OpId, Operation};
 use crate::linearizability::{Call, Class, WIDTH_FIRST};
 use crate::render::{LISTED_MAX, answer, invocation, listed_briefly, who};
-use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{cut, when, witness};
 
@@ -65,7 +64,7 @@ pub(super) fn explain(
     let disputed = all.iter().filter(is_write).filter(|call| difference.concerns(context.operation(call.id)));
     shown.extend(disputed.take(LISTED_MAX).cloned());
     shown.push(reduction.culprit.clone());
-    shown.shared_sort_by_key(|call| call.id);
+    shown.sort_by_key(|call| call.id);
     shown.dedup_by_key(|call| call.id);
 
     let session = &mut *reduction.steps.session;
@@ -150,7 +149,7 @@ impl<'s, 'a> Reduction<'s, 'a> {
         writes.retain(|call| {
             !self.steps.is_read_only(call.op) && call.returned.is_some_and(|at| at < self.culprit.invoked)
         });
-        writes.shared_sort_by_key(|call| u64::MAX - call.returned.unwrap_or(0));
+        writes.sort_by_key(|call| u64::MAX - call.returned.unwrap_or(0));
         writes
     }
 

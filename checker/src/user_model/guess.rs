@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use crate::history::{History, Json, Operation};
 use crate::linearizability::{Call, Class};
-use crate::sort::SharedSort;
 
 /// Number of different lengths of values that are looked for within a longer string.
 const LENGTHS_MAX: usize = 16;
@@ -181,7 +180,7 @@ impl Chains {
             if extends_alone && extends(head) { 0 } else { first_return.saturating_add(last_invocation) }
         };
         let mut heads: Vec<(u64, usize)> = heads.into_iter().map(|head| (time(head), head)).collect();
-        heads.shared_sort();
+        heads.sort();
         heads.into_iter().flat_map(|(_, head)| chain(head)).collect()
     }
 }

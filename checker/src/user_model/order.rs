@@ -20,7 +20,6 @@ use crate::checks::{Context, REPORTED_MAX, ResultBuilder};
 use crate::history::OpId;
 use crate::history::event::CLOCK_SESSIONS;
 use crate::linearizability::WIDTH_FIRST;
-use crate::sort::SharedSort;
 use crate::verdict::{CheckResult, Progress, Verdict, Why};
 use crate::witness::{cut_at, fold_repeats, visible_at};
 
@@ -109,12 +108,12 @@ pub(super) fn check(
         }
         Ok::<_, Failure>(verdicts)
     })?;
-    verdicts.shared_sort_by_key(|(number, _)| *number);
+    verdicts.sort_by_key(|(number, _)| *number);
     let valid: FxHashSet<usize> =
         verdicts.iter().filter(|(_, verdict)| verdict.is_valid()).map(|(number, _)| *number).collect();
     let mut verdict = verdicts.into_iter().fold(Verdict::Valid, |all, (_, verdict)| all.merge(verdict));
     if let Verdict::Anomaly(anomalies) = &mut verdict {
-        anomalies.shared_sort_by_key(visible_at);
+        anomalies.sort_by_key(visible_at);
         anomalies.truncate(REPORTED_MAX);
         fold_repeats(context.history, anomalies);
         let suspects = parts.iter().enumerate().filter(|(number, _)| !valid.contains(number));

@@ -6,7 +6,6 @@ use serde_json::Value;
 use super::session::{Failure, Session, quoted};
 use super::steps::State;
 use crate::history::{Json, Operation, Outcome};
-use crate::sort::SharedSort;
 
 const STATES_SHOWN: usize = 5;
 
@@ -24,7 +23,7 @@ fn ask(session: &mut Session, states: &[State], numbers: &[u32]) -> Result<Texts
 }
 
 pub(super) fn describe_states(session: &mut Session, mut states: Vec<State>) -> Result<Vec<String>, Failure> {
-    states.shared_sort();
+    states.sort();
     states.dedup();
     let more = states.len().saturating_sub(STATES_SHOWN);
     states.truncate(STATES_SHOWN);

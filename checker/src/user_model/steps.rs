@@ -268,7 +268,7 @@ impl<'a> Steps<'a> {
         };
         let parsed = |text: &State| serde_json::from_str::<Value>(text).unwrap_or_else(|_| json!(**text));
         let mut texts: Vec<String> = ids.iter().map(|id| parsed(self.states.get(*id)).to_string()).collect();
-        crate::sort::SharedSort::shared_sort(&mut texts[..]);
+        texts.sort();
         format!("[{}]", texts.join(", "))
     }
 

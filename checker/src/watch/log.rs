@@ -4,7 +4,6 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::observed::{Change, Event, EventKind, Watch};
 use crate::history::OpId;
-use crate::sort::SharedSort;
 
 /// A recorded write operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,7 +91,7 @@ impl<'a> Log<'a> {
             }
         }
         log.acknowledged = rows.iter().map(|(_, entry)| entry.rev).collect();
-        log.acknowledged.shared_sort();
+        log.acknowledged.sort();
         log.acknowledged.dedup();
         for (at, watch) in watches.iter().enumerate() {
             let rank = 1 + u32::try_from(at).unwrap_or(u32::MAX);
@@ -101,7 +100,7 @@ impl<'a> Log<'a> {
                 (rank, Entry { rev, key, kind, value, told_by: watch.id, version })
             }));
         }
-        rows.shared_sort_by(|(rank, one), (other_rank, other)| {
+        rows.sort_by(|(rank, one), (other_rank, other)| {
             (one.rev, one.key, rank).cmp(&(other.rev, other.key, other_rank))
         });
         for (_, entry) in rows {

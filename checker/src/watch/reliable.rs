@@ -4,7 +4,6 @@
 
 use super::{Log, Watch, WatchViolation};
 use crate::anomaly_kind::AnomalyKind;
-use crate::sort::SharedSort;
 
 pub(super) fn check(watch: &Watch<'_>, log: &Log<'_>) -> Option<WatchViolation> {
     let first = watch.events().next()?.mod_revision;
@@ -27,7 +26,7 @@ pub(super) fn first_missing<'a>(
         watch.events().map(|event| (event.mod_revision, event.key.as_str())).collect();
     // The order of events is checked by another guarantee.
     if !events.is_sorted() {
-        events.shared_sort();
+        events.sort();
     }
     let mut next = events.partition_point(|(rev, _)| *rev < from);
     for entry in log.between(from, to) {

@@ -11,7 +11,6 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::{Change, Entry, Event, EventKind, Log, PreviousState, Watch, WatchViolation, Write};
 use crate::anomaly_kind::AnomalyKind;
 use crate::history::{History, OpId};
-use crate::sort::SharedSort;
 
 #[derive(Default)]
 pub(crate) struct Replayed {
@@ -64,7 +63,7 @@ pub(crate) fn replay<'a>(
     let idle = writes.iter().filter(|write| write.done.is_some() && !changes(write));
     let idle = idle.filter_map(|write| Some((write.done.as_ref()?.0, Some(write))));
     let mut steps: Vec<(i64, Option<&Write>)> = placed.into_iter().chain(idle).collect();
-    steps.shared_sort_by_key(|(rev, _)| *rev);
+    steps.sort_by_key(|(rev, _)| *rev);
     for (rev, write) in steps {
         match write {
             Some(write) => replay.apply(rev, write),
@@ -183,7 +182,7 @@ impl<'a> Replay<'a> {
             self.hidden.entry((act.key(), kind(act))).or_insert_with(|| {
                 let mut spans: Vec<(i64, i64)> =
                     self.watches.iter().filter_map(|watch| covered(watch, act.key(), kind(act))).collect();
-                spans.shared_sort();
+                spans.sort();
                 spans.dedup_by(|next, span| {
                     let joins = next.0 <= span.1.saturating_add(1);
                     span.1 = if joins { span.1.max(next.1) } else { span.1 };

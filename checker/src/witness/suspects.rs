@@ -2,7 +2,6 @@
 
 use super::{took_effect, wrong_answer};
 use crate::history::{Fault, Operation};
-use crate::sort::SharedSort;
 use crate::verdict::Witness;
 
 const SUSPECTS_MAX: usize = 3;
@@ -21,8 +20,8 @@ pub(crate) fn suspects(witness: &Witness) -> Vec<&Fault> {
     });
     let mut ranked: Vec<(usize, &Fault)> = witness.faults.iter().enumerate().collect();
     // Of the others, the latest are nearest to the wrong answer.
-    ranked.shared_sort_by_key(|(at, fault)| (Some(*at) == next, took_effect(fault), *at));
+    ranked.sort_by_key(|(at, fault)| (Some(*at) == next, took_effect(fault), *at));
     ranked.drain(..ranked.len().saturating_sub(SUSPECTS_MAX));
-    ranked.shared_sort_by_key(|(at, _)| *at);
+    ranked.sort_by_key(|(at, _)| *at);
     ranked.into_iter().map(|(_, fault)| fault).collect()
 }

@@ -11,7 +11,6 @@ use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workl
 use crate::driver::{Client, DriverError, revision};
 use crate::seeded::Seeded;
 use checker::online;
-use checker::sort::SharedSort;
 use generator::{Purpose, Shape, Source, Step, Weights, rng};
 use proto::etcdserverpb::ResponseOp;
 use proto::etcdserverpb::request_op::Request;
@@ -100,7 +99,7 @@ impl Append {
     /// Reads all lists of the transaction at a single revision.
     async fn read(&self, op: &[Step], client: &mut Client) -> Result<(Lists, i64), DriverError> {
         let mut keys: Vec<String> = op.iter().map(key).collect();
-        keys.shared_sort();
+        keys.sort();
         keys.dedup();
         if let [key] = &keys[..] {
             let answer = client.range(request::get(&self.space.key(key))).await?;

@@ -5,7 +5,6 @@
 
 use crate::driver::DriverError;
 use crate::request;
-use checker::sort::SharedSort;
 use checker::spec::kv_types::{
     Compare, CompareOp, CompareTarget, DeleteRequest, KeyRange, KeyValue, PutRequest, RangeRequest, Request,
     Response, Selection, SortTarget, TxnRequest,
@@ -114,7 +113,7 @@ pub(super) fn range_response(range: &RangeRequest, answer: &pb::RangeResponse) -
     };
     if let Some(field) = field {
         kvs.chunk_by_mut(|a, b| field(a) == field(b))
-            .for_each(|equal| equal.shared_sort_by(|a, b| a.key.cmp(&b.key)));
+            .for_each(|equal| equal.sort_by(|a, b| a.key.cmp(&b.key)));
     }
     Response::Range { kvs, count: answer.count, more: answer.more }
 }

@@ -5,7 +5,6 @@
 
 use super::{Completion, Definition, Generator, Invocation, Phase, Space, Workload, number, operations};
 use crate::driver::{Client, DriverError};
-use checker::sort::SharedSort;
 use generator::{KeyPool, Purpose, rng};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -118,7 +117,7 @@ impl Roles {
         });
         match permissions {
             Ok(mut permissions) => {
-                permissions.shared_sort();
+                permissions.sort();
                 Completion::Ok(json!(permissions), None)
             }
             Err(error) => error.of_read(),

@@ -9,7 +9,6 @@ use super::{Completion, Definition, Invocation, OnlineCheck, Phase, Space, Workl
 use crate::driver::Client;
 use crate::seeded::Seeded;
 use checker::online::Sets;
-use checker::sort::SharedSort;
 use generator::{Purpose, Shape, Source, Step, Weights, rng};
 use serde_json::{Value, json};
 
@@ -76,7 +75,7 @@ impl Set {
             .and_then(|answer| List::of_range(&answer))
         {
             Ok((List { mut items, .. }, rev)) => {
-                items.shared_sort();
+                items.sort();
                 Completion::Ok(json!(items), Some(rev))
             }
             Err(error) => error.of_read(),

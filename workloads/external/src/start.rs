@@ -4,7 +4,6 @@ use crate::nodes::adapter::{Adapter, AdapterStart};
 use crate::nodes::scripts::Scripts;
 use crate::store::crash_text;
 use crate::{RunError, Store};
-use checker::sort::SharedSort;
 use cluster::backoff::Backoff;
 use cluster::starting::{self, Excerpt};
 use cluster::testbed::Port;
@@ -49,7 +48,7 @@ impl Finding<'_> {
 /// Adds a line for each node to a message, the likeliest cause first.
 fn with_findings(message: String, findings: &[Finding<'_>]) -> String {
     let mut findings: Vec<_> = findings.iter().collect();
-    findings.shared_sort_by_key(|finding| finding.log.rank());
+    findings.sort_by_key(|finding| finding.log.rank());
     let line = |finding: &Finding<'_>| Some(format!("\n  {}: {}", finding.node.name, finding.text()?));
     message + &findings.into_iter().filter_map(line).collect::<String>()
 }

@@ -4,7 +4,6 @@ use super::findings::{Findings, Rank};
 use super::{Anomaly, Case, Check, Conclusion, DoubtKind, FaultOutcome, Observations};
 use crate::results::MEMBERS;
 use crate::words::cut;
-use checker::sort::SharedSort;
 use evidence::crash::Crash;
 use evidence::faults::{Family, Fault, FaultSet};
 use evidence::gap::{Gap, GapKind};
@@ -102,7 +101,7 @@ pub(super) fn nodes_stayed_up(Case { observed, .. }: &Case<'_>, findings: &mut F
     let mut check = members_stay_up(&crashes, &terms.faults, failed_restart);
     check.anomalies.extend(members_stay_up(&in_faults, &terms.faults, failed_restart).anomalies);
     // Failed restarts come first: a later fault may have started the node once more.
-    check.anomalies.shared_sort_by_key(|anomaly| anomaly.kind == "crash");
+    check.anomalies.sort_by_key(|anomaly| anomaly.kind == "crash");
     check.anomalies.dedup_by(|one, other| one.sentence == other.sentence);
     if terms.must_recover {
         // A member that is gone, a broken adapter, a deadline that is too short or damaged files explain an outage.

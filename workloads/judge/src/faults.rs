@@ -2,7 +2,6 @@
 
 use super::findings::{Findings, Rank};
 use super::{Case, Conclusion, DoubtKind, Fate, FaultOutcome, FaultResult, Terms};
-use checker::sort::SharedSort;
 use evidence::faults::{Family, Fault, FaultSet};
 use evidence::gap::{Gap, GapKind};
 
@@ -131,7 +130,7 @@ pub(super) fn each_family_touched_the_store(case: &Case<'_>, findings: &mut Find
     let mut missing = &planned - &proved.families();
     let is_required = |fault: Fault| is_strict && terms.required.contains(fault);
 
-    missed.shared_sort_by_key(|(fault, _)| *fault);
+    missed.sort_by_key(|(fault, _)| *fault);
     missed.dedup_by_key(|(fault, _)| *fault);
     for (fault, seen) in missed.iter().filter(|(fault, _)| !proved.contains(*fault)) {
         // A sound server in a sound setup often needs no more memory for a while.

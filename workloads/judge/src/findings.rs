@@ -1,7 +1,6 @@
 //! What the rules have found, and the order of the reasons for a verdict.
 
 use super::{Check, Conclusion, Doubt, DoubtKind, Fact, Results};
-use checker::sort::SharedSort;
 
 /// A reason can follow from those of earlier ranks, so these come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +57,7 @@ impl Findings {
 
     /// Sets the verdict and its reasons. The first reason becomes its sentence: an anomaly, or else the cause of the others.
     pub(super) fn conclude(mut self, results: &mut Results) {
-        self.doubts.shared_sort_by_key(|(rank, _)| *rank);
+        self.doubts.sort_by_key(|(rank, _)| *rank);
         let of_workloads = results.workloads.iter().flat_map(|workload| {
             workload
                 .checks
@@ -80,7 +79,7 @@ impl Findings {
         results.weigh();
         let is_anomaly = results.verdict == Conclusion::Anomaly;
         // Beside an anomaly, the reasons of checks are remarks on it.
-        reasons.shared_sort_by_key(|(rank, _)| (is_anomaly && *rank != Rank::Symptom, *rank));
+        reasons.sort_by_key(|(rank, _)| (is_anomaly && *rank != Rank::Symptom, *rank));
         results.reasons =
             anomalies.into_iter().chain(reasons.into_iter().map(|(_, reason)| reason)).collect();
         self.advice.dedup();

@@ -2,7 +2,6 @@
 
 use super::findings::{Findings, Rank};
 use super::{Answers, Breach, Case, DoubtKind, Fact, Observations};
-use checker::sort::SharedSort;
 use evidence::complaint::ComplaintKind;
 use evidence::duration;
 
@@ -20,13 +19,13 @@ impl Observations {
         let mut all: Vec<Breach> = self.breaches.iter().filter(counts).cloned().collect();
         let mut ended: Vec<_> =
             self.ended.iter().filter(|ended| !self.breaks_promise(&ended.crash)).collect();
-        ended.shared_sort_by_key(|ended| ended.crash.node.clone());
+        ended.sort_by_key(|ended| ended.crash.node.clone());
         ended.dedup_by_key(|ended| ended.crash.node.clone());
         all.extend(
             ended.iter().map(|ended| Breach { kind: ComplaintKind::Ended, sentence: ended.sentence.clone() }),
         );
         // The end of a process explains its silence, and the half of a line that it left.
-        all.shared_sort_by_key(|breach| breach.kind != ComplaintKind::Ended);
+        all.sort_by_key(|breach| breach.kind != ComplaintKind::Ended);
         all
     }
 

@@ -10,7 +10,6 @@
 //! - Every fault of a family must take longer to recover from than all in the baseline.
 
 use super::spread::{Judgement, Level, chance_limit};
-use checker::sort::SharedSort;
 use judge::{Anomaly, Check, Conclusion, Counts, Impact, Results};
 use std::collections::BTreeMap;
 use std::slice;
@@ -337,7 +336,7 @@ fn by_kind(results: &Results) -> BTreeMap<&str, Vec<Impact>> {
 }
 
 fn median(mut values: Vec<f64>) -> Option<f64> {
-    values.shared_sort_by(f64::total_cmp);
+    values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied()
 }
 

@@ -1,7 +1,6 @@
 //! Proofs of faults in words. The program's own shape of a proof is JSON, which the reports' data keep.
 
 use super::progress::plain;
-use checker::sort::SharedSort;
 use serde_json::{Map, Value};
 
 /// Formats the evidence that a fault took effect. Values without words of their own are shown as `name value`.
@@ -54,7 +53,7 @@ fn probes(links: &Map<String, Value>) -> Vec<String> {
         links.iter().filter(|(_, outcome)| *outcome == wanted).map(|(link, _)| &link[..]).collect()
     };
     let mut outcomes: Vec<&str> = links.values().filter_map(Value::as_str).collect();
-    outcomes.shared_sort();
+    outcomes.sort();
     outcomes.dedup();
     let told = |outcome: &str| {
         let verb = match outcome {

@@ -2,7 +2,6 @@
 
 use checker::History;
 use checker::history::Operation;
-use checker::sort::SharedSort;
 use judge::{Counts, count_outcome, load_span};
 
 /// Counts and latencies over time, all workloads together.
@@ -73,7 +72,7 @@ pub(super) fn series(histories: &[&History]) -> Timeline {
 
 /// Exact median, 99th percentile and maximum: a bucket has few values.
 fn quantiles(ns: &mut [u64]) -> Option<[f64; 3]> {
-    ns.shared_sort();
+    ns.sort();
     let last = ns.len().checked_sub(1)?;
     let at = |per_cent: usize| ns[(last * per_cent).div_ceil(100)] as f64 / 1e6;
     Some([at(50), at(99), at(100)])

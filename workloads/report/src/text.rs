@@ -5,7 +5,6 @@ use super::progress::describe;
 use super::proof::proof_text;
 use super::summary::percent;
 use super::{figures, losses};
-use checker::sort::SharedSort;
 use judge::words::counted;
 use judge::{
     Anomaly, Availability, Check, Conclusion, Counts, FaultResult, Percentiles, Results, Run, WorkloadResult,
@@ -117,7 +116,7 @@ pub(super) fn reasons(results: &Results) -> Vec<String> {
     let doubt_of = |reason: &String| results.doubts.iter().find(|doubt| doubt.sentence == *reason);
     let mut all: Vec<&String> = results.reasons.iter().collect();
     let is_unknown = results.verdict == Conclusion::Unknown;
-    all.shared_sort_by_key(|reason| !is_unknown && doubt_of(reason).is_some());
+    all.sort_by_key(|reason| !is_unknown && doubt_of(reason).is_some());
     let line = |(at, reason): (usize, &String)| {
         let also = if is_unknown && at > 0 { "also " } else { "" };
         let kind = doubt_of(reason).map(|doubt| format!("{}: ", doubt.kind)).unwrap_or_default();
@@ -208,7 +207,7 @@ fn write_anomaly(out: &mut String, workload: &str, check: &Check, anomaly: &Anom
 /// Formats the errors, the most frequent first.
 fn by_count(errors: &BTreeMap<String, u64>) -> String {
     let mut all: Vec<(&String, &u64)> = errors.iter().collect();
-    all.shared_sort_by(|a, b| b.1.cmp(a.1).then(a.0.cmp(b.0)));
+    all.sort_by(|a, b| b.1.cmp(a.1).then(a.0.cmp(b.0)));
     let (shown, others) = all.split_at(all.len().min(ERRORS_SHOWN));
     let others: u64 = others.iter().map(|(_, count)| **count).sum();
     let shown = shown.iter().map(|(kind, count)| format!("{count} {kind:.ERROR_CHARS$}"));

@@ -5,7 +5,6 @@
 
 use crate::finding::Finding;
 use crate::outcome::Outcome;
-use checker::sort::SharedSort;
 use judge::{Proposal, Signature};
 use std::cmp::Reverse;
 
@@ -46,7 +45,7 @@ impl Outcome {
     /// Those that fail the gate come first.
     pub(super) fn bugs(&self) -> Vec<Bug<'_>> {
         let mut singles: Vec<Bug<'_>> = self.findings.iter().map(Bug::of).collect();
-        singles.shared_sort_by_key(|Bug { finding, cases, .. }| {
+        singles.sort_by_key(|Bug { finding, cases, .. }| {
             let fewest = cases.iter().map(Signature::harshness).min();
             let harm = cases.iter().map(|case| (case.symptom, case.lost)).max();
             (finding.novelty(), fewest, Reverse((cases.len(), harm)), finding.scenario.is_none())
@@ -58,7 +57,7 @@ impl Outcome {
                 None => bugs.push(single),
             }
         }
-        bugs.shared_sort_by_key(|bug| {
+        bugs.sort_by_key(|bug| {
             let is_own = |finding: &Finding| {
                 bug.alike.iter().chain([&bug.finding]).any(|own| std::ptr::eq(*own, finding))
             };

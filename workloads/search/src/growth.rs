@@ -1,6 +1,5 @@
 //! How the coverage of a search grew over time.
 
-use checker::sort::SharedSort;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -32,7 +31,7 @@ pub(super) struct Step {
 impl Growth {
     pub(super) fn add_steps(&mut self, steps: impl IntoIterator<Item = Step>) {
         self.steps.extend(steps);
-        self.steps.shared_sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
+        self.steps.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
         while self.steps.len() > STEPS_MAX {
             // Joining the closest pair keeps the steps spread over the whole search.
             let span =

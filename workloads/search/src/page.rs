@@ -10,7 +10,6 @@ use super::shrink::scenario_name;
 use super::time_use::TimeAccount;
 use super::untested::{self, Untested};
 use checker::render::visible;
-use checker::sort::SharedSort;
 use judge::Conclusion;
 use judge::words::counted;
 use judge::words::cut;
@@ -212,7 +211,7 @@ impl Outcome {
     fn assertions(&self) -> Html {
         let covered = &self.coverage;
         let mut all = Vec::from_iter(&covered.assertions);
-        all.shared_sort_by_key(|(name, held)| (!covered.broken.contains(*name), **held));
+        all.sort_by_key(|(name, held)| (!covered.broken.contains(*name), **held));
         html! { section #assertions {
             h2 { "Assertions" }
             @if all.is_empty() {
@@ -295,7 +294,7 @@ fn link(out: &Path, run: &Path) -> Html {
 
 /// A staircase from 0 that rises by each amount at its time.
 fn rising<'a>(name: &'a str, class: &'static str, mut amounts: Vec<(f64, u64)>, end_s: f64) -> Line<'a> {
-    amounts.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
+    amounts.sort_by(|one, other| one.0.total_cmp(&other.0));
     let mut points = vec![(0.0, Some(0.0))];
     let mut sum = 0.0;
     for together in amounts.chunk_by(|one, next| one.0 == next.0) {

@@ -12,7 +12,6 @@ use super::outcome::Outcome;
 use crate::announce::{announce, next_aloud};
 use crate::episode_run::EpisodeRun;
 use crate::episodes::set_episodes;
-use checker::sort::SharedSort;
 use cluster::faults::Family;
 use evidence::duration;
 use judge::{Conclusion, DoubtKind, Results};
@@ -263,7 +262,7 @@ impl Survey<'_> {
 
     fn accept(&mut self, mut served: Vec<(Order<usize>, Results)>) -> Result<(), Failure> {
         let space = &mut *self.space;
-        served.shared_sort_by_key(|(order, _)| order.tag);
+        served.sort_by_key(|(order, _)| order.tag);
         if space.guesses_workloads && !served.is_empty() {
             space.workloads = served.iter().map(|(order, _)| space.workloads[order.tag].clone()).collect();
             // Some workloads share their requests, and differ in their guarantees.

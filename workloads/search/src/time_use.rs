@@ -1,7 +1,6 @@
 //! Where the time of a search has gone, in sum and for each of its first runs.
 
 use crate::episode_run::EpisodeRun;
-use checker::sort::SharedSort;
 use evidence::steps::Reach;
 use judge::{Conclusion, FaultResult};
 use run::request::Request;
@@ -98,7 +97,7 @@ impl TimeUse {
 fn covered_s(faults: &[FaultResult]) -> f64 {
     let proved = faults.iter().filter(|fault| fault.is_proved());
     let mut spans: Vec<[f64; 2]> = proved.filter_map(|fault| Some([fault.start_s, fault.end_s?])).collect();
-    spans.shared_sort_by(|one, other| one[0].total_cmp(&other[0]));
+    spans.sort_by(|one, other| one[0].total_cmp(&other[0]));
     let mut sum_s = 0.0;
     let mut until_s = 0.0;
     for [start_s, end_s] in spans {

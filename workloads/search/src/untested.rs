@@ -1,6 +1,5 @@
 //! Orders the parts that a search has left out. The first ones are those that a reader would most likely take for tested.
 
-use checker::sort::SharedSort;
 use cluster::faults::{Family, Fault};
 use std::collections::BTreeMap;
 
@@ -39,10 +38,10 @@ pub(super) fn in_order(left_out: &BTreeMap<String, Vec<String>>) -> Vec<Untested
     let mut all = Vec::new();
     for (why, parts) in left_out {
         let mut parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-        parts.shared_sort_by_key(|part| rank(part));
+        parts.sort_by_key(|part| rank(part));
         all.push(Untested { parts, why });
     }
-    all.shared_sort_by_key(|untested| untested.parts.first().map(|part| rank(part)));
+    all.sort_by_key(|untested| untested.parts.first().map(|part| rank(part)));
     all
 }
 

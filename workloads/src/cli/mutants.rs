@@ -1,7 +1,6 @@
 //! `assay mutants`: searches for every planted bug. Only in builds with the feature `plant`.
 
 use crate::mutants::{CI, Limits, Method, Mutant, Row, markdown, saved, search};
-use checker::sort::SharedSort;
 use evidence::duration;
 use run::failure::{ANOMALY, Failure};
 use run::output::print;
@@ -82,7 +81,7 @@ fn matrix(args: &MutantsArgs) -> Result<u8, Failure> {
         print(&markdown::line(&row))?;
         rows.retain(|known| known.mutant != *mutant);
         rows.push(row);
-        rows.shared_sort_by_key(|row| all.iter().position(|mutant| *mutant == row.mutant));
+        rows.sort_by_key(|row| all.iter().position(|mutant| *mutant == row.mutant));
         if let Some(file) = &args.out {
             saved::write(file, &args.limits(), &rows)?;
         }

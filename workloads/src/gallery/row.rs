@@ -1,7 +1,6 @@
 //! The results of the gallery.
 
 use checker::render::visible;
-use checker::sort::SharedSort;
 use judge::Conclusion;
 use run::ready_stores::findings::Kind;
 use serde::Serialize;
@@ -32,7 +31,7 @@ pub(crate) struct Row {
 /// Formats times: a single one, or the median of several with their minimum and maximum.
 fn spread(times_s: &[f64]) -> String {
     let mut sorted = times_s.to_vec();
-    sorted.shared_sort_by(f64::total_cmp);
+    sorted.sort_by(f64::total_cmp);
     match sorted.as_slice() {
         [] => "-".into(),
         [one] => format!("{one:.0} s"),

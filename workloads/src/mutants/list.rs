@@ -1,7 +1,6 @@
 //! The list of mutants, those that are equivalent to the original, and those that every change must still find.
 
 use super::searches::Method;
-use checker::sort::SharedSort;
 use raft::Mutation;
 use server::plant::{Area, Plant};
 use std::fmt;
@@ -98,7 +97,7 @@ impl Mutant {
             .partition(|mutant| mutant.is_of_membership());
         let plants = Plant::ALL.iter().filter(|plant| plant.area() != Area::Raft);
         let mut server: Vec<Mutant> = plants.map(|plant| Mutant::Server(*plant)).collect();
-        server.shared_sort_by_key(|mutant| (mutant.area() != "Membership", mutant.area()));
+        server.sort_by_key(|mutant| (mutant.area() != "Membership", mutant.area()));
         [core, members, server].concat()
     }
 }

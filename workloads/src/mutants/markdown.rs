@@ -3,7 +3,6 @@
 use super::list::{Mutant, elsewhere, equivalent};
 use super::row::Row;
 use super::searches::{Cell, Limits};
-use checker::sort::SharedSort;
 
 const INTRODUCTION: &str = "\
 # Planted bugs and what finds them
@@ -56,7 +55,7 @@ pub(crate) fn summary(limits: &Limits, rows: &[Row]) -> String {
     let found_elsewhere = count(|row| !row.is_found() && elsewhere(row.mutant.name()).is_some());
 
     let mut times: Vec<f64> = rows.iter().filter_map(Row::fastest_s).collect();
-    times.shared_sort_by(f64::total_cmp);
+    times.sort_by(f64::total_cmp);
     let median = times.get(times.len() / 2).copied().unwrap_or(f64::NAN);
     let worst = times.last().copied().unwrap_or(f64::NAN);
 

@@ -2,7 +2,6 @@
 
 use super::list::Mutant;
 use crate::usage::cpu_s;
-use checker::sort::SharedSort;
 use etcd::scenario::WorkloadName;
 use model::raft::{Bounds, Named, Search, Walks};
 use serde::{Deserialize, Serialize};
@@ -68,7 +67,7 @@ struct Finds {
 impl Cell {
     fn new(tried: u64, found: &[Found]) -> Cell {
         let mut times: Vec<f64> = found.iter().map(|found| found.cpu_s).collect();
-        times.shared_sort_by(f64::total_cmp);
+        times.sort_by(f64::total_cmp);
         let Some(&worst_s) = times.last() else { return Cell { tried, found: None } };
         // The most frequent check, followed by the names of the others.
         let mut by: Vec<(&str, usize)> = Vec::new();
@@ -78,7 +77,7 @@ impl Cell {
                 None => by.push((&found.by, 1)),
             }
         }
-        by.shared_sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        by.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         let by: Vec<&str> = by.into_iter().map(|(name, _)| name).take(3).collect();
         let (count, median_s) = (found.len() as u64, times[times.len() / 2]);
         Cell { tried, found: Some(Finds { count, median_s, worst_s, by: by.join(", ") }) }

@@ -1,7 +1,6 @@
 //! The list of runs, and the content of folders.
 
 use super::scan::{Kind, RUNS_MAX, RunSummary};
-use checker::sort::SharedSort;
 use judge::Conclusion;
 use maud::{Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -122,7 +121,7 @@ pub(super) fn folder(path: &str, place: &Path) -> io::Result<String> {
         let metadata = entry.metadata()?;
         entries.push((!metadata.is_dir(), entry.file_name().to_string_lossy().into_owned(), metadata.len()));
     }
-    entries.shared_sort();
+    entries.sort();
     let up = path.rsplit_once('/').map_or("", |(up, _)| up);
     let body = html! {
         p { a href="/" { "all runs" } }

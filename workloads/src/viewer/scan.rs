@@ -1,6 +1,5 @@
 //! Finds the stored runs.
 
-use checker::sort::SharedSort;
 use judge::{Conclusion, Results};
 use parking_lot::Mutex;
 use run::folder::RunFolder;
@@ -148,7 +147,7 @@ impl RunFolders {
     pub(super) fn runs(&self) -> Vec<Arc<RunSummary>> {
         let mut found = Vec::new();
         self.walk(&self.root, 0, &mut found);
-        found.shared_sort_by(|a, b| (&b.started, &b.path).cmp(&(&a.started, &a.path)));
+        found.sort_by(|a, b| (&b.started, &b.path).cmp(&(&a.started, &a.path)));
         found.truncate(RUNS_MAX);
         found
     }

@@ -6,7 +6,6 @@
 use super::clock::Reading;
 use checker::history::event::{Event, What};
 use checker::history::recorder::ROLE;
-use checker::sort::SharedSort;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
@@ -53,7 +52,7 @@ pub(super) fn complete(path: &Path, seen: &Seen, clock: &Reading) -> io::Result<
     };
     let mut pending: Vec<(u64, What)> = seen.faults.iter().map(widest).collect();
     pending.extend(seen.before_final.iter().map(|what| (u64::MAX, what.clone())));
-    pending.shared_sort_by_key(|(t, _)| *t);
+    pending.sort_by_key(|(t, _)| *t);
     let mut pending = pending.into_iter().peekable();
 
     let mut lines = BufReader::new(File::open(path)?).lines();

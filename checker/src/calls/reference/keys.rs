@@ -5,7 +5,6 @@ use super::state::{KnownPair, Outcome, Span, State, refuse};
 use crate::calls::json::{flag, list, signed, text};
 use crate::calls::pattern::known;
 use crate::calls::refusal::Refusal;
-use crate::sort::SharedSort;
 use serde_json::{Value, json};
 
 /// etcd's default limits of the operations in a transaction, and of the size of a request in bytes.
@@ -102,7 +101,7 @@ impl State {
     fn within(&self, span: &Span) -> Vec<KnownPair> {
         let mut pairs: Vec<KnownPair> =
             self.pairs.iter().filter(|it| span.contains(&it.key)).cloned().collect();
-        pairs.shared_sort_by(|one, other| one.key.cmp(&other.key));
+        pairs.sort_by(|one, other| one.key.cmp(&other.key));
         pairs
     }
 
@@ -125,7 +124,7 @@ impl State {
     /// Returns the deleted pairs, sorted by key.
     pub(super) fn delete(&mut self, revision: i64, selects: impl Fn(&KnownPair) -> bool) -> Vec<KnownPair> {
         let mut deleted: Vec<KnownPair> = self.pairs.extract_if(.., |pair| selects(pair)).collect();
-        deleted.shared_sort_by(|one, other| one.key.cmp(&other.key));
+        deleted.sort_by(|one, other| one.key.cmp(&other.key));
         for KnownPair { key, .. } in &deleted {
             let event = || json!({ "type": "DELETE", "kv": { "key": key, "mod_revision": known(revision) } });
             self.notify(key, "NODELETE", event);

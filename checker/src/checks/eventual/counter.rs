@@ -11,7 +11,6 @@ use crate::history::OpId;
 use crate::history::codes::whole;
 use crate::linearizability::Call;
 use crate::render::who;
-use crate::sort::SharedSort;
 use crate::spec::counter::Addition;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::aside;
@@ -45,7 +44,7 @@ struct Impossible {
 fn impossible(calls: &[Call<Addition>], first: i128) -> Vec<Impossible> {
     let mut answered: Vec<_> =
         calls.iter().filter_map(|call| Some((call.returned?, call.op.total?, call))).collect();
-    answered.shared_sort_by_key(|(returned, ..)| *returned);
+    answered.sort_by_key(|(returned, ..)| *returned);
     let (mut begun, mut sums) = (calls.iter().peekable(), BTreeMap::new());
     let mut wrong = Vec::new();
     for (returned, found, read) in answered {

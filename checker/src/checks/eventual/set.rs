@@ -12,7 +12,6 @@ use crate::checks::losses::{Losses, Missing};
 use crate::decode;
 use crate::history::{Moment, OpId, Operation};
 use crate::render::{LISTED_MAX, who};
-use crate::sort::SharedSort;
 use crate::spec::set::SetAction;
 use crate::verdict::{Anomaly, AnomalyKind, Progress, Verdict};
 use crate::witness::{aside, witness};
@@ -89,7 +88,7 @@ pub(super) fn check(context: Context<'_>, finals: &BTreeSet<OpId>, due: Due) -> 
     losses.add_missing(context, &missing);
     builder.count("sets", sets.len());
     builder.count("reads", sets.values().map(|set| set.reads.len()).sum());
-    latencies.shared_sort();
+    latencies.sort();
     let is_timed = context.history.header().clock == "monotonic_ns";
     if is_timed && !latencies.is_empty() {
         for (name, percent) in QUANTILES {
@@ -182,7 +181,7 @@ impl<'a> Set<'a> {
             .iter()
             .filter_map(|(value, element)| Some((due_since(element)?, *value, element)))
             .collect();
-        due.shared_sort_by_key(|(known, value, _)| (*known, *value));
+        due.sort_by_key(|(known, value, _)| (*known, *value));
         let shown = self.elements.values().filter(|element| element.is_in_final_read);
         let last_shown = shown.map(|element| element.add.invoked).max();
         let mut lost: BTreeMap<i64, Missing<'a>> = BTreeMap::new();

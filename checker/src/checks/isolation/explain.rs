@@ -11,7 +11,6 @@ use crate::isolation::graph::{Mask, PR, RT, RW, WR, WW};
 use crate::isolation::txns::{Key, Txn};
 use crate::isolation::weak::{LevelResult, RequiredOrder, WeakLevel};
 use crate::render::{Dependency, Edge, answer, excerpt, listed, who};
-use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
 use crate::witness::{when, witness};
 
@@ -54,7 +53,7 @@ impl Explainer<'_> {
     /// another.
     pub(super) fn all_wrong(&self, wrong: &[VersionAnomaly]) -> Vec<Anomaly> {
         let mut wrong: Vec<&VersionAnomaly> = wrong.iter().collect();
-        wrong.shared_sort_by_key(|wrong| (wrong.kind(), wrong.latest()));
+        wrong.sort_by_key(|wrong| (wrong.kind(), wrong.latest()));
         let kinds = wrong.chunk_by(|one, other| one.kind() == other.kind());
         kinds.flat_map(|same| same.iter().take(REPORTED_MAX)).map(|wrong| self.wrong(wrong)).collect()
     }
@@ -266,7 +265,7 @@ impl Explainer<'_> {
         let txns = judged.cycle.iter().map(|(txn, _)| txn).chain(known);
         let mut ids: Vec<OpId> =
             txns.filter_map(|txn| self.operation(*txn)).map(|operation| operation.id).collect();
-        ids.shared_sort();
+        ids.sort();
         ids.dedup();
         let history = self.context.history;
         let sentence = match judged.known.as_slice() {

@@ -4,7 +4,6 @@ use super::explain::Explainer;
 use crate::isolation::graph::{Graph, Node, PR};
 use crate::isolation::txns::{NEVER, Txn, number};
 use crate::revision::{Stamp, backwards, twice};
-use crate::sort::SharedSort;
 use crate::verdict::{Anomaly, AnomalyKind};
 
 /// Returns an anomaly if the revisions of two transactions contradict their order. `writes` tells whether a transaction
@@ -52,7 +51,7 @@ fn against_dependencies(graph: &Graph, stamp: impl Fn(Node) -> Option<Stamp>) ->
     let mut txns: Vec<((i64, bool), Txn)> =
         (0..number(graph.txns())).filter_map(|txn| Some((stamp(txn)?.place(), txn))).collect();
     // From the latest on, so that each node without a revision needs only one visit.
-    txns.shared_sort_by(|one, other| other.cmp(one));
+    txns.sort_by(|one, other| other.cmp(one));
     let mut visited = vec![false; if txns.is_empty() { 0 } else { graph.nodes() }];
     let mut pending = Vec::new();
     for (place, txn) in txns {

@@ -22,7 +22,6 @@ use crate::history::{Json, OpId, Operation};
 use crate::linearizability::Call;
 use crate::quorum_levels::QuorumLevel;
 use crate::render::answer;
-use crate::sort::SharedSort;
 use crate::spec::register::{Action, RegisterOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::when;
@@ -203,7 +202,7 @@ impl<'a> Register<'a> {
     fn acknowledgements(&self) -> Vec<(u64, &'a RegisterCall)> {
         let writes = self.calls.iter().filter(|call| written(&call.op).is_some());
         let mut all: Vec<_> = writes.filter_map(|write| Some((write.returned?, *write))).collect();
-        all.shared_sort_by_key(|(returned, _)| *returned);
+        all.sort_by_key(|(returned, _)| *returned);
         for at in 1..all.len() {
             if all[at - 1].1.invoked > all[at].1.invoked {
                 all[at].1 = all[at - 1].1;

@@ -17,7 +17,6 @@ use crate::linearizability::{Call, split};
 use crate::quorum_levels::Guarantee::{self, *};
 use crate::quorum_levels::QuorumLevel;
 use crate::render::who;
-use crate::sort::SharedSort;
 use crate::spec::set::{Set, SetAction, SetOp};
 use crate::verdict::{Anomaly, AnomalyKind, CheckResult, Verdict};
 use crate::witness::{aside, wrong_answer};
@@ -113,7 +112,7 @@ impl Index {
                 }
             }
         }
-        index.acknowledged.shared_sort_by_key(|known| known.returned);
+        index.acknowledged.sort_by_key(|known| known.returned);
         index
     }
 

@@ -4,7 +4,6 @@
 use super::super::text::parts;
 use super::elements::ElementError;
 use super::parse::{Parser, is_token, syntax};
-use crate::sort::SharedSort;
 
 impl Parser<'_> {
     /// Parses the form after a `#`. Returns whether it is a value.
@@ -75,7 +74,7 @@ impl Parser<'_> {
         let mut elements: Vec<(Option<i64>, &str)> =
             parts(&set).into_iter().flatten().map(|element| (element.parse().ok(), element)).collect();
         // Numbers come first.
-        elements.shared_sort_by_key(|(number, element)| (number.is_none(), *number, *element));
+        elements.sort_by_key(|(number, element)| (number.is_none(), *number, *element));
         let elements: Vec<&str> = elements.into_iter().map(|(_, element)| element).collect();
         self.text.push_all(format!("[{}]", elements.join(",")).as_bytes());
         Ok(())

@@ -14,7 +14,6 @@ use super::field_names::{Field, field, is_time};
 use super::function;
 use super::mapping::{FUNCTIONS, Mapping, ROLES, Role, meaning};
 use super::words::{is_status, is_type};
-use crate::sort::SharedSort;
 use support::{Calls, Flow, may_be_key};
 
 const EVENTS_MAX: usize = 200;
@@ -185,7 +184,7 @@ impl<'a> Proposal<'a> {
         let is_times =
             |column: &&Column| column.holds(is_time) && column.distinct().len() * 2 > column.values.len();
         let mut times: Vec<&Column> = self.free.iter().copied().filter(is_times).collect();
-        times.shared_sort_by_key(|column| column.size());
+        times.sort_by_key(|column| column.size());
         // Dates and numbers are not the times of one call.
         let is_date = |column: &Column| column.values[0].contains(':');
         let has_one_date = times.iter().filter(|column| is_date(column)).count() == 1;

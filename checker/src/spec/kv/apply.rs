@@ -10,7 +10,6 @@ use super::super::kv_types::{
 };
 use super::duplicates::writes_twice;
 use super::store::{Pair, Store};
-use crate::sort::SharedSort;
 
 /// A response and the store's revision after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -297,7 +296,7 @@ fn answer_selection(store: &Store, request: &RangeRequest, at: i64, limit: usize
     let mut found: Vec<(&Arc<str>, &Pair)> = store.range_at(&request.keys, at).collect();
     let count = found.len() as i64;
     found.retain(|(_, pair)| request.selection.includes(pair));
-    found.shared_sort_by(|(a_key, a), (b_key, b)| request.selection.compare((a_key, a), (b_key, b)));
+    found.sort_by(|(a_key, a), (b_key, b)| request.selection.compare((a_key, a), (b_key, b)));
     let more = found.len() > limit;
     let kvs = found.iter().take(limit).map(|(key, pair)| pair.to_key_value(key, request.keys_only)).collect();
     Response::Range { kvs, count, more }

@@ -26,7 +26,6 @@ use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 use crate::linearizability::Call;
 use crate::linearizability::unique::{Answer, Conflict};
-use crate::sort::SharedSort;
 
 /// The time of something that does not happen.
 const NEVER: u64 = u64::MAX;
@@ -104,7 +103,7 @@ pub(super) fn decide(
         // A put without an answer need not have happened.
         .filter(|element| element.take.is_some() || calls[element.put].returned.is_some())
         .collect();
-    elements.shared_sort_by_key(|element| (element.put_until, element.put));
+    elements.sort_by_key(|element| (element.put_until, element.put));
     if !unknown.is_empty() && !assign(&mut elements, calls, &unknown) {
         return Ok(None);
     }
@@ -131,7 +130,7 @@ pub(super) fn decide(
 /// Reports calls that no order can contain together.
 fn illegal(calls: &[Call<QueueOp>], together: impl IntoIterator<Item = usize>) -> Answer {
     let mut together: Vec<usize> = together.into_iter().collect();
-    together.shared_sort();
+    together.sort();
     let last = together.iter().copied().max_by_key(|call| calls[*call].returned).unwrap_or_default();
     // A drain consists of several calls.
     let mut ids: Vec<OpId> = together.into_iter().map(|call| calls[call].id).collect();
@@ -145,7 +144,7 @@ fn assign(elements: &mut [Stay], calls: &[Call<QueueOp>], unknown: &[usize]) -> 
     // The element and the time at which it must be gone. `elements` are sorted by the return of their puts.
     let mut missing: Vec<(u64, usize)> = Vec::new();
     let mut by_put: Vec<usize> = (0..elements.len()).filter(|at| elements[*at].take.is_some()).collect();
-    by_put.shared_sort_by_key(|at| elements[*at].put_from);
+    by_put.sort_by_key(|at| elements[*at].put_from);
     let mut gone = NEVER;
     for at in (0..elements.len()).rev() {
         while let Some(later) =
@@ -158,23 +157,23 @@ fn assign(elements: &mut [Stay], calls: &[Call<QueueOp>], unknown: &[usize]) -> 
             missing.push((gone, at));
         }
     }
-    missing.shared_sort();
+    missing.sort();
     let mut takes = unknown.to_vec();
-    takes.shared_sort_by_key(|take| calls[*take].invoked);
+    takes.sort_by_key(|take| calls[*take].invoked);
     if missing.len() > takes.len() {
         return false;
     }
     for ((_, at), take) in missing.into_iter().zip(takes) {
         elements[at] = Stay::new(calls, elements[at].put, Some(take));
     }
-    elements.shared_sort_by_key(|element| (element.put_until, element.put));
+    elements.sort_by_key(|element| (element.put_until, element.put));
     true
 }
 
 /// Returns two elements that must precede each other in a queue. `elements` are sorted by the return of their puts.
 fn swapped(elements: &[Stay]) -> Option<[Stay; 2]> {
     let mut by_put: Vec<&Stay> = elements.iter().collect();
-    by_put.shared_sort_by_key(|element| element.put_from);
+    by_put.sort_by_key(|element| element.put_from);
     let mut sooner = elements.iter().peekable();
     // Of the elements that were put in before, the one whose take begins last.
     let mut last: Option<&Stay> = None;

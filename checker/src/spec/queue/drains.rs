@@ -13,7 +13,6 @@ use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 use crate::linearizability::Call;
 use crate::linearizability::unique::{Answer, Conflict};
-use crate::sort::SharedSort;
 use crate::spec::SequentialSpec;
 
 /// The credits of a drain without an answer, which are never used up.
@@ -93,7 +92,7 @@ impl SequentialSpec for Drains {
         if let Some((id, takes)) = *drain {
             next.drains.retain(|(other, _)| *other != id);
             next.drains.extend(matches!(op.action, QueueAction::Take(Some(_))).then_some((id, takes + 1)));
-            next.drains.shared_sort();
+            next.drains.sort();
         }
         Some(next)
     }

@@ -13,7 +13,6 @@ use super::SequentialSpec;
 use crate::budget::{Budget, Stop};
 use crate::history::OpId;
 use crate::linearizability::{Call, unique};
-use crate::sort::SharedSort;
 use pieces::PieceMatch;
 
 pub use text::Text;
@@ -208,7 +207,7 @@ impl SequentialSpec for Strings {
         let last = calls.iter().filter(|call| ids.contains(&call.id)).max_by_key(|call| call.returned);
         let Some(culprit) = last.map(|call| call.id) else { return Ok(None) };
         let mut ids: Vec<OpId> = ids.into_iter().collect();
-        ids.shared_sort();
+        ids.sort();
         Ok(Some(unique::Answer::Illegal(unique::Conflict { ids, culprit })))
     }
 

@@ -12,7 +12,6 @@ use rustc_hash::FxHashMap;
 use super::{StringAction, StringOp, Strings};
 use crate::history::OpId;
 use crate::linearizability::Call;
-use crate::sort::SharedSort;
 
 /// Maximum number of pairs of reads and writes; larger histories are not checked.
 const PAIRS_MAX: usize = 10_000_000;
@@ -82,9 +81,9 @@ fn shrunk(reads: &mut [TextRead<'_>], writes: &[PieceWrite<'_>]) -> Option<Vec<O
     for write in writes {
         begun.entry(write.piece).or_default().push(write.call.id);
     }
-    reads.shared_sort_by_key(|read| read.returned);
+    reads.sort_by_key(|read| read.returned);
     let mut later: Vec<&TextRead<'_>> = reads.iter().collect();
-    later.shared_sort_by_key(|read| read.call.invoked);
+    later.sort_by_key(|read| read.call.invoked);
     let mut longest: FxHashMap<&str, &TextRead<'_>> = FxHashMap::default();
     let mut earlier = reads.iter().peekable();
     for read in later {

@@ -14,7 +14,6 @@ use super::{StringAction, StringOp, Strings};
 use crate::history::OpId;
 use crate::linearizability::Call;
 use crate::linearizability::unique::{Access, RegisterEffect};
-use crate::sort::SharedSort;
 
 pub(super) enum PieceMatch {
     /// The strings do not tell enough.
@@ -114,7 +113,7 @@ fn writes(spec: &Strings, calls: &[Call<StringOp>]) -> Option<FxHashMap<i64, Vec
         }
     }
     for of in writes.values_mut().filter(|of| of.len() > 1) {
-        of.shared_sort_by_key(|index| calls[*index].invoked);
+        of.sort_by_key(|index| calls[*index].invoked);
         let put = is_put(calls, of[0]);
         let apart = of.windows(2).all(|pair| {
             calls[pair[0]].returned.is_some_and(|returned| returned < calls[pair[1]].invoked)

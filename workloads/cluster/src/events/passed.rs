@@ -3,7 +3,6 @@
 use super::DiskCall;
 use super::names::patterns;
 use crate::{Link, NodeIndex};
-use checker::sort::SharedSort;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -76,7 +75,7 @@ pub fn distinct(all: Vec<Passed>) -> Vec<Passed> {
         *sum += count;
     }
     let mut joined: Vec<_> = joined.into_iter().map(|(event, times)| (times, event)).collect();
-    joined.shared_sort();
+    joined.sort();
     let passed = |((first_at, count), (node, sort))| Passed { node, sort, first_at, count };
     joined.into_iter().map(passed).collect()
 }

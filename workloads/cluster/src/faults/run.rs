@@ -9,7 +9,6 @@ use super::{Family, Fault, FaultRecord, Plan, Planned, Result as FaultResult, Su
 use crate::task::erased;
 use crate::testbed::{Need, Testbed};
 use crate::{Link, Probe, ProcessState};
-use checker::sort::SharedSort;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -146,7 +145,7 @@ pub async fn run<F: Future<Output = bool>>(
             },
         }
     }
-    summary.outcomes.shared_sort_by_key(|outcome| outcome.planned.number);
+    summary.outcomes.sort_by_key(|outcome| outcome.planned.number);
     if let Some(failovers) = &shared.failovers {
         if failovers.adds_faults() && !summary.stopped {
             let mut adding = std::pin::pin!(shared.add_faults(

@@ -2,7 +2,6 @@
 
 use super::Shape;
 use crate::{Block, Link, NodeIndex};
-use checker::sort::SharedSort;
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
@@ -79,7 +78,7 @@ pub(super) fn split(one: &[NodeIndex], other: &[NodeIndex]) -> Cut {
     let links = one.iter().flat_map(|&a| other.iter().flat_map(move |&b| both(a, b))).collect();
     let sorted = |nodes: &[NodeIndex]| {
         let mut nodes = nodes.to_vec();
-        nodes.shared_sort();
+        nodes.sort();
         nodes
     };
     Cut { links, groups: vec![sorted(one), sorted(other)] }
@@ -97,7 +96,7 @@ fn ring(order: &[NodeIndex]) -> Cut {
         links.extend((0..nodes).filter(|&b| distance(a, b) > reach).flat_map(|b| both(order[a], order[b])));
         let mut seen: Vec<NodeIndex> =
             (0..nodes).filter(|&b| distance(a, b) <= reach).map(|b| order[b]).collect();
-        seen.shared_sort();
+        seen.sort();
         groups.push(seen);
     }
     Cut { links, groups }
@@ -109,7 +108,7 @@ fn bridge(order: &[NodeIndex]) -> Cut {
     let mut cut = split(one, other);
     for group in &mut cut.groups {
         group.push(*bridge);
-        group.shared_sort();
+        group.sort();
     }
     cut
 }
@@ -120,7 +119,7 @@ fn one_way(order: &[NodeIndex], mute: bool, block: Block) -> Cut {
     let link = |&other: &NodeIndex| if mute { Link::new(victim, other) } else { Link::new(other, victim) };
     let links = others.iter().map(|other| (link(other), block)).collect();
     let mut others = others.to_vec();
-    others.shared_sort();
+    others.sort();
     Cut { links, groups: vec![vec![victim], others] }
 }
 

@@ -5,7 +5,6 @@ use super::{Target, View};
 use crate::NodeIndex;
 use crate::backoff::Backoff;
 use crate::testbed::Testbed;
-use checker::sort::SharedSort;
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
@@ -70,7 +69,7 @@ pub(super) fn draw(
     let has_role = matches!(target, Target::Leader | Target::Follower | Target::Lagging);
     order.retain(|node| !held.contains(node) && (!has_role || node.0 < members));
     order.truncate(size);
-    order.shared_sort();
+    order.sort();
     order
 }
 

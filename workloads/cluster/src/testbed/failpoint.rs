@@ -10,7 +10,6 @@ use crate::linux::subnet::address;
 use crate::task::erased;
 use crate::virtual_time::ask;
 use crate::{ClusterError, Node, NodeIndex, ProcessState};
-use checker::sort::SharedSort;
 use std::fs;
 use std::future::pending;
 use std::path::PathBuf;
@@ -165,7 +164,7 @@ impl Testbed {
         };
         let pids = self.pids(index).await;
         let mut files = self.files_in(scope, index, &pids);
-        files.shared_sort();
+        files.sort();
         files.dedup();
         if scope != Scope::Any && files.is_empty() {
             let what = if scope == Scope::Connections { "connection" } else { "file in its data folder" };

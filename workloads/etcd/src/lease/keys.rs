@@ -3,7 +3,6 @@
 use crate::driver::{Client, DriverError, revision};
 use crate::request;
 use checker::answers::{AlteredValue, LeaseStatus};
-use checker::sort::SharedSort;
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::{LeaseTimeToLiveRequest, PutRequest};
 use std::time::Duration;
@@ -168,7 +167,7 @@ impl Keys {
             let response = client.start_operation().lease_time_to_live(request).await.ok()?;
             let mut keys: Vec<String> =
                 response.keys.iter().map(|key| String::from_utf8_lossy(key).into_owned()).collect();
-            keys.shared_sort();
+            keys.sort();
             tries += 1;
             if response.ttl <= 0 {
                 return None;

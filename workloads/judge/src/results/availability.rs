@@ -8,7 +8,6 @@
 use super::run::FaultResult;
 use checker::History;
 use checker::history::{Operation, Outcome};
-use checker::sort::SharedSort;
 use evidence::gap::is_answer;
 use evidence::timeline::{Demand, Outage, Timeline};
 use schemars::JsonSchema;
@@ -87,8 +86,8 @@ impl Service {
             answers.extend(served);
             *end_ns = served.unwrap_or(at_ns).max(*end_ns);
         }
-        demands.shared_sort_by_key(|demand| demand.at_ns);
-        answers.shared_sort();
+        demands.sort_by_key(|demand| demand.at_ns);
+        answers.sort();
         *end_ns = self.load.map_or(0, |(_, to)| to).min(*end_ns);
     }
 

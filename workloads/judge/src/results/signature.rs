@@ -6,7 +6,6 @@ use super::place::place_of_crash;
 use super::run::{Anomaly, Check, ERASING, FaultResult, Results};
 use checker::Symptom;
 use checker::render::visible;
-use checker::sort::SharedSort;
 use checker::user_model::{AFFECTED, METHODS, MISSED_AT_END};
 use checker::verdict::{LOST, PERHAPS_LATE};
 use evidence::faults::Fault;
@@ -459,7 +458,7 @@ impl Signature {
         mut items: Vec<Signature>,
         stands_for: fn(&Signature, &Signature) -> bool,
     ) -> Vec<Signature> {
-        items.shared_sort_by_key(|item| {
+        items.sort_by_key(|item| {
             (
                 item.harshness(),
                 item.settings.len() + item.activities.len(),
@@ -472,7 +471,7 @@ impl Signature {
                 kept.push(item);
             }
         }
-        kept.shared_sort_by_key(|item| Reverse(item.symptom));
+        kept.sort_by_key(|item| Reverse(item.symptom));
         kept
     }
 

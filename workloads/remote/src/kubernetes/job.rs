@@ -4,7 +4,6 @@ use super::Kubectl;
 use super::namespace::START_TIME;
 use super::template::{WORKER, security_context};
 use super::waiting::text;
-use checker::sort::SharedSort;
 use cluster::ClusterError;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -32,7 +31,7 @@ impl Kubectl {
                 .parse::<usize>()
                 .ok()
         };
-        pods.shared_sort_by_key(index);
+        pods.sort_by_key(index);
         pods.dedup_by_key(|pod| index(pod));
         let attach = |pod: &Value| {
             let name = text(&pod["metadata"]["name"]);

@@ -2,7 +2,6 @@
 
 use super::Kubectl;
 use super::kubectl::explain;
-use checker::sort::SharedSort;
 use cluster::{ClusterError, Tool};
 use serde_json::Value;
 use std::time::Duration;
@@ -49,7 +48,7 @@ impl Kubectl {
                     .try_for_each(|status| check_can_start(pod, status))?;
             }
             if pods.iter().filter(|pod| has_started(pod)).count() >= count {
-                pods.shared_sort_by_key(|pod| text(&pod["metadata"]["name"]).to_owned());
+                pods.sort_by_key(|pod| text(&pod["metadata"]["name"]).to_owned());
                 return Ok(pods);
             }
             let refusal = if pods.len() < count { self.refusal().await } else { None };

@@ -1,7 +1,5 @@
 //! Size limits for the parts of a page.
 
-use checker::sort::SharedSort;
-
 /// Operations in the timeline, all workloads together.
 pub(super) const OPERATIONS_MAX: usize = 120_000;
 /// Total size of the operations' texts, in bytes of JSON.
@@ -51,7 +49,7 @@ pub(crate) fn without_middle(text: &str, chars_max: usize) -> String {
 /// evenly.
 pub(super) fn shares(wanted: &[usize], max: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..wanted.len()).collect();
-    order.shared_sort_by_key(|index| wanted[*index]);
+    order.sort_by_key(|index| wanted[*index]);
     let (mut shares, mut left) = (vec![0; wanted.len()], max);
     for (n, index) in order.into_iter().enumerate() {
         shares[index] = wanted[index].min(left / (wanted.len() - n));

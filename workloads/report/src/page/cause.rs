@@ -7,7 +7,6 @@ use super::focus::{Best, Focus, MARGIN_S};
 use super::logs::shown;
 use super::roles::{Roles, elections};
 use super::traffic::{Message, leading_to, message_text};
-use checker::sort::SharedSort;
 use checker::{History, render};
 use evidence::journal::{Fate, Journaled};
 use judge::{Anomaly, Results};
@@ -94,7 +93,7 @@ pub(super) fn causes(
         events.extend(foci.iter().flat_map(|focus| begin_and_end(focus, foci)));
         let logged = |LogLine { at, node, text }| Event { at, what: What::Line { node }, text: shown(&text) };
         events.extend(lines.into_iter().map(logged));
-        events.shared_sort_by(|one, other| one.at.total_cmp(&other.at));
+        events.sort_by(|one, other| one.at.total_cmp(&other.at));
         Cause { events, unjournaled, hidden }
     };
     let each = all.iter().zip(lines_around(&all, results, roles, dir)).zip(anomalies);

@@ -5,7 +5,6 @@ use super::cause::{Cause, causes};
 use super::data::Histories;
 use super::roles::Roles;
 use super::sequence::sequence;
-use checker::sort::SharedSort;
 use judge::words::cut;
 use judge::{Anomaly, Check, Results};
 use maud::{Html, html};
@@ -60,7 +59,7 @@ fn groups(all: &[(&str, &Check, &Anomaly)]) -> Vec<Vec<usize>> {
         groups.resize(groups.len().max(at + 1), Vec::new());
         groups[at].push(number);
     }
-    groups.iter_mut().for_each(|group| group.shared_sort_by_key(|number| all[*number].2.size()));
+    groups.iter_mut().for_each(|group| group.sort_by_key(|number| all[*number].2.size()));
     groups
 }
 

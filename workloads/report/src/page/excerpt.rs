@@ -7,7 +7,6 @@ use super::focus::{Best, Focus, NEAR_S, SPREAD_S};
 use super::logs::Lines;
 use super::roles::{Roles, elections, roles};
 use checker::History;
-use checker::sort::SharedSort;
 use judge::{Anomaly, Results};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -207,7 +206,7 @@ fn choose(mut all: Vec<Vec<Topic<'_>>>, end: f64, results: &Results, dir: &Path)
     let merge = |topics: Vec<Topic<'_>>| {
         let chosen = topics.into_iter().flat_map(|topic| topic.best.events).map(|(_, line)| line);
         let mut lines = Vec::from_iter(BTreeMap::from_iter(chosen).into_values());
-        lines.shared_sort_by(|one, other| one.at.total_cmp(&other.at));
+        lines.sort_by(|one, other| one.at.total_cmp(&other.at));
         lines
     };
     all.into_iter().map(merge).collect()

@@ -4,7 +4,6 @@ use super::super::progress::plain;
 use super::super::time;
 use super::budget::{LOG_LINE_CHARS, LOG_TAIL_BYTES, LOGS_BYTES, json_bytes};
 use checker::render::without_colours;
-use checker::sort::SharedSort;
 use cluster::testbed::log_arrivals;
 use judge::Results;
 use judge::words::cut;
@@ -102,7 +101,7 @@ fn select(
     bytes: usize,
 ) -> io::Result<(Vec<(f64, String)>, usize)> {
     let mut sorted = moments.to_vec();
-    sorted.shared_sort_by(f64::total_cmp);
+    sorted.sort_by(f64::total_cmp);
     let near = |at: f64| {
         let next = sorted.partition_point(|moment| *moment < at - NEAR_S);
         sorted.get(next).is_some_and(|moment| *moment <= at + NEAR_S)
@@ -134,7 +133,7 @@ fn select(
         left_out += 1;
     }
     close.extend(far);
-    close.shared_sort_by_key(|(number, _, _)| *number);
+    close.sort_by_key(|(number, _, _)| *number);
     Ok((close.into_iter().map(|(_, at, text)| ((at * 1000.0).round() / 1000.0, text)).collect(), left_out))
 }
 

@@ -2,7 +2,6 @@
 
 use super::budget::{TEXT_CHARS, json_bytes};
 use checker::history::{Operation, Outcome};
-use checker::sort::SharedSort;
 use checker::{History, render};
 use judge::words::cut;
 use serde::Serialize;
@@ -160,7 +159,7 @@ fn choose(all: &[Operation], focus: &Focus, max: usize) -> Vec<usize> {
             break;
         }
     }
-    chosen.shared_sort();
+    chosen.sort();
     chosen
 }
 
@@ -178,7 +177,7 @@ fn lanes(all: &[Operation]) -> (BTreeMap<u64, usize>, Vec<String>) {
         span.2 = span.2.max(end);
     }
     let mut by_start: Vec<_> = spans.into_iter().map(|(process, span)| (span, process)).collect();
-    by_start.shared_sort();
+    by_start.sort();
     let mut ends: Vec<(&str, u64)> = Vec::new();
     let mut lanes = BTreeMap::new();
     for ((node, from, to), process) in by_start {

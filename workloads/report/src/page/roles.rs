@@ -2,7 +2,6 @@
 
 use checker::History;
 use checker::history::recorder::ROLE;
-use checker::sort::SharedSort;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -82,7 +81,7 @@ pub(super) fn elections(roles: &Roles) -> Vec<(f64, String, u64)> {
         .filter(|(node, role)| role.leader.as_ref() == Some(node))
         .map(|(node, role)| (role.from_s, node.clone(), role.term.unwrap_or(0)))
         .collect();
-    all.shared_sort_by(|a, b| a.0.total_cmp(&b.0));
+    all.sort_by(|a, b| a.0.total_cmp(&b.0));
     // A leader that was paused and returns in the same term is not a new leader.
     all.dedup_by(|next, before| next.1 == before.1 && next.2 == before.2);
     all

@@ -4,7 +4,6 @@
 use super::cause::{Cause, Event, What};
 use super::traffic::client;
 use checker::render::visible;
-use checker::sort::SharedSort;
 use evidence::journal::Fate;
 use judge::words::cut;
 use maud::{Html, html};
@@ -63,7 +62,7 @@ fn columns(events: &[Event]) -> Vec<&str> {
         What::Operation | What::Fault | What::Election | What::Line { .. } => None,
     });
     let mut names: Vec<&str> = ends.flatten().map(column).collect();
-    names.shared_sort_by_key(|name| (*name != CLIENTS, name.contains('-'), name.len(), *name));
+    names.sort_by_key(|name| (*name != CLIENTS, name.contains('-'), name.len(), *name));
     names.dedup();
     names
 }

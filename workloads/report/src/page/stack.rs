@@ -6,7 +6,6 @@ use super::super::series::Timeline;
 use super::budget::{FAULTS_MAX, ROLES_MAX};
 use super::data::Data;
 use super::roles::Roles;
-use checker::sort::SharedSort;
 use judge::{FaultResult, Results};
 use maud::{Html, html};
 
@@ -75,7 +74,7 @@ fn lasting(from_s: f64, to_s: f64, end_s: f64) -> (String, String, String) {
 fn fault_rows(faults: &[FaultResult], end_s: f64) -> Html {
     let shown = || faults.iter().take(FAULTS_MAX).enumerate();
     let mut families: Vec<&str> = shown().map(|(_, fault)| fault.f.as_str()).collect();
-    families.shared_sort();
+    families.sort();
     families.dedup();
     html! {
         @for family in families {

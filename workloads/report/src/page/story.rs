@@ -12,7 +12,6 @@ use super::traffic::client;
 use checker::History;
 use checker::history::event::LOST_FILES;
 use checker::render::visible;
-use checker::sort::SharedSort;
 use evidence::journal::Fate;
 use judge::words::cut;
 use judge::{Fact, FaultResult, Results};
@@ -41,7 +40,7 @@ pub fn story(results: &Results, dir: &Path) -> Vec<(Priority, String)> {
     }
     lines.extend(versions(results));
     lines.extend(lost_files(results));
-    lines.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
+    lines.sort_by(|one, other| one.0.total_cmp(&other.0));
     lines.into_iter().map(|(_, priority, line)| (priority, line)).collect()
 }
 
@@ -91,7 +90,7 @@ fn tell(results: &Results, dir: &Path) -> Option<Vec<Line>> {
     let workload = results.workloads.iter().find(|workload| workload.name == name)?;
     let history = History::load(&dir.join(&workload.history)).ok()?;
     let mut foci = Focus::of(anomaly, Some(&history));
-    foci.shared_sort_by(|one, other| one.to.total_cmp(&other.to));
+    foci.sort_by(|one, other| one.to.total_cmp(&other.to));
     // A request without an answer may time out long after the wrong answer.
     if let Some(answered) = foci.iter().rposition(|focus| !focus.operation.is_info()) {
         foci.truncate(answered + 1);
@@ -177,7 +176,7 @@ fn follow_value(
     };
     let mut lines = trace::of_write(write, &older, wrong, &records);
     // Among equals, the first lines have the cause and the last ones its effect.
-    lines.shared_sort_by(|one, other| {
+    lines.sort_by(|one, other| {
         let edge = |line: &trace::Line| (line.at - write.from).min(wrong.to - line.at);
         other.weight.cmp(&one.weight).then(edge(one).total_cmp(&edge(other)))
     });

@@ -380,7 +380,6 @@ impl<'a> Trace<'a> {
 mod tests {
     use super::super::carried::tests::write;
     use super::*;
-    use checker::sort::SharedSort;
     use serde_json::json;
 
     /// The story of `write k4=33` from 1 s to 4 s, after `write k4=22`. The wrong answer comes at 9 s. Messages are quoted by their type.
@@ -396,7 +395,7 @@ mod tests {
             |at: usize, from, to| Focus { operation: &operations[at], from, to, written: BTreeSet::new() };
         let records = Records { operations: &operations, faults, journal: &journal, start_s: 0.0 };
         let mut lines = of_write(&focus(1, 1.0, 4.0), &[&focus(0, 0.0, 0.5)], &focus(2, 8.0, 9.0), &records);
-        lines.shared_sort_by(|one, other| one.at.total_cmp(&other.at));
+        lines.sort_by(|one, other| one.at.total_cmp(&other.at));
         let short = |line: &Line| match line.text.split_once(": ") {
             Some((head, rest)) => format!("{head}: {}", rest.split(' ').next().unwrap()),
             None => line.text.clone(),

@@ -4,7 +4,6 @@
 use super::super::progress::plain;
 use super::budget::without_middle;
 use super::focus::{Focus, MARGIN_S};
-use checker::sort::SharedSort;
 use evidence::journal::{Fate, Journaled};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,7 +70,7 @@ pub(super) fn leading_to<'a>(
     let all = messages.len();
     messages.sort_by_cached_key(|message| message.distance(foci));
     messages.truncate(COMPARED_MAX);
-    messages.shared_sort_by_key(|message| message.position);
+    messages.sort_by_key(|message| message.position);
     mark_routine(&mut messages);
     messages.sort_by_cached_key(|message| {
         let is_own = foci.iter().any(|focus| message.belongs_to(focus));
@@ -90,7 +89,7 @@ pub(super) fn leading_to<'a>(
             || message.at < prelude_end_s
             || message.is_routine && !foci.iter().any(|focus| message.belongs_to(focus));
     }
-    messages.shared_sort_by_key(|message| message.position);
+    messages.sort_by_key(|message| message.position);
     let hidden = all - messages.len();
     (messages, hidden)
 }
@@ -123,7 +122,7 @@ fn causal_past<'a>(foci: &[Focus<'_>], journal: &'a [Journaled], start_s: f64) -
 /// A message is routine if it differs from the one before it in the same fields as that one did from its own predecessor.
 fn mark_routine(messages: &mut [Message<'_>]) {
     let mut times: Vec<f64> = messages.iter().map(Message::took_s).collect();
-    times.shared_sort_by(f64::total_cmp);
+    times.sort_by(f64::total_cmp);
     let usual_s = times.get(times.len() / 2).copied().unwrap_or(0.0);
     let mut streams: BTreeMap<_, (&Journaled, Option<BTreeSet<&String>>)> = BTreeMap::new();
     for message in messages {
@@ -168,7 +167,7 @@ pub fn message_text(message: &Value) -> String {
         return without_middle(&plain(body), MESSAGE_CHARS);
     }
     let mut words: Vec<String> = fields(body).map(|(name, value)| format!("{name}={value}")).collect();
-    words.shared_sort_by_key(|word| word.len() > SHORT_FIELD_CHARS);
+    words.sort_by_key(|word| word.len() > SHORT_FIELD_CHARS);
     words.splice(..0, body.get("type").map(plain));
     without_middle(&words.join(" "), MESSAGE_CHARS)
 }

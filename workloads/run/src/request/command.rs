@@ -2,7 +2,6 @@
 
 use super::Request;
 use super::text::plain;
-use checker::sort::SharedSort;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -41,7 +40,7 @@ pub fn flags_of<T: Serialize + Default>(part: &T) -> Vec<Flag> {
     let json = |part: &T| serde_json::to_value(part).expect("a request has only texts and numbers");
     let mut flags = Vec::new();
     add_flags("", &json(part), &json(&T::default()), &mut flags);
-    flags.shared_sort_by_key(|flag| ORDER.split(' ').take_while(|name| *name != flag.name).count());
+    flags.sort_by_key(|flag| ORDER.split(' ').take_while(|name| *name != flag.name).count());
     flags
 }
 
@@ -67,7 +66,7 @@ impl Request {
         let mut flags = flags_of(self);
         // The commands of etcd and Assay's server have always begun with the cluster.
         if !self.store.speaks_protocol() {
-            flags.shared_sort_by_key(|flag| flag.name != "cluster");
+            flags.sort_by_key(|flag| flag.name != "cluster");
         }
         flags.into_iter().flat_map(Flag::words).collect()
     }

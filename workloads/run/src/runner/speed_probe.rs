@@ -5,7 +5,6 @@
 //! write to the run's disk. Comparisons of runs use it to tell a slow machine from a slow store.
 
 use crate::machine_load;
-use checker::sort::SharedSort;
 use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::hint::black_box;
@@ -67,9 +66,9 @@ impl SpeedProbe {
         // A write error only ends the measurements early.
         let _ = self.thread.join();
         let mut all = std::mem::take(&mut *self.measured.lock());
-        all.shared_sort();
+        all.sort();
         let mut threads: Vec<usize> = all.iter().map(|(_, threads)| *threads).collect();
-        threads.shared_sort();
+        threads.sort();
         let middle = all.len() / 2;
         (all.len() >= MEASUREMENTS_MIN)
             .then(|| Speed { work_ms: all[middle].0.as_secs_f64() * 1e3, runnable_threads: threads[middle] })

@@ -3,7 +3,6 @@
 use crate::failure::Failure;
 use crate::folder::RunFolder;
 use crate::request::Request;
-use checker::sort::SharedSort;
 use judge::Results;
 use report::RESULTS;
 use std::fs;
@@ -39,7 +38,7 @@ fn runs_in(folder: &Path) -> Vec<PathBuf> {
     let folders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let mut runs: Vec<PathBuf> =
         folders.map(|entry| entry.path()).filter(|path| path.join(RESULTS).exists()).collect();
-    runs.shared_sort();
+    runs.sort();
     runs
 }
 

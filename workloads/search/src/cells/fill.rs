@@ -12,7 +12,6 @@ use crate::episodes::set_episodes;
 use crate::message_profile::MessageProfile;
 use crate::point::{Event, Point};
 use crate::topics::Topic;
-use checker::sort::SharedSort;
 use generator::Rate;
 use harness::scenario::Step;
 use judge::words::counted;
@@ -282,7 +281,7 @@ impl Cells {
             let is_guest = situation.topic() != order.topic && !is_hosted(&situation);
             scored.push((is_guest, score, Queued { situation, is_untried, is_urgent, gives_turn: false }));
         }
-        scored.shared_sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+        scored.sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
         let mut queue: Vec<Queued> = scored.into_iter().map(|(.., queued)| queued).collect();
 
         let mut front = 0;

@@ -1,7 +1,6 @@
 //! The stored form of a store's findings: one file for each search, which also has the findings of the files that it replaces.
 
 use crate::earlier::Earlier;
-use checker::sort::SharedSort;
 use cluster::faults::PlanLine;
 use judge::Signature;
 use run::request::Request;
@@ -60,7 +59,7 @@ pub(super) fn read_all(folder: &Path) -> (Vec<Record>, Vec<PathBuf>) {
             paths.push(path);
         }
     }
-    records.shared_sort_by_key(|record| Reverse(record.updated_ms));
+    records.sort_by_key(|record| Reverse(record.updated_ms));
     let mut latest: Vec<Record> = Vec::new();
     for record in records {
         if latest.len() < RECORDS_MAX && !latest.iter().any(|later| later.is(&record.identity())) {

@@ -1,6 +1,5 @@
 //! Writes the faults of a run as steps, in terms of roles and events instead of nodes and times of that run.
 
-use checker::sort::SharedSort;
 use cluster::events::{DiskCall, message_of, without_numbers};
 use cluster::faults::{Family, Fault, PlanFile, Shape, Switch, Target};
 use cluster::testbed::gate::Point;
@@ -60,7 +59,7 @@ pub(super) fn of_run(results: &Results, plan: &PlanFile, waits_for_messages: boo
     let faults = past_faults(results, plan);
     let mut moments: Vec<(u64, bool, &Past<'_>)> =
         faults.iter().flat_map(|past| [(past.start_ms, true, past), (past.end_ms, false, past)]).collect();
-    moments.shared_sort_by_key(|(at_ms, is_start, _)| (*at_ms, *is_start));
+    moments.sort_by_key(|(at_ms, is_start, _)| (*at_ms, *is_start));
     let mut writer = Writer { waits_for_messages, ..Writer::default() };
     let mut now_ms = 0;
     for (at_ms, is_start, past) in moments {

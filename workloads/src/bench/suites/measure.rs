@@ -1,6 +1,5 @@
 //! The measurements of which the suites consist.
 
-use checker::sort::SharedSort;
 use cluster::System;
 use cluster::task::WaitFor;
 use etcd_cluster::Cluster;
@@ -123,6 +122,6 @@ pub(super) fn bare_flush_ms(dir: &Path) -> io::Result<f64> {
         times.push(start.elapsed());
     }
     fs::remove_file(path)?;
-    times.shared_sort();
+    times.sort();
     Ok(times[times.len() / 2].as_secs_f64() * 1e3)
 }

@@ -1,7 +1,6 @@
 //! Finds histories in files and folders.
 
 use checker::history::import::{Mapping, file};
-use checker::sort::SharedSort;
 use cluster::faults::PlanFile;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -72,7 +71,7 @@ fn below(folder: &Path, mapping: &Mapping, found: &mut Found) -> io::Result<()> 
         fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     // Links such as `latest` and `current` lead to runs that also have their own folders.
     entries.retain(|path| !(path.is_symlink() && path.is_dir()));
-    entries.shared_sort();
+    entries.sort();
     if entries.iter().any(|path| path.ends_with(PlanFile::NAME) || path.ends_with(report::RESULTS)) {
         let folders = std::iter::once(folder).chain(entries.iter().map(PathBuf::as_path));
         let recorded = folders.map(|path| path.join("history.jsonl")).filter(|path| path.is_file());

@@ -4,7 +4,6 @@ use checker::History;
 use checker::budget::Budget;
 use checker::history::import::Mapping;
 use checker::history::import::file::Form;
-use checker::sort::SharedSort;
 use judge::{Conclusion, WorkloadResult};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -106,7 +105,7 @@ fn overlap(history: &History, mut file_of: BTreeMap<String, usize>, files: usize
         *from = operation.invoked.t.min(*from);
         *until = operation.ended().unwrap_or(operation.invoked).t.max(*until);
     }
-    spans.shared_sort();
+    spans.sort();
     let mut latest = spans[0].1;
     let overlap = spans.iter().all(|(from, until)| {
         let overlaps = *from <= latest;

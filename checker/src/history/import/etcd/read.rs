@@ -15,7 +15,6 @@ use crate::history::clients::unnamed;
 use crate::history::event::{Event, Header, OpError, What};
 use crate::history::file::{ReadError, ReadErrorKind};
 use crate::history::{Builder, History};
-use crate::sort::SharedSort;
 
 const OPERATIONS: &str = "operations.json";
 const COMPACTED: &str = "required revision has been compacted";
@@ -25,7 +24,7 @@ fn entries(folder: &Path, prefix: &str) -> Vec<PathBuf> {
     let all = fs::read_dir(folder).into_iter().flatten().flatten();
     let named = all.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
     let mut paths: Vec<PathBuf> = named.map(|entry| entry.path()).collect();
-    paths.shared_sort();
+    paths.sort();
     paths
 }
 
@@ -68,7 +67,7 @@ pub(in crate::history::import) fn read<R: Read>(
             })?);
         }
     }
-    calls.shared_sort_by_key(|call| call.call);
+    calls.sort_by_key(|call| call.call);
     let mut reader = Reader::new(&calls);
     for call in &calls {
         reader.add(call).map_err(|why| {
@@ -179,7 +178,7 @@ impl Reader {
 
     fn finish(mut self) -> History {
         let mut builder = Builder::foreign(Header::new("kv", "etcd"));
-        self.events.shared_sort_by_key(|(t, ends, _)| (*t, *ends));
+        self.events.sort_by_key(|(t, ends, _)| (*t, *ends));
         for (i, (t, _, what)) in (0..).zip(self.events) {
             builder.push(0, Event { i, t, what });
         }

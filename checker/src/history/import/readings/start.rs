@@ -11,7 +11,6 @@ use crate::history::accesses::{self, elements};
 use crate::history::codes::whole;
 use crate::history::event::OpError;
 use crate::history::{History, Operation, Outcome};
-use crate::sort::SharedSort;
 use crate::workloads::Spec;
 
 /// As the initial value of sets and queues, it stands for all elements that no call has added.
@@ -142,7 +141,7 @@ fn of_counter(history: &History) -> Vec<i64> {
     let amount = |call: &Operation| if call.f == "add" { whole(&call.value.read()) } else { None };
     let mut sums: Vec<(u64, i64)> =
         calls().filter_map(|call| Some((call.returned()?.i, amount(call)?))).collect();
-    sums.shared_sort();
+    sums.sort();
     for at in 1..sums.len() {
         sums[at].1 = sums[at].1.saturating_add(sums[at - 1].1);
     }
@@ -160,9 +159,7 @@ fn of_counter(history: &History) -> Vec<i64> {
         _ => calls().filter_map(start).take(2 * STARTS_MAX).collect(),
     };
     let mut starts = suggested.clone();
-    starts.shared_sort_by_key(|start| {
-        (Reverse(suggested.iter().filter(|other| *other == start).count()), *start)
-    });
+    starts.sort_by_key(|start| (Reverse(suggested.iter().filter(|other| *other == start).count()), *start));
     starts.dedup();
     starts.truncate(STARTS_MAX);
     starts

@@ -8,7 +8,6 @@ use crate::faults::injection::{Active, FaultError, Injection, Scene, Undoing, na
 use crate::testbed::Backups;
 use crate::{ClusterError, NodeIndex, ProcessState};
 use checker::history::restores::Mark;
-use checker::sort::SharedSort;
 use evidence::faults::Use;
 use futures_util::future::join_all;
 use rand::seq::SliceRandom;
@@ -91,7 +90,7 @@ async fn candidates(scene: &mut Scene) -> Vec<NodeIndex> {
     nodes.retain(|node| scene.named.is_empty() || scene.named.contains(node));
     nodes.shuffle(&mut scene.rng);
     let cut_off = scene.testbed.cut_off().await;
-    nodes.shared_sort_by_key(|node| !cut_off.contains(node));
+    nodes.sort_by_key(|node| !cut_off.contains(node));
     nodes
 }
 
@@ -145,7 +144,7 @@ impl Taken {
     async fn restore_online(&self, scene: &Scene, backups: &dyn Backups) -> Result<Value, FaultError> {
         let first = scene.leader().await.unwrap_or(self.node);
         let mut members = scene.testbed.current_members();
-        members.shared_sort_by_key(|node| *node != first);
+        members.sort_by_key(|node| *node != first);
         // Requests in the middle of a restore would change the data that it is loading.
         let _held = backups.hold_clients().await;
         self.begin_restore(scene);

@@ -13,7 +13,6 @@ use crate::faults::injection::{FaultError, Injection, Scene};
 use crate::linux::disk::work::{Harm, OnFiles, Stamp};
 use crate::testbed::Testbed;
 use crate::{ClusterError, NodeIndex};
-use checker::sort::SharedSort;
 use evidence::faults::Damage;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -113,7 +112,7 @@ async fn apply(
     if !candidates.is_empty() && !is_whole_folder {
         // Files that changed last are likely to be read again, and logs hold what is nowhere else on this node.
         if rng.random() {
-            candidates.shared_sort_by_key(|file| !testbed.database().is_log(file));
+            candidates.sort_by_key(|file| !testbed.database().is_log(file));
         }
         let skipped = (0..).take_while(|_| rng.random()).count() % candidates.len();
         candidates.rotate_left(skipped);

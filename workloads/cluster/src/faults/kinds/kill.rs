@@ -13,7 +13,6 @@ use crate::faults::{Detachment, Family};
 use crate::task::erased;
 use crate::testbed::{Port, Testbed, last_lines};
 use crate::{Ended, NodeIndex, ProcessState};
-use checker::sort::SharedSort;
 use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -131,7 +130,7 @@ pub(crate) async fn revive_all(scene: &Scene, nodes: &[NodeIndex]) -> Result<Val
             Err(error) => return Err(error),
         }
     }
-    failures.shared_sort();
+    failures.sort();
     if failures.is_empty() {
         Ok(Value::Object(proof))
     } else if ended.is_empty() {

@@ -14,7 +14,6 @@ use crate::faults::injection::{Active, Done, FaultError, Injection, Scene, Undoi
 use crate::faults::{Reach, Target};
 use crate::testbed::{Members, Standing, Version, last_lines};
 use crate::{ClusterError, NodeIndex, ProcessState};
-use checker::sort::SharedSort;
 use evidence::crash::note_crash;
 use evidence::faults::Change;
 use serde_json::{Map, Value, json};
@@ -129,7 +128,7 @@ impl<'a> Operator<'a> {
             let is_down = !matches!(testbed.state(peer).await, ProcessState::Running { .. });
             peers.push((is_down || cut_off.contains(&peer), Some(peer) != scene.view.leader, peer));
         }
-        peers.shared_sort();
+        peers.sort();
         if peers.is_empty() {
             return Err(failure(format!("{node} is the last member")));
         }

@@ -4,7 +4,6 @@
 //! duration, the seed and the leader from which its nodes were selected, and, for information, its result.
 
 use crate::faults::{FaultRecord, Plan, Planned, Summary};
-use checker::sort::SharedSort;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fs;
@@ -70,7 +69,7 @@ impl PlanFile {
             let outcome = serde_json::to_value(result).unwrap_or_default();
             self.lines.push(PlanLine { phase, planned: planned.clone(), outcome });
         }
-        self.lines.shared_sort_by_key(|line| (line.phase, line.planned.start_ms, line.planned.number));
+        self.lines.sort_by_key(|line| (line.phase, line.planned.start_ms, line.planned.number));
     }
 
     /// The faults of a phase, for repetition, without those that were never reached.

@@ -2,7 +2,6 @@
 
 use crate::NodeIndex;
 use crate::faults::{FailoverTest, Family, Fault, FaultSet, Switch, Trigger, View};
-use checker::sort::SharedSort;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -160,9 +159,7 @@ impl Plan {
         let limit_ms = u64::try_from(options.time_limit.as_millis()).unwrap_or(u64::MAX);
         let mut turns = Rounds::new(&options.faults);
         turns.begin_round(&mut rng);
-        turns
-            .round
-            .shared_sort_by_key(|family| earlier.iter().filter(|p| p.fault.family() == *family).count());
+        turns.round.sort_by_key(|family| earlier.iter().filter(|p| p.fault.family() == *family).count());
         let mut plan = Plan {
             faults: Vec::new(),
             overlap: options.overlap.max(1),
@@ -198,7 +195,7 @@ impl Plan {
 
     /// Orders and numbers the faults. A run has one upgrade of all members, which follows the other changes of versions.
     pub(crate) fn numbered(mut self, earlier: &[Planned]) -> Plan {
-        self.faults.shared_sort_by_key(|planned| planned.start_ms);
+        self.faults.sort_by_key(|planned| planned.start_ms);
         let is_complete = |planned: &Planned| planned.fault == Fault::Upgrade(Switch::Rolling);
         let mut is_upgraded = earlier.iter().any(is_complete);
         self.faults.retain(|planned| !is_complete(planned) || !std::mem::replace(&mut is_upgraded, true));

@@ -2,7 +2,6 @@
 
 use crate::NodeIndex;
 use crate::faults::{Family, Fault, FaultSet, Plan, Planned, Shape, Target};
-use checker::sort::SharedSort;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -99,7 +98,7 @@ impl Turns {
         let count = |chosen: &[Fault], family: Family| chosen.iter().filter(|f| f.family() == family).count();
         while let Some(at) = (0..rest.len()).min_by_key(|at| count(&chosen, rest[*at].family())) {
             let mut more = [&chosen[..], &[rest.remove(at)]].concat();
-            more.shared_sort();
+            more.sort();
             if self.share(more.clone()).len() <= room {
                 chosen = more;
             }
@@ -115,8 +114,7 @@ impl Turns {
         let mut dealt = faults.clone();
         if turns < faults.len() {
             // Neighbours get different turns, so a family must be in one piece.
-            dealt
-                .shared_sort_by_key(|fault| faults.iter().position(|other| other.family() == fault.family()));
+            dealt.sort_by_key(|fault| faults.iter().position(|other| other.family() == fault.family()));
         }
         (0..turns).map(|turn| dealt.iter().skip(turn).step_by(turns).copied().collect()).collect()
     }

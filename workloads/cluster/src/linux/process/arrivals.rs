@@ -1,7 +1,6 @@
 //! When the output of a process arrived. The log stays as the process wrote it, but for secrets. So `NAME.log.times` beside it has the times:
 //! a line `OFFSET MICROSECONDS` says that the log from this byte on arrived so long after 1970.
 
-use checker::sort::SharedSort;
 use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::os::unix::fs::FileExt;
@@ -102,7 +101,7 @@ pub fn log_arrivals(log: &Path) -> Vec<(u64, Duration)> {
         Some((offset.parse().ok()?, Duration::from_micros(us.parse().ok()?)))
     };
     let mut arrivals: Vec<_> = text.split_inclusive('\n').filter_map(parse).collect();
-    arrivals.shared_sort();
+    arrivals.sort();
     arrivals
 }
 

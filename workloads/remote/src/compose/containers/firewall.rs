@@ -8,7 +8,6 @@ use super::super::engine::Engine;
 use super::super::host::Project;
 use super::namespace::Namespace;
 use super::shaping::{Purpose, Senders, Shaping};
-use checker::sort::SharedSort;
 use cluster::linux::{iptables, proc};
 use cluster::{Block, ClusterError, NodeIndex};
 use parking_lot::Mutex;
@@ -100,7 +99,7 @@ impl Firewall {
             .flat_map(|found| found.addresses())
             .map(|(ip, network)| (ip, Some(network)))
             .collect();
-        addresses.shared_sort_by_key(|(address, _)| address.is_ipv6());
+        addresses.sort_by_key(|(address, _)| address.is_ipv6());
         if !addresses.is_empty() {
             let visible = if daemon::is_outside() { None } else { pid };
             addresses.extend(visible.into_iter().flat_map(link_local).map(|address| (address.into(), None)));

@@ -7,7 +7,6 @@ use super::super::daemon;
 use super::super::host::{Project, docker};
 use super::description::Description;
 use super::disk_helper::{DiskHelper, Order, Request};
-use checker::sort::SharedSort;
 use cluster::linux::disk::{self, Disk};
 use cluster::linux::tool::run;
 use cluster::{ClusterError, NodeIndex};
@@ -115,7 +114,7 @@ pub(super) fn writable(container: &Value) -> impl Iterator<Item = &Value> {
 pub(super) fn choose(container: &Value, all: &[Value], named: Option<&str>) -> Result<String, String> {
     let place = |mount: &Value| mount["Destination"].as_str().unwrap_or_default().to_owned();
     let mut places: Vec<String> = writable(container).map(place).collect();
-    places.shared_sort();
+    places.sort();
     let remedy = "name the folder with its data: --data-folder PATH";
     let target = match (named, places.as_slice()) {
         (Some(named), _) => named.to_owned(),
