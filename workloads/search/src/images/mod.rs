@@ -19,6 +19,9 @@ pub(crate) struct Images {
     /// Whether a round has restarted the store from an image of its healthy state.
     has_passed_control: bool,
     has_given_up: bool,
+    has_verdict: bool,
+    /// Why the latest round had no verdict.
+    doubt: Option<String>,
 }
 
 pub(crate) struct Learnt {
@@ -63,12 +66,40 @@ impl Images {
         }
         Learnt { branches: played, is_void }
     }
+
+    pub(crate) fn note_verdict(&mut self) {
+        self.has_verdict = true;
+    }
+
+    pub(crate) fn note_doubt(&mut self, sentence: &str) {
+        self.doubt = Some(sentence.to_owned());
+    }
+
+    /// Lists crash images as not tested if all their rounds have failed.
+    pub(crate) fn close(self, space: &mut Space) {
+        if let Some(doubt) = self.doubt.filter(|_| !self.has_verdict && !self.has_given_up) {
+            space.leave_out("crash images", format!("none of their rounds had a verdict: {doubt}"));
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use cluster::faults::FaultSet;
+
+    #[test]
+    fn images_are_not_tested_unless_a_round_has_a_verdict() {
+        for has_verdict in [false, true] {
+            let (mut space, mut images) = (Space::default(), Images::default());
+            if has_verdict {
+                images.note_verdict();
+            }
+            images.note_doubt("the copy failed");
+            images.close(&mut space);
+            assert_eq!(space.left_out.is_empty(), has_verdict);
+        }
+    }
 
     #[test]
     fn only_a_store_that_never_passed_its_control_loses_its_images() {

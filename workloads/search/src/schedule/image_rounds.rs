@@ -49,15 +49,16 @@ impl Schedule<'_> {
     ) -> bool {
         let results = match trial {
             Ok(trial) => trial.results,
-            Err(failure) => return self.add_unknown(round, NoVerdict::of_failure(&failure), out),
+            Err(failure) => return self.add_unknown_images(round, NoVerdict::of_failure(&failure), out),
         };
         let learnt = self.images.learn(self.space, &results, out);
         if learnt.is_void {
             return false;
         }
         if let Some(why) = NoVerdict::of(request, &results, is_overloaded) {
-            return self.add_unknown(round, why, out);
+            return self.add_unknown_images(round, why, out);
         }
+        self.images.note_verdict();
         // A round ends at the branch that fails.
         let failed = if results.verdict == Conclusion::Anomaly { learnt.branches.last() } else { None };
         for branch in &learnt.branches {
@@ -72,5 +73,10 @@ impl Schedule<'_> {
             round.topic.kind(),
             failed.map(|branch| branch.label.clone()),
         )
+    }
+
+    fn add_unknown_images(&mut self, round: Round, why: NoVerdict, out: &Path) -> bool {
+        self.images.note_doubt(&why.sentence);
+        self.add_unknown(round, why, out)
     }
 }

@@ -230,6 +230,7 @@ impl<'a> Schedule<'a> {
         {
             self.outcome.cells.breadth_needs_s = Some((start.elapsed() + self.breadth_needs()).as_secs());
         }
+        self.images.close(self.space);
         self.failure.map_or(Ok(self.planner.profile), Err)
     }
 }
