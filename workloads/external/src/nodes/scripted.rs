@@ -187,7 +187,8 @@ impl Database for Scripted {
 
     async fn after_heal(&self, node: &Node, faults: &[String]) -> Result<bool, ClusterError> {
         let Some(text) = &self.file().after_heal else { return Ok(false) };
-        let mut script = self.scripts.logged(node.index, text);
+        // It also visits a node that has crashed, whose log must end with the server's own words.
+        let mut script = self.scripts.script(node.index, text);
         script.variables.insert("FAULTS".to_owned(), faults.join(" "));
         let output = self.scripts.run(node.index, "after-heal", &script).await.map_err(ClusterError::Spec)?;
         Ok(output.lines().any(|line| line.trim() == RESTART))
