@@ -158,6 +158,7 @@ mod tests {
         }
         results.checks.push(Check { elapsed_ms: 1000, ..Check::default() });
         let trial = Trial {
+            has_unconfirmed_anomaly: false,
             results,
             took: Duration::from_secs(20),
             start_up: Duration::from_secs(4),

@@ -54,6 +54,8 @@ pub struct Order<T> {
 #[derive(Debug)]
 pub struct Trial {
     pub results: Results,
+    /// Whether the results had an anomaly that a shared file may have caused, and no time was left to repeat the run alone.
+    pub has_unconfirmed_anomaly: bool,
     /// Total duration of the run, including its start and its checks.
     pub took: Duration,
     /// The part of it until the cluster was up.
@@ -303,6 +305,7 @@ impl<T> Pool<T> {
             }
             _ => None,
         };
+        let mut has_unconfirmed_anomaly = false;
         if let Some(file) = shared_file().or(suspect)
             && child.had_neighbours
             && !results.as_ref().is_ok_and(|results| results.verdict == Conclusion::Valid)
@@ -312,11 +315,24 @@ impl<T> Pool<T> {
                 self.repeats.push(Order { is_alone: true, ..order });
                 return None;
             }
-            let why =
-                format!("runs side by side wrote to {}; keep it in the node's data folder", file.display());
+            let why = format!(
+                "{} changed while runs went side by side, and no time was left to repeat this one alone; replay it",
+                file.display()
+            );
+            has_unconfirmed_anomaly =
+                results.as_ref().is_ok_and(|results| results.verdict == Conclusion::Anomaly);
             results.iter_mut().for_each(|results| results.withdraw_anomalies(&why));
         }
-        Some((order, results.map(|results| Trial { results, took, start_up, cpu: child.cpu() })))
+        Some((
+            order,
+            results.map(|results| Trial {
+                results,
+                has_unconfirmed_anomaly,
+                took,
+                start_up,
+                cpu: child.cpu(),
+            }),
+        ))
     }
 
     /// Discards the runs in progress, without waiting for them.

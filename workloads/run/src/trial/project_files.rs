@@ -37,8 +37,11 @@ pub(super) struct ProjectFiles {
 }
 
 impl ProjectFiles {
-    /// For runs like this one, which is about to start.
+    /// For runs like this one, which is about to start. `None` if its nodes run no code of the project.
     pub(super) fn of(request: &Request, out: &Path) -> Option<ProjectFiles> {
+        if request.store.name.is_some() && request.store.compose_file.is_empty() {
+            return None;
+        }
         let system_file = request.store.system_file.as_deref().and_then(|file| file.canonicalize().ok());
         let folder = system_file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
         let results =
@@ -124,6 +127,13 @@ fn changed(file: &Metadata) -> SystemTime {
 mod tests {
     use super::*;
     use std::os::unix::net::UnixListener;
+
+    #[test]
+    fn working_folder_is_not_watched_for_a_ready_store() {
+        let mut request = Request::default();
+        request.store.name = Some("redis".parse().unwrap());
+        assert!(ProjectFiles::of(&request, Path::new("out")).is_none());
+    }
 
     #[test]
     fn new_file_has_changed_since_the_start_of_this_process() {

@@ -72,6 +72,7 @@ impl Bed {
         let mut kinds = kinds.iter();
         while let Some(Order { request, out, tag, .. }) = remembered.next_order() {
             let trial = kinds.next().ok_or(Failure::Unknown(String::new())).map(|kind| Trial {
+                has_unconfirmed_anomaly: false,
                 cpu: Duration::ZERO,
                 results: results(*kind, build),
                 took: Duration::ZERO,

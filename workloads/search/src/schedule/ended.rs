@@ -61,6 +61,10 @@ impl Schedule<'_> {
             }
             _ if is_interrupted == Some(true) && self.take_back_overrun(job, limit, &out) => true,
             Job::Probe(variant) => self.add_probe(variant, trial, &out),
+            Job::Round(round) if let Ok(Trial { results, has_unconfirmed_anomaly: true, .. }) = &trial => {
+                let why = NoVerdict { kind: "shared-file", sentence: results.sentence(), may_repeat: false };
+                self.add_unknown(round, why, &out)
+            }
             Job::Round(round) if round.is_confirmation => trial.is_ok_and(|Trial { results, .. }| {
                 // Other programs may still overload the machine.
                 results.verdict == Conclusion::Anomaly

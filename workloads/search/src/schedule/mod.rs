@@ -200,7 +200,7 @@ impl<'a> Schedule<'a> {
             if !takes_turns && let Some(file) = trial::shared_file() {
                 takes_turns = true;
                 announce(&format!(
-                    "the nodes of all rounds write to {}, so one round runs at a time; keep that file in the node's data folder",
+                    "{} changes while the rounds run, so one round runs at a time; if the nodes write that file, keep it in their data folders",
                     file.display()
                 ));
             }
