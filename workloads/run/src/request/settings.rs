@@ -82,15 +82,19 @@ impl FromStr for Settings {
 
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Settings::Default => "default",
-            Settings::Swarm => "swarm",
-            Settings::Named(text, _) => text,
-        })
+        f.write_str(self.as_str())
     }
 }
 
 impl Settings {
+    pub fn as_str(&self) -> &str {
+        match self {
+            Settings::Default => "default",
+            Settings::Swarm => "swarm",
+            Settings::Named(text, _) => text,
+        }
+    }
+
     /// Whether a setting is named that Assay's server lacks.
     pub(crate) fn needs_etcd(&self) -> bool {
         let Settings::Named(_, tuning) = self else { return false };

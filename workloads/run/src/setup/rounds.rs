@@ -145,8 +145,8 @@ pub enum Choice {
     Latency(Latencies),
     /// The name and the value of a variable of the store.
     Variable(String, String),
-    /// Random settings of etcd or Assay's server.
-    Swarm,
+    /// Of etcd or Assay's server.
+    Settings(Settings),
 }
 
 impl Choice {
@@ -160,7 +160,9 @@ impl Choice {
             }
             Choice::Variable(name, _) if user.store.env.iter().any(|(set, _)| *set == name) => {}
             Choice::Variable(name, value) => round.store.env.push((name, value)),
-            Choice::Swarm => round.server.settings = user.server.settings.clone().or(Some(Settings::Swarm)),
+            Choice::Settings(settings) => {
+                round.server.settings = user.server.settings.clone().or(Some(settings))
+            }
         }
     }
 }

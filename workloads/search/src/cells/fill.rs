@@ -252,18 +252,21 @@ impl Cells {
         let setup_name = setup.name();
         let has_core = matches!(order.topic, Topic::Core | Topic::Upgrades);
         let mut all = Situation::of_files(stage, &self.own);
-        if has_core {
+        if has_core || order.topic == Topic::Activities {
             all.extend(Situation::of_protocol(stage, events));
         }
         // A short search may have no second round, and the user's own activities must not wait for one.
         let hosts_activities =
             order.topic == Topic::Core && order.space.has_own_activities && self.rate(order, setup).is_none();
+        // Activities disturb the calls that other settings bring, and the core may take long to get to those.
+        let hosts_watches = order.topic == Topic::Activities && !setup.settings.is_default();
         let is_hosted = |situation: &Situation| {
-            hosts_activities
-                && situation
-                    .instance()
-                    .is_some_and(|one| one.has_all_activities && one.topic == Topic::Activities)
-                && self.standing(situation, &setup_name, order.each).tries() == 0
+            hosts_watches && self.must_watch(situation, setup)
+                || hosts_activities
+                    && situation
+                        .instance()
+                        .is_some_and(|one| one.has_all_activities && one.topic == Topic::Activities)
+                    && self.standing(situation, &setup_name, order.each).tries() == 0
         };
         all.retain(|situation| {
             situation.topic() == order.topic

@@ -132,7 +132,8 @@ impl Cells {
             if arose {
                 self.stood_for.extend(situation.stands_for(&stage));
                 self.has_outlasted_timers |= situation.instance().is_some_and(|one| one.outlasts_timers);
-                self.has_played_activities |= situation.topic() == crate::topics::Topic::Activities;
+                self.has_played_activities |=
+                    situation.instance().is_some_and(|one| one.topic == crate::topics::Topic::Activities);
                 if let Situation::Own(instance) = situation {
                     self.arisen_files.insert(instance.path.clone());
                 }

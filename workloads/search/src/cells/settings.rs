@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Stands for the random settings of etcd and Assay's server.
-const SWARM: [&str; 2] = ["--settings", "swarm"];
+/// The variable that stands for the settings of etcd and Assay's server.
+const FLAG: &str = "--settings";
 
 /// The variables that have another value than their first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ fn variables(space: &Space) -> BTreeMap<&str, Vec<&str>> {
         for (at, choice) in values.iter().enumerate() {
             match choice {
                 Choice::Variable(name, value) if at > 0 => all.entry(name).or_default().push(value),
-                Choice::Swarm => _ = all.insert(SWARM[0], vec![SWARM[1]]),
+                Choice::Settings(settings) => all.entry(FLAG).or_default().push(settings.as_str()),
                 _ => {}
             }
         }
@@ -89,7 +89,11 @@ impl Settings {
                     let value = self.0.get(name).unwrap_or(default);
                     Choice::Variable(name.clone(), value.clone()).apply(user, round);
                 }
-                Some(Choice::Swarm) if self.0.contains_key(SWARM[0]) => Choice::Swarm.apply(user, round),
+                Some(Choice::Settings(_)) => {
+                    if let Some(settings) = self.0.get(FLAG).and_then(|text| text.parse().ok()) {
+                        Choice::Settings(settings).apply(user, round);
+                    }
+                }
                 _ => {}
             }
         }

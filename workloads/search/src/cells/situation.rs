@@ -51,7 +51,13 @@ impl Situation {
     }
 
     pub(super) fn topic(&self) -> Topic {
-        self.instance().map_or(Topic::Core, |instance| instance.topic)
+        match self {
+            Situation::Protocol(Protocol { disturbance: Disturbance::Activities { .. }, .. }) => {
+                Topic::Activities
+            }
+            Situation::Protocol(_) => Topic::Core,
+            Situation::BuiltIn(instance) | Situation::Own(instance) => instance.topic,
+        }
     }
 
     /// A guess at its time, if a short situation takes `each`.

@@ -279,21 +279,20 @@ impl Cells {
     }
 
     fn next_settings(&self, space: &Space, rng: &mut ChaCha8Rng) -> Option<(String, Settings)> {
+        let groups = Settings::groups(space);
+        let are_few = groups.len() <= 3;
         let share = |settings: &Settings| {
             let usual = match settings.len() {
+                _ if are_few => SHARE_OF_DEFAULTS,
                 0 => SHARE_OF_DEFAULTS,
                 1 => SHARE_OF_SINGLE,
                 _ => SHARE_OF_GROUP,
             };
             if self.ledger.watched.added_by(settings) > 0 { usual * WITH_NEW_EVENTS } else { usual }
         };
-        let groups = Settings::groups(space);
         let mixture =
-            (groups.len() > 3).then(|| (MIXTURES.to_owned(), SHARE_OF_MIXTURES, Settings::draw(space, rng)));
-        let few = groups.len() <= 3;
-        let of_group = |settings: Settings| {
-            (settings.to_string(), if few { SHARE_OF_DEFAULTS } else { share(&settings) }, settings)
-        };
+            (!are_few).then(|| (MIXTURES.to_owned(), SHARE_OF_MIXTURES, Settings::draw(space, rng)));
+        let of_group = |settings: Settings| (settings.to_string(), share(&settings), settings);
         let count = |counts: &BTreeMap<String, u32>, turn: &str| counts.get(turn).copied().unwrap_or(0);
         let claim = |(turn, share, _): &(String, f64, Settings)| {
             // A finding or a failure ends a round early, so its settings would take more starts than they are worth.

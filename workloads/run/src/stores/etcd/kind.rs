@@ -2,7 +2,7 @@
 
 use super::system::txn_revisions_of;
 use crate::failure::Failure;
-use crate::request::{self, Cluster, Nodes, Request, Rewrites, StoreName};
+use crate::request::{self, Cluster, Nodes, Request, Rewrites, Settings, StoreName};
 use crate::runner::PreparedStore;
 use crate::setup::known_bugs::with_runs_for_known_bugs;
 use crate::setup::rounds::{Choice, Space, Workload};
@@ -16,6 +16,9 @@ use etcd::TxnRevisions;
 use etcd::scenario::{WorkloadName, phases};
 use remote::compose;
 use std::sync::Arc;
+
+/// A member that misses a burst of writes then needs a snapshot. Few random settings bring one, so no situation could count on it.
+const FREQUENT_SNAPSHOTS: &str = "snapshot-count=20,catch-up=10";
 
 /// The cheapest cost that etcd accepts. Otherwise each change of a password would hold up all writes for tens of
 /// milliseconds, since etcd 3.4 hashes it while it applies the change.
@@ -244,8 +247,12 @@ impl StoreKind for EtcdApi {
             .iter()
             .map(|phase| of_phase(phase.workloads.iter().map(|name| name.name()).collect()))
             .collect();
-        let Some(placement) = self.deployment.placement() else { return Ok("none") };
-        space.choices.push(vec![Choice::Swarm]);
+        let Deployment::Start { placement, system, .. } = &self.deployment else { return Ok("none") };
+        let mut settings = vec![Settings::Swarm; 3];
+        if self.upgrade_from.as_ref().unwrap_or(system).accepts_catch_up() {
+            settings.push(FREQUENT_SNAPSHOTS.parse().expect("they are valid settings"));
+        }
+        space.choices.push(settings.into_iter().map(Choice::Settings).collect());
         space.runs_for_known_bugs = self.runs(request)?.split_off(1);
         if placement.is(Kind::Netns) || placement.is(Kind::Local) {
             space.sizes = vec![3, 3, 5];
