@@ -51,7 +51,7 @@ async def print_state() -> None:
     for replica in (replica for account in accounts for replica in account.get("stream_detail", [])):
         name, state = replica["name"], replica["state"]
         if name == os.environ["NAMESPACE"] or name in STREAMS and STREAMS[name]["num_replicas"] > 1:
-            print(f"{name}: this replica has {state['messages']} messages up to number {state['last_seq']}")
+            print(f"this replica of {name} has {state['messages']} messages up to number {state['last_seq']}")
     for stream in STREAMS:
         if state := (await api(f"STREAM.INFO.{stream}", {"deleted_details": True}, NO_STREAM)).get("state"):
             for sequence in sequences_of(state):

@@ -10,19 +10,19 @@ import nats
 Json = dict[str, Any]
 SECOND = 10**9
 DEADLINE_S = 4
-NO_STREAM, NO_CONSUMER, NO_MESSAGE = 10059, 10014, 10037
+NO_STREAM, NO_CONSUMER, NO_MESSAGE, STREAM_FULL = 10059, 10014, 10037, 10077
 REPLICAS = sorted({1, min(len(os.environ["IPS"].split()), 3)})
 FEATURES = {"allow_rollup_hdrs": True, "allow_direct": True, "allow_atomic": True}
-# The server derives the size of a stream's blocks from `max_bytes`.
+# A small `max_bytes` brings small blocks. The limits of the first three evict messages, while the last refuses new ones.
 LIMITS: dict[str, Json] = {
-    "latest": {"max_msgs_per_subject": 1},
-    "history": {"max_msgs_per_subject": 3, "max_bytes": 120_000, "compression": "s2"},
-    "ring": {"max_msgs": 12},
-    "small": {"max_bytes": 40_000},
+    "evicting-by-subject": {"max_msgs_per_subject": 1},
+    "evicting-by-count": {"max_msgs": 12, "max_msgs_per_subject": 3},
+    "evicting-by-size": {"max_bytes": 80_000, "compression": "s2"},
+    "complete": {"max_bytes": 120_000, "discard": "new"},
 }
 # Only requests change these streams, so `state` lists them. The others lose or gain messages by timers and acknowledgements.
 STREAMS = {
-    f"side-{kind}-{replicas}": {"num_replicas": replicas, **FEATURES, **limits} for kind, limits in LIMITS.items() for replicas in REPLICAS
+    f"{kind}-{replicas}": {"num_replicas": replicas, **FEATURES, **limits} for kind, limits in LIMITS.items() for replicas in REPLICAS
 }
 
 draw = random.Random(os.environ.get("SEED"))
@@ -31,7 +31,7 @@ connection = nats.NATS()
 
 async def ask(subject: str, body: bytes, headers: dict[str, str] | None = None, allowed: int | None = None) -> Json:
     answer: Json = json.loads((await connection.request(subject, body, timeout=DEADLINE_S, headers=headers)).data or "{}")
-    if "error" in answer and answer["error"].get("err_code") != allowed:
+    if "error" in answer and answer["error"].get("err_code") not in (allowed, STREAM_FULL):
         raise SystemExit(f"{subject}: {answer['error'].get('description')}")
     return answer
 
@@ -69,7 +69,7 @@ def subject_of(stream: str) -> str:
 
 
 def payload() -> bytes:
-    return draw.randbytes(draw.choice([10, 10, 9000]))
+    return draw.randbytes(draw.choice([10, 10, 9000, 20_000]))
 
 
 async def publish(stream: str, headers: dict[str, str] | None = None) -> None:

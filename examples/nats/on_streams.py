@@ -33,7 +33,9 @@ async def purge_subject(stream: str) -> None:
 
 async def change_limits(stream: str) -> None:
     """Tightens a limit, which removes messages, and restores it."""
-    limit, value = draw.choice([("max_msgs", draw.randint(1, 4)), ("max_msgs_per_subject", 1), ("max_bytes", 20_000)])
+    if STREAMS[stream].get("discard") == "new":
+        return
+    limit, value = draw.choice([("max_msgs", draw.randint(1, 4)), ("max_msgs_per_subject", 1), ("max_bytes", 30_000)])
     await update(stream, {limit: value})
     await update(stream, {limit: STREAMS[stream].get(limit, -1)})
 
