@@ -29,11 +29,18 @@ fn looks_random(word: &str) -> bool {
     word.len() >= RANDOM_CHARS_MIN && word.as_bytes().windows(2).filter(is_change).count() * 3 >= word.len()
 }
 
+/// Such as the index in `000000000000007b.snap`. A real word of these letters has no digit.
+fn is_hexadecimal(word: &str) -> bool {
+    word.len() >= RANDOM_CHARS_MIN
+        && word.bytes().all(|letter| letter.is_ascii_hexdigit())
+        && word.bytes().any(|letter| letter.is_ascii_digit())
+}
+
 /// Replaces each number and each word that looks random by `*`.
 pub fn without_numbers(text: &str) -> String {
     let mut pattern = String::new();
     for part in parts(text) {
-        let part = if looks_random(&part) { "*" } else { &part };
+        let part = if looks_random(&part) || is_hexadecimal(&part) { "*" } else { &part };
         for letter in part.chars() {
             if !letter.is_ascii_digit() && letter != '*' {
                 pattern.push(letter);
@@ -87,6 +94,7 @@ mod tests {
     fn random_parts_become_patterns_and_words_stay() {
         for (files, expected) in [
             ("wal-17.log wal-1000.log", "wal-*.log"),
+            ("0000000000000002-000000000000007b.snap", "*-*.snap"),
             ("tmp-aB3xK9", "tmp-*"),
             ("part[7]", "part[[]*]"),
             ("tmp-abcdef tmp-qwErty tmp-zzkoup", "tmp-*"),

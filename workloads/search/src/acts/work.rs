@@ -183,12 +183,19 @@ impl Writer<'_> {
         }
     }
 
+    /// TCP doubles its wait after each lost packet, so a server notices the end of a cut up to as late as that has lasted.
+    fn catch_up_ms(&self, act: &Act) -> u64 {
+        let follows_cut = act.work == Work::None && !self.stage.space.shows_messages;
+        let cut_ms = self.stage.election_ms() + self.stage.silence_ms().end();
+        self.stage.catch_up_ms() + if follows_cut { cut_ms } else { 0 }
+    }
+
     pub(super) fn await_stop(&mut self, act: &Act) -> Written {
         let cause = self.stage.awaited(act).and_then(|kind| kind.cause);
         // A node that catches up or returns is first noticed by a timer.
         let awaits_timer = matches!(act.work, Work::None | Work::Recovery) && !self.stage.is_campaign(act);
         let soon = match cause {
-            None if awaits_timer => Duration::from_millis(self.stage.catch_up_ms()),
+            None if awaits_timer => Duration::from_millis(self.catch_up_ms(act)),
             Some(Cause::Write | Cause::Read) | None => {
                 Duration::from_millis(self.stage.moment_ms() * MOMENTS)
             }
@@ -223,7 +230,7 @@ impl Writer<'_> {
             Stop::Watch if act.takeover != Takeover::None => {
                 self.script.step(Step::watch_ms(self.stage.election_ms()));
             }
-            Stop::Watch if awaits_timer => self.script.step(Step::watch_ms(self.stage.catch_up_ms())),
+            Stop::Watch if awaits_timer => self.script.step(Step::watch_ms(self.catch_up_ms(act))),
             Stop::Watch if act.work == Work::ManyWrites => {
                 self.script.step(Step::watch_ms(soon.as_millis() as u64));
             }

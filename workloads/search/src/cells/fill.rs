@@ -339,7 +339,7 @@ impl Cells {
     fn must_watch(&self, situation: &Situation, setup: &Setup) -> bool {
         let Some(episode) = situation.watches() else { return false };
         // Settings mostly add the calls of snapshots and compactions.
-        let depends_on_settings = matches!(episode, Of::ManyWrites | Of::CatchUpBySnapshot);
+        let depends_on_settings = matches!(episode, Of::ManyWrites | Of::CatchUpBySnapshot | Of::Return);
         (depends_on_settings || setup.settings.is_default())
             && !self.ledger.watched.has(&setup.settings, episode)
             && !self.is_watching(&setup.settings, episode)
