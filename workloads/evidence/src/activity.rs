@@ -62,11 +62,17 @@ pub enum Occasion {
     Replica(String),
 }
 
+/// The name under which a check counts [`Change::shrunk_by`].
+pub const LINES_LOST: &str = "lines_lost";
+
 /// The first lines in which two states differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     pub lost: Vec<String>,
     pub gained: Vec<String>,
+    /// By how many lines the state has become shorter. The lists may be cut, and a changed line is in both.
+    #[serde(default)]
+    pub shrunk_by: u64,
 }
 
 impl Change {

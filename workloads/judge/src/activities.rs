@@ -3,7 +3,7 @@
 use super::findings::Findings;
 use super::{Anomaly, Case, Check, Conclusion};
 use crate::words::counted;
-use evidence::activity::{Attempt, Change, Difference, Occasion, Tally};
+use evidence::activity::{Attempt, Change, Difference, LINES_LOST, Occasion, Tally};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -52,10 +52,13 @@ pub(super) fn state_was_kept(Case { observed, .. }: &Case<'_>, findings: &mut Fi
         findings.left_out.push(part.clone());
     }
     let anomalies: Vec<Anomaly> = all().flat_map(|exercised| &exercised.differences).map(anomaly).collect();
-    let counts = BTreeMap::from([
+    let differences = all().flat_map(|exercised| &exercised.differences);
+    let lines_lost = differences.map(|difference| difference.change.shrunk_by).max();
+    let mut counts = BTreeMap::from([
         ("restarts".to_owned(), all().map(|exercised| exercised.restarts).sum()),
         ("agreements".to_owned(), all().map(|exercised| exercised.agreements).sum()),
     ]);
+    counts.extend(lines_lost.map(|lines| (LINES_LOST.to_owned(), lines)));
     if !anomalies.is_empty() || counts.values().any(|count| *count > 0) {
         findings.checks.push(Check { counts, ..check("state", anomalies) });
     }
@@ -118,7 +121,7 @@ fn anomaly(difference: &Difference) -> Anomaly {
 }
 
 /// Quotes two lines of each side, since the first may only have gained a comma.
-fn in_words(Change { lost, gained }: &Change) -> String {
+fn in_words(Change { lost, gained, .. }: &Change) -> String {
     let side = |verb: &str, lines: &[String]| {
         let quoted: Vec<String> = lines.iter().take(2).map(|line| format!("`{}`", line.trim())).collect();
         let more = if lines.len() > quoted.len() { " and more" } else { "" };
@@ -136,7 +139,7 @@ mod tests {
         let anomaly = anomaly(&Difference {
             node: "n2".into(),
             occasion: Occasion::Replica("n1".into()),
-            change: Change { lost: vec!["a 1".into()], gained: vec!["a 2".into()] },
+            change: Change { lost: vec!["a 1".into()], gained: vec!["a 2".into()], shrunk_by: 0 },
             span_s: [1.0, 2.0],
             lasted_s: 20,
             activities: activities.iter().map(ToString::to_string).collect(),

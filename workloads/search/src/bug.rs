@@ -73,6 +73,27 @@ mod tests {
     use judge::{Anomaly, Check, Fact, Results};
     use std::path::Path;
 
+    #[test]
+    fn difference_of_states_stands_for_no_loss_and_no_other_activity() {
+        let mut outcome = Outcome::new(String::new(), 1);
+        for (activity, lines_lost) in [("purge", 0), ("purge", 0), ("purge", 30), ("erase", 0)] {
+            let activities = vec![activity.to_owned()];
+            let anomalies =
+                vec![Anomaly { kind: "changed-by-restart".into(), activities, ..Anomaly::default() }];
+            let counts = [("lines_lost".to_owned(), lines_lost)].into();
+            let mut results = Results::default();
+            results.add_check(Check {
+                verdict: judge::Conclusion::Anomaly,
+                anomalies,
+                counts,
+                ..Check::default()
+            });
+            outcome.add_round(&results, Path::new("round"), "cell");
+        }
+        let rounds: Vec<_> = outcome.findings.iter().map(|finding| finding.rounds).collect();
+        assert_eq!(rounds, [2, 1, 1]);
+    }
+
     /// Each round has its own cell, and a list of faults for each of its cases.
     fn search(rounds: &[(&str, &[&[&str]])]) -> Outcome {
         let mut outcome = Outcome::new(String::new(), 1);

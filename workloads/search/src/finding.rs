@@ -133,6 +133,11 @@ impl Finding {
             }
     }
 
+    /// A new finding that lacks an activity of this one may be another bug.
+    pub(super) fn shares_activities(&self, later: &Finding) -> bool {
+        self.novelty() != Novelty::New || self.identity().activities.is_subset(&later.identity().activities)
+    }
+
     pub(super) fn identity(&self) -> Signature {
         // Early releases stored only the kind.
         Signature::parse(&self.signature)

@@ -198,7 +198,11 @@ impl Outcome {
     }
 
     pub(super) fn group(&mut self, finding: Finding) -> bool {
-        if let Some(earlier) = self.findings.iter_mut().find(|earlier| earlier.is_like(&finding)) {
+        let is_crowded = self.findings.len() >= FINDINGS_APART_MAX;
+        let stands_for = |earlier: &&mut Finding| {
+            earlier.is_like(&finding) && (is_crowded || earlier.shares_activities(&finding))
+        };
+        if let Some(earlier) = self.findings.iter_mut().find(stands_for) {
             earlier.rounds += finding.rounds;
             return false;
         }

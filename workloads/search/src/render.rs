@@ -92,6 +92,7 @@ impl Outcome {
             failing.map(|other| row(("also", other.finding.headline()))).chain(standing),
         );
         screen.add(Priority::Verbose, self.details().into_iter().map(row));
+        screen.add(Priority::Detail, self.reach.rows(out).into_iter().map(row));
         screen.add(Priority::Detail, [row(("next", AFTER_FINDING.to_owned()))]);
         screen.always(page);
         for (label, text) in bug.rows(out, program) {

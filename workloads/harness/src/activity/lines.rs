@@ -35,9 +35,10 @@ impl Lines {
     }
 
     pub(super) fn change_to(&self, after: &Lines) -> Change {
-        let lost: Vec<&str> = self.beyond(after).take(LINES_MAX).collect();
-        let gained: Vec<&str> = after.beyond(self).take(LINES_MAX).collect();
-        Change { lost: excerpts(&lost, &gained), gained: excerpts(&gained, &lost) }
+        let lost: Vec<&str> = self.beyond(after).collect();
+        let gained: Vec<&str> = after.beyond(self).collect();
+        let shrunk_by = lost.len().saturating_sub(gained.len()) as u64;
+        Change { lost: excerpts(&lost, &gained), gained: excerpts(&gained, &lost), shrunk_by }
     }
 }
 
@@ -47,12 +48,13 @@ fn excerpts(lines: &[&str], others: &[&str]) -> Vec<String> {
         let length = line.chars().count();
         let common =
             |other: &&str| line.chars().zip(other.chars()).take_while(|(own, other)| own == other).count();
-        let departure = others.iter().map(common).max().unwrap_or(0);
+        let departure = others.iter().take(LINES_MAX).map(common).max().unwrap_or(0);
         let first = departure.saturating_sub(CHARS_MAX / 2).min(length.saturating_sub(CHARS_MAX));
         let shown: String = line.chars().skip(first).take(CHARS_MAX).collect();
         let [before, after] =
             [first > 0, first + CHARS_MAX < length].map(|is_cut| if is_cut { "..." } else { "" });
         format!("{before}{}{after}", shown.replace(char::is_control, " "))
     };
-    lines.iter().map(excerpt).collect()
+    let rest = (lines.len() > LINES_MAX).then(|| format!("... and {} more", lines.len() - LINES_MAX));
+    lines.iter().take(LINES_MAX).map(excerpt).chain(rest).collect()
 }

@@ -112,7 +112,7 @@ async fn outcome(state: State, does_activity_fail: bool) -> String {
     runner.compare_nodes().await;
     let Exercised { differences, untested, .. } = runner.take_record();
     match differences.first() {
-        Some(Difference { node, occasion, change: Change { lost, gained }, .. }) => {
+        Some(Difference { node, occasion, change: Change { lost, gained, .. }, .. }) => {
             let kind = if let Occasion::Replica(_) = occasion { "diverged" } else { "changed" };
             format!("{node} {kind}: -{} +{}", lost.join(","), gained.join(","))
         }
@@ -167,4 +167,12 @@ fn long_lines_are_shown_where_they_differ() {
     let line = |word: &str| lines::Lines::of(&format!("{} {word} {}", "a".repeat(999), "z".repeat(999)));
     let Change { lost, gained } = line("old").change_to(&line("new"));
     assert!(lost[0].contains(" old ") && gained[0].contains(" new ") && lost[0].len() < 200, "{lost:?}");
+}
+
+#[test]
+fn witness_counts_the_lines_that_it_leaves_out() {
+    let many: Vec<String> = (0..25).map(|number| format!("note {number}")).collect();
+    let change = lines::Lines::of(&many.join("\n")).change_to(&lines::Lines::of(""));
+    assert_eq!(change.lost[20..], ["... and 5 more"]);
+    assert_eq!(change.shrunk_by, 25);
 }

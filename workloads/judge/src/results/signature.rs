@@ -8,6 +8,7 @@ use checker::Symptom;
 use checker::render::visible;
 use checker::user_model::{AFFECTED, METHODS, MISSED_AT_END};
 use checker::verdict::{LOST, PERHAPS_LATE};
+use evidence::activity::LINES_LOST;
 use evidence::faults::Fault;
 use serde::{Deserialize, Deserializer};
 use std::cmp::Reverse;
@@ -290,7 +291,7 @@ fn lost_per_fault(check: &Check, faults: &[FaultResult], causes: &BTreeSet<Strin
 impl Signature {
     fn of(check: &Check, anomaly: &Anomaly, faults: &[FaultResult]) -> Signature {
         let Anomaly { kind, symptom, rules, assertion, text, span_s, activities, .. } = anomaly;
-        let lost = is_loss(kind, *symptom).into();
+        let lost = check.counts.get(LINES_LOST).copied().unwrap_or(is_loss(kind, *symptom).into());
         let mut own = Signature { anomaly: kind.clone(), symptom: *symptom, lost, ..Signature::default() };
         own.activities = activities.iter().cloned().collect();
         if own.is_crash() {
