@@ -117,8 +117,21 @@ def break_off_put(key: str, content_type: str) -> None:
             sys.exit(f"the server did not ask for the body: {answer!r}")
 
 
+def create_bucket() -> None:
+    """A gateway may answer before its masters have a leader. The time limit of `setup` ends the loop."""
+    while True:
+        try:
+            print(s3.create_bucket(Bucket=BUCKET)["ResponseMetadata"]["HTTPHeaders"].get("server", ""))
+            return
+        except ClientError as error:
+            if error.response["ResponseMetadata"]["HTTPStatusCode"] < 500:
+                raise
+            print(error, file=sys.stderr)
+            time.sleep(0.5)
+
+
 if sys.argv[1:] == ["create"]:
-    print(s3.create_bucket(Bucket=BUCKET)["ResponseMetadata"]["HTTPHeaders"].get("server", ""))
+    create_bucket()
     if os.environ["VERSIONING"]:
         s3.put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": os.environ["VERSIONING"]})
     # The time limit of `setup` ends the loop.
