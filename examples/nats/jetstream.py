@@ -16,7 +16,7 @@ FEATURES = {"allow_rollup_hdrs": True, "allow_direct": True, "allow_atomic": Tru
 # A small `max_bytes` brings small blocks. The limits of the first three evict messages, while the last refuses new ones.
 LIMITS: dict[str, Json] = {
     "evicting-by-subject": {"max_msgs_per_subject": 1},
-    "evicting-by-count": {"max_msgs": 12, "max_msgs_per_subject": 3},
+    "evicting-by-count": {"max_msgs": 12},
     "evicting-by-size": {"max_bytes": 80_000, "compression": "s2"},
     "complete": {"max_bytes": 120_000, "discard": "new"},
 }

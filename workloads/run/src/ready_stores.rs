@@ -69,7 +69,7 @@ stores! {
     "mongodb": "admin.py" "leader.py";
     "mysql" driver: "login.sql" "my.cnf";
     "nats": "activities.py" "admin.py" "confirm_rejected_write.py" "confirm_repeated_write.py"
-        "confirm_revived_message.py"
+        "confirm_changed_stream.py"
         "confirm_shifted_sequence.py" "jetstream.py" "leader.py" "on_consumers.py" "on_streams.py"
         "rejected-write.scenario.toml" "repeated-write.scenario.toml";
     "nomad": "activities.sh" "confirm_locks.py"

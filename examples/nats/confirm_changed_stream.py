@@ -1,7 +1,7 @@
-"""Shows without Assay that a removed message is back after a kill, although the server syncs each write.
+"""Shows without Assay that a stream has other messages after a kill, although the server syncs each write.
 
-Needs `nats-server` on $PATH, and nats-py. The argument names the removal: eviction, deletion or purge. With --control the server is
-stopped instead, and so writes its index.
+Needs `nats-server` on $PATH, and nats-py. With the argument eviction, deletion or purge, a message that was removed in this way is back.
+With two-limits, acknowledged messages are lost. With --control the server is stopped instead, and so writes its index.
 """
 
 import asyncio
@@ -51,6 +51,13 @@ async def purge(client: Any) -> None:
     await remove(client, 3)
 
 
+async def meet_two_limits(client: Any) -> None:
+    streams = client.jetstream()
+    await streams.add_stream(name="S", subjects=["*"], max_msgs=3, max_msgs_per_subject=1)
+    for subject in ("other", "key", "key", "key"):
+        await streams.publish(subject, b"value")
+
+
 async def sequences(streams: Any) -> list[int]:
     found = []
     for sequence in range(1, 5):
@@ -69,7 +76,7 @@ async def main(folder: str) -> None:
                 next(line for line in server.stderr or [] if "Server is ready" in line)
                 client = await nats.connect(f"nats://{ADDRESS}", allow_reconnect=False)
                 if not seen:
-                    await {"eviction": evict, "deletion": delete, "purge": purge}[sys.argv[1]](client)
+                    await {"eviction": evict, "deletion": delete, "purge": purge, "two-limits": meet_two_limits}[sys.argv[1]](client)
                 seen.append(await sequences(client.jetstream()))
                 await client.close()
             finally:
