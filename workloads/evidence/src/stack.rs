@@ -3,12 +3,14 @@
 /// A runtime may add its version or a closing bracket below the frames, and Python its message.
 const TRAILING_MAX: usize = 3;
 
-/// Whether this line reports a panic of a Rust, Go or Zig program.
+/// Whether this line reports a panic of a Rust, Go or Zig program, or its like in the crash report of Redis and its forks.
 pub fn is_panic(line: &str) -> bool {
     line.contains("panicked at")
         || line.starts_with("panic:")
         || line.starts_with("fatal error:")
         || line.starts_with("thread ") && line.contains(" panic: ")
+        || line.contains(" ==> ") && line.ends_with("' is not true")
+        || line.contains(" crashed by signal: ")
 }
 
 /// The lines of a log since the last start of its server, without the empty ones.
@@ -121,6 +123,10 @@ mod tests {
             (
                 "F270105 17:47:19 log.go:203 no slot\nlog.Fatal(0xc0009)\nFatal errors can occur.\nThank you.\n",
                 "F270105 17:47:19 log.go:203 no slot",
+            ),
+            (
+                "# ==> aof.c:7 'slot' is not true\n# crashed by signal: 6\nEND\n  Please report it\n  to us\n",
+                "# ==> aof.c:7 'slot' is not true",
             ),
             ("level=fatal msg=full\nshutting down\n", "level=fatal msg=full"),
             ("a.c:5: Assertion `slot' failed.\nAborted\n", "a.c:5: Assertion `slot' failed."),

@@ -24,6 +24,8 @@ const TIMED: [(&str, &str); 3] =
     [("disk-power-loss-at-", "disk-power-loss"), ("syscall-kill-at-", "kill"), ("kill-loop", "kill")];
 /// Every search injects these, and they only change the timing.
 const SLOWING: [&str; 2] = ["client-slow", "cpu"];
+const MONTHS: [&str; 12] =
+    ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 const LOGGED_WORDS_MAX: usize = 24;
 /// The size of a loss varies with the timing, so an entry allows this multiple of the one that was seen, and at least `LOST_MIN` writes.
 const LOST_MARGIN: u64 = 3;
@@ -190,7 +192,8 @@ fn without_numbers(message: &str) -> String {
     let words = message.split_whitespace().map(|word| word.rsplit('/').next().unwrap_or(word));
     let words =
         words.map(|word| if word.contains(|letter: char| letter.is_ascii_digit()) { "*" } else { word });
-    let words: Vec<&str> = words.skip_while(|word| *word == "*").take(LOGGED_WORDS_MAX).collect();
+    let is_of_date = |word: &&str| *word == "*" || MONTHS.contains(word);
+    let words: Vec<&str> = words.skip_while(is_of_date).take(LOGGED_WORDS_MAX).collect();
     visible(&words.join(" ")).to_string()
 }
 
