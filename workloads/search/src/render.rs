@@ -28,6 +28,9 @@ const LINE_CHARS_MAX: usize = 600;
 const NAMES_MAX: usize = 8;
 /// Further lines of `not tested` are left to the report, unless they name a basic family of faults or come from the rounds.
 const UNTESTED_LINES: usize = 3;
+/// So many further findings are named even if the witness of the first must give way.
+const ALSO_LINES: usize = 4;
+const ALSO_CHARS_MAX: usize = 288;
 const NOT_TESTED: &str = "not tested";
 /// The rows of a finding that name neither a file nor a command nor a condition.
 const DETAILS: [&str; 3] = ["state", "shrunk to", "faults"];
@@ -87,10 +90,9 @@ impl Outcome {
         let story = RunFolder::at(&run).results().map(|results| report::story(&results, &run));
         screen.add_story(&story.unwrap_or_default());
         screen.always("");
-        screen.add(
-            Priority::High,
-            failing.map(|other| row(("also", other.finding.headline()))).chain(standing),
-        );
+        let mut others = failing.map(|other| row(("also", cut(&other.finding.headline(), ALSO_CHARS_MAX))));
+        screen.add(Priority::Always, others.by_ref().take(ALSO_LINES));
+        screen.add(Priority::High, others.chain(standing));
         screen.add(Priority::Verbose, self.details().into_iter().map(row));
         screen.add(Priority::Detail, self.reach.rows(out).into_iter().map(row));
         screen.add(Priority::Detail, [row(("next", AFTER_FINDING.to_owned()))]);
