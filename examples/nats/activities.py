@@ -11,7 +11,17 @@ from http.client import HTTPConnection
 
 import on_consumers
 import on_streams
-from jetstream import DEADLINE_S, NO_STREAM, STREAMS, api, connection, create, draw, fill, sequences_of
+from jetstream import (
+    DEADLINE_S,
+    NO_STREAM,
+    STREAMS,
+    api,
+    connection,
+    create,
+    draw,
+    fill,
+    sequences_of,
+)
 
 ON_LISTED_STREAMS: dict[str, Callable[[str], Awaitable[None]]] = {
     "publish": fill,

@@ -4,7 +4,18 @@ import json
 from contextlib import suppress
 
 import nats
-from jetstream import DEADLINE_S, NO_CONSUMER, SECOND, Json, api, connection, create_either, draw, fill, subject_of
+from jetstream import (
+    DEADLINE_S,
+    NO_CONSUMER,
+    SECOND,
+    Json,
+    api,
+    connection,
+    create_either,
+    draw,
+    fill,
+    subject_of,
+)
 from nats.aio.msg import Msg
 from on_streams import from_now
 

@@ -1,18 +1,34 @@
 """The activities on streams and their messages."""
 
 import json
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from jetstream import (
-    DEADLINE_S, NO_MESSAGE, REPLICAS, SECOND, STREAMS, Json, any_sequence, api, ask, connection, create, create_either, draw, fill,
-    payload, publish, subject_of, update,
+    DEADLINE_S,
+    NO_MESSAGE,
+    REPLICAS,
+    SECOND,
+    STREAMS,
+    Json,
+    any_sequence,
+    api,
+    ask,
+    connection,
+    create,
+    create_either,
+    draw,
+    fill,
+    payload,
+    publish,
+    subject_of,
+    update,
 )
 
 WRONG_LAST_SEQUENCE = 10071
 
 
 def from_now(seconds: float) -> str:
-    return (datetime.now(timezone.utc) + timedelta(seconds=seconds)).isoformat()
+    return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
 
 
 async def roll_up(stream: str) -> None:
