@@ -66,25 +66,27 @@ async def sequences(streams: Any) -> list[int]:
     return found
 
 
-async def main(folder: str) -> None:
-    config = Path(folder, "nats.conf")
-    config.write_text(f'listen: {ADDRESS}\njetstream {{ store_dir: "{folder}", sync_interval: always }}\n')
-    seen: list[list[int]] = []
-    for _ in range(2):
-        with subprocess.Popen(["nats-server", "--config", config], stderr=subprocess.PIPE, text=True) as server:
-            try:
-                next(line for line in server.stderr or [] if "Server is ready" in line)
-                client = await nats.connect(f"nats://{ADDRESS}", allow_reconnect=False)
-                if not seen:
-                    await {"eviction": evict, "deletion": delete, "purge": purge, "two-limits": meet_two_limits}[sys.argv[1]](client)
-                seen.append(await sequences(client.jetstream()))
-                await client.close()
-            finally:
-                (server.terminate if "--control" in sys.argv else server.kill)()
-                server.wait()
-    before, after = seen
-    print("not shown" if before == after else f"BUG: the stream has the messages {before} before the restart, and {after} after it")
+async def visit(is_first: bool) -> list[int]:
+    client = await nats.connect(f"nats://{ADDRESS}", allow_reconnect=False)
+    if is_first:
+        await {"eviction": evict, "deletion": delete, "purge": purge, "two-limits": meet_two_limits}[sys.argv[1]](client)
+    found = await sequences(client.jetstream())
+    await client.close()
+    return found
 
 
-with tempfile.TemporaryDirectory() as data_folder:
-    asyncio.run(main(data_folder))
+def serve(config: Path, is_first: bool) -> list[int]:
+    with subprocess.Popen(["nats-server", "--config", config], stderr=subprocess.PIPE, text=True) as server:
+        try:
+            next(line for line in server.stderr or [] if "Server is ready" in line)
+            return asyncio.run(visit(is_first))
+        finally:
+            (server.terminate if "--control" in sys.argv else server.kill)()
+            server.wait()
+
+
+with tempfile.TemporaryDirectory() as folder:
+    config_file = Path(folder, "nats.conf")
+    config_file.write_text(f'listen: {ADDRESS}\njetstream {{ store_dir: "{folder}", sync_interval: always }}\n')
+    before, after = serve(config_file, is_first=True), serve(config_file, is_first=False)
+print("not shown" if before == after else f"BUG: the stream has the messages {before} before the restart, and {after} after it")
