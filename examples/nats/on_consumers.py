@@ -34,7 +34,7 @@ async def answer(message: Msg) -> None:
 
 async def pull(stream: str, name: str, request: Json | None = None) -> None:
     for _ in range(draw.randint(1, 4)):
-        patience = draw.choice([{"no_wait": True}, {"expires": SECOND // 20}])
+        patience: Json = draw.choice([{"no_wait": True}, {"expires": SECOND // 20}])
         body = json.dumps({"batch": 1, **patience, **(request or {})}).encode()
         # The answer has the subject of the stored message, so it needs a subscription of its own.
         await answer(await connection.request(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", body, timeout=DEADLINE_S, old_style=True))
@@ -44,7 +44,7 @@ async def consume(stream: str) -> None:
     """A consumer's policies are fixed, so each has its own name. Its filter may change."""
     start, acknowledges = draw.choice(["all", "last_per_subject"]), draw.choice(["explicit", "all"])
     name = f"{start}-{acknowledges}"
-    subjects = draw.choice([{"filter_subject": f"{stream}.*"}, {"filter_subject": subject_of(stream)},
+    subjects: Json = draw.choice([{"filter_subject": f"{stream}.*"}, {"filter_subject": subject_of(stream)},
                             {"filter_subjects": [subject_of(stream), f"{stream}.other"]}])
     await add(stream, name, {"deliver_policy": start, "ack_policy": acknowledges, "sample_freq": "50", **subjects})
     await pull(stream, name)
