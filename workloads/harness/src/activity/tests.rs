@@ -165,7 +165,7 @@ async fn late_effect_of_a_failed_activity_never_accuses() {
 #[test]
 fn long_lines_are_shown_where_they_differ() {
     let line = |word: &str| lines::Lines::of(&format!("{} {word} {}", "a".repeat(999), "z".repeat(999)));
-    let Change { lost, gained } = line("old").change_to(&line("new"));
+    let Change { lost, gained, .. } = line("old").change_to(&line("new"));
     assert!(lost[0].contains(" old ") && gained[0].contains(" new ") && lost[0].len() < 200, "{lost:?}");
 }
 
