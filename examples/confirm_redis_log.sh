@@ -29,6 +29,10 @@ unlogged-vector)
 blocked-replay)
     commands=('vadd points values 2 1 0 a' "vadd points values 2 0 1 b $(either cas '')")
     state() { ask vcard points; } ;;
+crashed-rewrite)
+    preamble=$(either no yes)
+    commands=('vadd points values 2 1 0 a' bgrewriteaof)
+    state() { ask info persistence | grep -o 'aof_last_bgrewrite_status:[a-z]*'; } ;;
 *) echo "there is no bug $1"; exit 2 ;;
 esac
 
